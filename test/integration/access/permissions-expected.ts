@@ -85,6 +85,10 @@ export const extraHandlerGrants: Readonly<
   Record<string, { readonly grants: readonly Grant[]; readonly reason: string }>
 > = {
   'backup.jobCreate': { grants: [space], reason: 'a job writes to its storage with all rights' },
+  'storage.set-aside.recover': {
+    grants: [{ path: '/vms/100', privs: ['VM.Config.Disk'] }],
+    reason: 'the guest gets the disk',
+  },
   'storage.content.create': {
     grants: [{ path: '/vms/100', privs: ['VM.Config.Disk'] }],
     reason: 'the disk belongs to the guest',

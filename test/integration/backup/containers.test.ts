@@ -198,7 +198,7 @@ test('restarts the container for a stop mode backup, which can be restored over 
   await lab.inside(351, 'rm /root/word && echo other > /root/other');
   await lab.power(351, 'stop');
   await expect(restore(351, volid)).rejects.toThrow(/already exists/);
-  await restore(351, volid, '--force', '1');
+  await restore(351, volid, '--force', '1', '--allow-identity-mismatch', '1');
   expect(await startAndDescribeFiles(351)).toBe(original);
   await expectNothingLeft(351, 3);
 });

@@ -86,7 +86,8 @@ test('a passed-through disk does not block a backup, and only root restores it',
   const archive = await backUp(462);
   await admin.waitForTask(await admin.call<string>('POST', `${node.path}/qemu`, { vmid: 463, archive }));
   expect(Object.keys(await config('qemu', 463)).filter((key) => /^scsi\d/.test(key))).toEqual(['scsi0']);
-  await node.cli('qmrestore', archive, '463', '--force', '1', '--keep-replaced', '1');
+  // The backup belongs to VM 462, so the replaced disk is kept.
+  await node.cli('qmrestore', archive, '463', '--force', '1');
   expect(await config('qemu', 463)).toMatchObject({
     scsi1: expect.stringContaining(host),
     unused0: expect.stringContaining('vm-463-disk-0'),

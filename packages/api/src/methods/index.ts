@@ -46,6 +46,7 @@ export * from './qemu/qemu-snapshots.ts';
 export * from './migration/remote-migration.ts';
 export * from './migration/replication.ts';
 export * from './qemu/spice.ts';
+export * from './storage/set-aside.ts';
 export * from './storage/storage.ts';
 export * from './storage/storage-import.ts';
 export * from './storage/storage-scan.ts';

@@ -20,6 +20,11 @@ export const keepReplaced = Optional(
   }),
 );
 
+export const allowIdentityMismatch = flag(
+  'With force, remove the replaced disks even if the backup belongs to another guest. Otherwise they are kept as unused disks.',
+  false,
+);
+
 /**
  * Settings of the fleecing image, where QEMU saves the old data of blocks that the guest overwrites during a
  * backup.

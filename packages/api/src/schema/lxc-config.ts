@@ -4,7 +4,7 @@
  * newlines.
  */
 import './lxc-formats.ts';
-import { keepReplaced } from './backup-options.ts';
+import { allowIdentityMismatch, keepReplaced } from './backup-options.ts';
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
@@ -235,6 +235,7 @@ export const lxcCreateFields = {
   force: flag('Replace an existing container.'),
   restore: flag('The template is a backup.'),
   'keep-replaced': keepReplaced,
+  'allow-identity-mismatch': allowIdentityMismatch,
   unique: flag('Give the restored container new MAC addresses.', { requires: 'restore' }),
   bwlimit: Optional(Type.Number({ minimum: 0, description: 'Limit in KiB/s.' })),
   'ignore-unpack-errors': flag('Ignore errors when unpacking the template.'),

@@ -15,6 +15,7 @@ const params = {
   unique: { type: 'boolean' },
   start: { type: 'boolean' },
   'keep-replaced': { type: 'integer' },
+  'allow-identity-mismatch': { type: 'boolean' },
   bwlimit: { type: 'integer' },
 } as const;
 
@@ -29,6 +30,9 @@ const paramHelp = {
   'live-restore': { description: 'Start the VM immediately and restore its disks while it is running.' },
   'keep-replaced': {
     description: 'With --force, keep the replaced disks as unused disks for this many days.',
+  },
+  'allow-identity-mismatch': {
+    description: 'With --force, remove the replaced disks even if the backup belongs to another guest.',
   },
   bwlimit: { description: 'Limit in KiB/s.' },
 };

@@ -6,9 +6,9 @@ import type { guestBackupStates } from '@ryokan/api/methods/backup/backup-verifi
 import type { ConfigStore } from '../config-store/store.ts';
 import { type GuestType, salvageGuest } from '../guests/core/guest-store.ts';
 import { jobs } from '../tasks/jobs.ts';
-import { type BackupState, backupState } from './guest-state.ts';
 import { type Candidate, guestsInJobs, selectionIn, selectionOf } from './job-selection.ts';
 import { jobSectionType } from './jobs.ts';
+import type { CheckedBackupState } from './retention/backup-inventory.ts';
 import { backupStrategies } from './strategies.ts';
 
 export interface CoveredDisk {
@@ -39,7 +39,11 @@ interface ListedGuest extends Candidate {
 }
 
 /** Returns the guests that are not fully backed up, each with the most important reason. */
-export function coverageGaps(store: ConfigStore, guests: readonly ListedGuest[]): CoverageGap[] {
+export function coverageGaps(
+  store: ConfigStore,
+  guests: readonly ListedGuest[],
+  states: ReadonlyMap<number, CheckedBackupState>,
+): CoverageGap[] {
   const backupJobs = jobs(store, jobSectionType);
   const inEnabledJob = guestsInJobs(backupJobs, guests);
   const selections = backupJobs.map((job) => selectionOf(selectionIn(job)));
@@ -50,7 +54,9 @@ export function coverageGaps(store: ConfigStore, guests: readonly ListedGuest[])
       const reason = selections.some((isSelected) => isSelected(guest)) ? 'job-disabled' : 'no-job';
       return [{ ...row, reason }];
     }
-    if (backupState(store, vmid).backup?.problem !== undefined) return [{ ...row, reason: 'backup-failed' }];
+    const { backup, lack } = states.get(vmid) ?? {};
+    if (backup?.problem !== undefined) return [{ ...row, reason: 'backup-failed' }];
+    if (lack) return [{ ...row, reason: lack }];
     const disks = coveredDisks(store, type, node, vmid).filter(({ included }) => !included);
     if (disks.length === 0) return [];
     return [{ ...row, reason: 'disks-excluded', disks: disks.map(({ key }) => key) }];
@@ -60,11 +66,14 @@ export function coverageGaps(store: ConfigStore, guests: readonly ListedGuest[])
 type Findings = ResultOf<typeof guestBackupStates>[number]['findings'];
 
 /** Returns the problems with a guest's backups, most important first. */
-export function findingsOf({ backup, test, sameDisk }: BackupState, gap: CoverageGap['reason']): Findings {
+export function findingsOf(
+  { backup, test, sameDisk, lack }: CheckedBackupState,
+  gap: CoverageGap['reason'],
+): Findings {
   const found: Findings = [];
-  if (backup === undefined) found.push('no-backup');
+  if (backup === undefined) found.push(lack === 'backup-unreadable' ? lack : 'no-backup');
   else if (backup.problem !== undefined) found.push('backup-failed');
-  if (gap !== undefined && gap !== 'backup-failed') found.push(gap);
+  if (gap === 'no-job' || gap === 'job-disabled' || gap === 'disks-excluded') found.push(gap);
   if (backup?.volume !== undefined && sameDisk) found.push('same-disk');
   if (test?.problem !== undefined) found.push('test-failed');
   else if (test === undefined && backup?.volume !== undefined) found.push('never-tested');

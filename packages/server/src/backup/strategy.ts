@@ -4,9 +4,11 @@
  * code, so that each rule that protects data is implemented only once.
  */
 
+import type { Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestDisk, GuestDriver } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestIdentity } from '../guests/core/identity.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import type { Datastore, NewBackup } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -113,6 +115,10 @@ export interface RestoreOptions {
   readonly isolated?: boolean;
   /** Number of days to keep the volumes of the replaced guest. */
   readonly keepReplaced?: number | undefined;
+  /** Treats the replaced guest as the one in the backup, even if their identities differ. */
+  readonly allowsIdentityMismatch?: boolean | undefined;
+  /** Identity of the guest in the backup, before `unique` and `changes` are applied. */
+  readonly identity?: GuestIdentity;
   /** Continues if some files of a container cannot be unpacked. */
   readonly ignoresErrors?: boolean | undefined;
 }
@@ -180,6 +186,8 @@ export interface PathInBackup {
 export interface BackupEntry extends Omit<FoundFile, 'type'> {
   /** The type `disk` covers disks, partitions and logical volumes. */
   readonly type: FoundFile['type'] | 'disk';
+  /** Set on a file system whose files may be out of date, and on the entries of its root directory. */
+  readonly warning?: Text;
 }
 
 /** A file descriptor for the content of a file, or an archive that receives a directory recursively. */

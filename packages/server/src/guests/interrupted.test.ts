@@ -77,7 +77,8 @@ async function killedAfter(count: number, method: 'remove' | 'makeBase', work: (
   const { storage } = services;
   const original = storage[method].bind(storage) as (volid: string) => Promise<never>;
   let done = 0;
-  const failing = (volid: string) => (done++ < count ? original(volid) : Promise.reject(new Error('killed')));
+  const failing = (volid: string) =>
+    done++ < count ? original(volid, ground) : Promise.reject(new Error('killed'));
   Object.assign(storage, { [method]: failing });
   await expect(work()).rejects.toThrow('killed');
   Object.assign(storage, { [method]: original });
@@ -110,7 +111,7 @@ describe('guest removal', () => {
     await services.storage.remove(volumes[0] ?? '', 'requested');
     const { storage } = services;
     const original = storage.remove.bind(storage);
-    storage.remove = (volid) =>
+    storage.remove = (volid, ground) =>
       volid === volumes[2] ? Promise.reject(new Error('the storage is offline')) : original(volid);
     await expect(remove()).rejects.toThrow('offline');
     await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));

@@ -1,8 +1,10 @@
 /** Permission checks for reading and changing volumes, following the rules of the public API. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
+import { hasSetAsideName } from './deletion/set-aside-records.ts';
 
 /** The part of a caller that these checks need. */
 export type VolumeCaller = Pick<Caller, 'can' | 'authorize'>;
@@ -12,18 +14,24 @@ export interface VolumeFacts {
   readonly content: string;
   /** VMID of the guest that owns the volume. */
   readonly vmid?: number;
+  /** Present if the volume is set aside. It may then belong to an earlier guest with that VMID. */
+  readonly setAside?: object | undefined;
 }
 
 /**
  * Returns true if the caller may read the volume:
- * - Storage administrators may read everything.
+ * - Storage administrators may read everything, and only they may read set-aside volumes.
  * - Users with access to the storage may read installation media.
  * - Disks and backups require privileges on their guest.
  * - Snippets require the privilege to write snippets, because they can contain passwords.
  */
-export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): boolean {
+export function mayReadVolume(
+  caller: VolumeCaller,
+  { storage, content, vmid, setAside }: VolumeFacts,
+): boolean {
   const path = `/storage/${storage}`;
   if (caller.can(path, ['Datastore.Allocate'])) return true;
+  if (setAside) return false;
   const guest = vmid === undefined ? undefined : `/vms/${vmid}`;
   switch (content) {
     case 'iso':
@@ -50,13 +58,19 @@ export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: 
 
 /** Throws 'forbidden' (403) unless the caller may read the volume. */
 export function authorizeVolumeRead(caller: VolumeCaller, volume: VolumeFacts): void {
-  if (mayReadVolume(caller, volume)) return;
-  throw new RyokanError(
+  if (!mayReadVolume(caller, volume)) throw noVolumeAccess(volume.storage);
+}
+
+export const noVolumeAccess = (storage: string): RyokanError =>
+  new RyokanError(
     'forbidden',
-    msg(
-      'storage.noVolumeAccess',
-    )`Permission check failed (/storage/${volume.storage}, no access to this volume)`,
+    msg('storage.noVolumeAccess')`Permission check failed (/storage/${storage}, no access to this volume)`,
   );
+
+/** Only a storage administrator may attach or copy a volume that was renamed when it was set aside. */
+export function authorizeSetAsideUse(caller: VolumeCaller, volid: string): void {
+  if (hasSetAsideName(volid))
+    caller.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.Allocate']);
 }
 
 /**

@@ -73,11 +73,15 @@ function parseSize(text: string): number {
 
 /**
  * Throws 'state' if the owner's config still refers to the disk, because the guest could not start without
- * it.
+ * it. With `node`, only the guests of that node count.
  */
-export function assertVolumeUnused(store: ConfigStore, { volid, vmid, content }: Volume): void {
+export function assertVolumeUnused(
+  store: ConfigStore,
+  { volid, vmid, content }: Volume,
+  node?: string,
+): void {
   if (vmid === undefined || (content !== 'images' && content !== 'rootdir')) return;
-  for (const { path, text } of store.list('nodes/')) {
+  for (const { path, text } of store.list(node === undefined ? 'nodes/' : `nodes/${node}/`)) {
     if (!path.endsWith(`/${vmid}.conf`)) continue;
     const line = text.split('\n').find((configLine) => configLine.split(/[\s,]+/).includes(volid));
     if (line === undefined) continue;

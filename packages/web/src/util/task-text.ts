@@ -73,6 +73,7 @@ const texts: Readonly<Record<string, Key>> = {
   prunebackups: 'task.prunebackups',
   imgdel: 'task.imgdel',
   imgcopy: 'task.imgcopy',
+  imgrecover: 'task.imgrecover',
   imgexport: 'task.imgexport',
   imgimport: 'task.imgimport',
   upload: 'task.imgcopy',

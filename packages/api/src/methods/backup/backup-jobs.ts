@@ -164,9 +164,19 @@ export const guestsNotBackedUp = defineMethod({
       type: Enum(['qemu', 'lxc']),
       name: Optional(Type.String()),
       reason: Optional(
-        Enum(['no-job', 'job-disabled', 'backup-failed', 'disks-excluded'], {
-          description: 'What is missing (extension).',
-        }),
+        Enum(
+          [
+            'no-job',
+            'job-disabled',
+            'backup-failed',
+            'backup-missing',
+            'backup-unreadable',
+            'disks-excluded',
+          ],
+          {
+            description: 'What is missing (extension).',
+          },
+        ),
       ),
       disks: Optional(Type.Array(Type.String(), { description: 'Excluded disks (extension).' })),
     }),

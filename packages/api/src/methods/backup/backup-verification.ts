@@ -179,7 +179,7 @@ export const guestBackupStates = defineMethod({
       findings: Type.Array(
         Enum([
           ...(['no-job', 'job-disabled', 'disks-excluded', 'no-backup', 'backup-failed'] as const),
-          ...(['never-tested', 'test-failed', 'same-disk'] as const),
+          ...(['never-tested', 'test-failed', 'same-disk', 'backup-unreadable'] as const),
         ]),
         { description: 'What is missing, the most important first.' },
       ),

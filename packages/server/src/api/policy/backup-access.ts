@@ -6,9 +6,42 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { vmidsIn } from '../../backup/job-selection.ts';
 import { notBackupError, parseBackupVolume } from '../../backup/restore/source.ts';
-import type { StorageManager } from '../../storage/manager.ts';
-import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import { BackupOwners, type OwnedBackup } from '../../backup/retention/backup-owner.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { authorizeVolumeRead, noVolumeAccess } from '../../storage/volume-access.ts';
 import type { Call } from '../handler-table.ts';
+
+type BackupAccessServices = Pick<GuestServices, 'store' | 'storage'>;
+
+/**
+ * Drops the backups of earlier guests, which permissions on a reused VMID do not cover. Storage administrators and
+ * users who may back up every guest keep access to them. Volumes other than backups pass.
+ */
+export async function filterOwnBackups<Backup extends OwnedBackup>(
+  services: BackupAccessServices,
+  call: Call,
+  volumes: readonly Backup[],
+): Promise<Backup[]> {
+  if (call.can('/vms', ['VM.Backup'])) return [...volumes];
+  const owners = new BackupOwners(services, call.signal);
+  const own: Backup[] = [];
+  for (const volume of volumes) {
+    const { storage, name } = parseVolumeId(volume.volid);
+    const isExempt = !name.startsWith('backup/') || call.can(`/storage/${storage}`, ['Datastore.Allocate']);
+    if (isExempt || !(await owners.isOfEarlierGuest(volume))) own.push(volume);
+  }
+  return own;
+}
+
+/** Throws 'forbidden' if `filterOwnBackups` hides the volume. */
+export async function authorizeBackupOwner(
+  services: BackupAccessServices,
+  call: Call,
+  volume: OwnedBackup,
+): Promise<void> {
+  if ((await filterOwnBackups(services, call, [volume])).length === 0)
+    throw noVolumeAccess(parseVolumeId(volume.volid).storage);
+}
 
 /**
  * Allows storage administrators to prune. If a single guest is specified, also allows users who may back up
@@ -45,23 +78,24 @@ export function authorizeBackup(call: Call, params: Omit<ParamsOf<typeof backupR
 
 /** Throws unless the volume is an existing backup of a known guest that the caller may read. Returns that guest's VMID. */
 export async function requireReadableBackup(
-  storages: StorageManager,
+  services: BackupAccessServices,
   volume: string,
   call: Call,
 ): Promise<number> {
   const { volid, storage, vmid } = parseBackupVolume(volume);
   authorizeVolumeRead(call, { storage, content: 'backup', vmid });
-  await storages.info(volid);
+  await authorizeBackupOwner(services, call, await services.storage.info(volid));
   return vmid;
 }
 
 /** Throws unless the volume exists, the caller may read it, and it is a backup. Accepts renamed backups too. */
 export async function authorizeBackupRead(
-  storages: StorageManager,
+  services: BackupAccessServices,
   volid: string,
   call: Call,
 ): Promise<void> {
-  const volume = await storages.info(volid);
+  const volume = await services.storage.info(volid);
   authorizeVolumeRead(call, { ...volume, storage: parseVolumeId(volid).storage });
   if (volume.content !== 'backup') throw notBackupError(volid);
+  await authorizeBackupOwner(services, call, volume);
 }

@@ -119,7 +119,7 @@ function authorizeRestoredConfig(
 }
 
 /** Throws unless the backup exists and the caller may read it. */
-async function authorizeArchive({ storage }: Services, archive: string, call: Call): Promise<void> {
+async function authorizeArchive(services: Services, archive: string, call: Call): Promise<void> {
   if (archive === '-') {
     throw new RyokanError(
       'unsupported',
@@ -135,5 +135,5 @@ async function authorizeArchive({ storage }: Services, archive: string, call: Ca
       throw new RyokanError('not-found', msg('backup.noFile')`The backup '${archive}' does not exist`);
     return;
   }
-  await authorizeBackupRead(storage, archive, call);
+  await authorizeBackupRead(services, archive, call);
 }

@@ -19,7 +19,11 @@ export async function authorizeVmidUse(
   vmid: number,
 ): Promise<void> {
   const left = await leftoverVolumes(storage, vmid);
-  if (left.every((volume) => mayReadVolume(call, { storage: volume.storage, content: 'images', vmid })))
+  if (
+    left.every((volume) =>
+      mayReadVolume(call, { storage: volume.storage, content: 'images', vmid, setAside: volume.setAside }),
+    )
+  )
     return;
   throw new RyokanError(
     'exists',

@@ -7,6 +7,7 @@ import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
+import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
@@ -14,7 +15,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, backupState, updateBackupState } from '../guest-state.ts';
 import type { BackupServices } from '../services.ts';
 import type { BackupStrategy } from '../strategy.ts';
-import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
+import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from './replaced-volumes.ts';
 
 /**
  * Returns the config to store and the volumes to remove afterward. Volumes that the backup does not replace
@@ -141,4 +142,31 @@ export async function removeOldVolumes(
       );
     }
   }
+}
+
+/**
+ * Removes the replaced guest's snapshots from the volumes that stay attached. They would otherwise block new snapshots
+ * of the same name. Volumes that become unused disks keep theirs.
+ */
+export async function removeOldSnapshots(
+  services: GuestServices,
+  { driver }: BackupStrategy,
+  vmid: number,
+  { before, restored }: Replacement,
+  task: Pick<TaskContext, 'warn'>,
+): Promise<void> {
+  const attached = new Set(
+    volumesIn(driver, restored.properties).flatMap(({ volid }) => (isOwnedBy(volid, vmid) ? volid : [])),
+  );
+  for (const [snapshot, section] of Object.entries(before.snapshots))
+    for (const { volid } of volumesIn(driver, section).filter((disk) => attached.has(disk.volid))) {
+      try {
+        const { driver: storageDriver, name } = await driverOf(services, volid);
+        const { format } = await storageDriver.info(name);
+        if (!storageDriver.capabilities.snapshot.includes(format)) continue;
+        if (await hasSnapshot(services, volid, snapshot)) await storageDriver.snapshotDelete(name, snapshot);
+      } catch (error) {
+        task.warn(msg('snapshot.kept')`failed to remove the snapshot of '${volid}': ${textOf(error)}`);
+      }
+    }
 }

@@ -17,7 +17,10 @@ export async function restoreConfig(
   source: BackupSource,
   task: TaskContext,
 ): Promise<void> {
-  const { restorer } = strategyFor(source);
+  const { restorer, files } = strategyFor(source);
+  // The checksum of a container archive is at its end, and only a listing reads that far.
+  if (typeof source === 'string')
+    await files.list(services.paths.run, { backup: source, place: '', signal: task.signal });
   const text = await restorer.readConfig(source, task.signal);
   if (text === undefined) throw noConfig();
   const backup = restorer.parseConfig(text);

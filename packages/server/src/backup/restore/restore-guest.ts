@@ -8,7 +8,7 @@ import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type GuestType, readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
-import { withRestoredIdentity } from '../../guests/core/identity.ts';
+import { identityOf, isSameGuest, withRestoredIdentity } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -16,11 +16,11 @@ import { backupState, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { configToRestore, targetStorages } from './preflight.ts';
-import { keepOldVolumes, removeOldVolumes } from './replaced-guest.ts';
+import { keepOldVolumes, removeOldSnapshots, removeOldVolumes } from './replaced-guest.ts';
 import { volumesIn } from './replaced-volumes.ts';
 import { withBackup } from './source.ts';
 
-export interface RestoreRequest extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated'> {
+export interface RestoreRequest extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated' | 'identity'> {
   readonly type: GuestType;
   readonly vmid: number;
   /** Volume ID of the backup, or the path of an archive. */
@@ -77,7 +77,7 @@ export async function restoreAndCommit(
   task: TaskContext,
 ): Promise<void> {
   const restored = await strategy.restorer.restoreVolumes(services, vmid, options, task);
-  await commitRestore(services, strategy, vmid, restored, options.keepReplaced, task);
+  await commitRestore(services, strategy, vmid, restored, options, task);
 }
 
 /** Opens the backup, determines the bandwidth limit, and runs `work` with the guest lock held. */
@@ -88,32 +88,53 @@ export function withRestoreOptions(
   work: (options: RestoreOptions) => Promise<void>,
 ): Promise<void> {
   return withBackup(services.storage, archive, async (source) => {
-    const storages = targetStorages(type, await configToRestore(source, type, task.signal), options);
+    const properties = await configToRestore(source, type, task.signal);
+    const storages = targetStorages(type, properties, options);
     const limit = new RateLimit(limitFor(storages));
     if (options.changes.hookscript !== undefined) await approveScript(services, options.changes.hookscript);
-    await guestLock(services, type, vmid, task, () => work({ ...options, source, limit }));
+    await guestLock(services, type, vmid, task, () =>
+      work({ ...options, source, limit, identity: identityOf(properties) }),
+    );
   });
 }
 
 /**
  * Stores the config and the firewall rules of a restored guest. The replaced volumes are removed only after
- * the config is stored, or after `keepReplacedDays`. The caller must hold the guest lock.
+ * the config is stored, or after `keepReplaced` days. Those of a different guest are kept. The caller
+ * must hold the guest lock.
  */
 export async function commitRestore(
   services: GuestServices,
   strategy: BackupStrategy,
   vmid: number,
   { config, backedUp, readFirewall }: RestoredGuest,
-  keepReplacedDays: number | undefined,
+  {
+    keepReplaced,
+    allowsIdentityMismatch = false,
+    identity,
+  }: Pick<RestoreOptions, 'keepReplaced' | 'allowsIdentityMismatch' | 'identity'>,
   task: TaskContext,
 ): Promise<void> {
   const { store, settings } = services;
   // Reading can fail, so it must happen before the present guest is replaced.
   const firewall = await readFirewall();
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
-  const replacement = { before: present.file, restored: config, backedUp };
-  const { kept, old } = await keepOldVolumes(services, strategy, vmid, replacement, keepReplacedDays, task);
-  const properties = withRestoredIdentity(store, present.file.properties, kept.properties);
+  const isOtherGuest =
+    !allowsIdentityMismatch && !(identity && isSameGuest(identity, identityOf(present.file.properties)));
+  if (isOtherGuest && volumesIn(strategy.driver, present.file.properties).length > 0)
+    task.log(
+      msg(
+        'backup.otherGuestReplaced',
+      )`the backup belongs to another guest, so the present disks are kept. --allow-identity-mismatch would remove them`,
+    );
+  const replacement = { before: present.file, restored: config, backedUp: isOtherGuest ? {} : backedUp };
+  const { kept, old } = await keepOldVolumes(services, strategy, vmid, replacement, keepReplaced, task);
+  const properties = withRestoredIdentity(
+    store,
+    present.file.properties,
+    kept.properties,
+    allowsIdentityMismatch,
+  );
   await writeGuest(store, present, { ...kept, properties }, task.user);
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
@@ -121,4 +142,5 @@ export async function commitRestore(
   task.keep();
   if (backupState(store, vmid).liveRestore) await updateBackupState(store, vmid, { liveRestore: undefined });
   await removeOldVolumes(services, old, task);
+  if (!isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }

@@ -23,7 +23,7 @@ export async function commitTemporaryGuest(
   restored: RestoredGuest,
   task: TaskContext,
 ): Promise<void> {
-  await commitRestore(services, strategy, vmid, restored, undefined, task);
+  await commitRestore(services, strategy, vmid, restored, {}, task);
   task.undo(dropGuestUndo, { vmid });
 }
 

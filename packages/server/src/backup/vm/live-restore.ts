@@ -90,7 +90,7 @@ export async function restoreLive(
     const { source, limit } = options;
     if (typeof source === 'string') return restoreAndCommit(services, vmStrategy, vmid, options, task);
     return withOverlays(services, vmid, { ...options, source }, task, async (restored, disks) => {
-      await commitRestore(services, vmStrategy, vmid, restored, undefined, task);
+      await commitRestore(services, vmStrategy, vmid, restored, {}, task);
       const volumes = disks.map(({ volid }) => volid);
       await updateBackupState(services.store, vmid, {
         liveRestore: { archive, digest: disksDigest(source), volumes },

@@ -30,6 +30,10 @@ export function identityOf(properties: ConfigProperties): GuestIdentity {
   return { uid: uidOf(properties), fingerprint: JSON.stringify([memberOf(meta, 'ctime'), distinctive]) };
 }
 
+/** Compares the uids, or the fingerprints if one of the two has no uid. */
+export const isSameGuest = (a: GuestIdentity, b: GuestIdentity): boolean =>
+  a.uid !== undefined && b.uid !== undefined ? a.uid === b.uid : a.fingerprint === b.fingerprint;
+
 /** Sets members of `meta`, or removes those that are undefined. */
 function withMeta(
   { meta, ...properties }: ConfigProperties,
@@ -76,18 +80,21 @@ export const withUid = (store: ConfigStore, properties: ConfigProperties): Confi
   uidOf(properties) === undefined ? assignUid(store, properties) : properties;
 
 /**
- * Returns the config of a restored guest. A guest that is replaced by its own backup keeps its uid. Otherwise the
- * backup's uid is used, unless another guest has it, so that retention does not prune the replaced guest's backups.
+ * Returns the config of a restored guest. A guest that is replaced by its own backup keeps its uid, as does any
+ * guest with `keepsUid`. Otherwise the backup's uid is used, unless another guest has it, so that retention
+ * does not prune the replaced guest's backups.
  */
 export function withRestoredIdentity(
   store: ConfigStore,
   current: ConfigProperties,
   restored: ConfigProperties,
+  keepsUid = false,
 ): ConfigProperties {
   const present = identityOf(current);
-  const { uid, fingerprint } = identityOf(restored);
-  const isSameGuest = uid === undefined ? fingerprint === present.fingerprint : uid === present.uid;
-  if (present.uid !== undefined && isSameGuest) return withUidOf(current, restored);
+  const backup = identityOf(restored);
+  const { uid } = backup;
+  if (present.uid !== undefined && (keepsUid || isSameGuest(present, backup)))
+    return withUidOf(current, restored);
   return assignUid(store, restored, uid !== undefined && isUidFree(store, uid) ? uid : undefined);
 }
 
@@ -99,3 +106,7 @@ export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity
   const owner = guestOwner(store, vmid);
   return owner && identityOf(salvageGuest(store, owner.type, owner.node, vmid).file.properties);
 }
+
+/** Returns true if any guest in the cluster has a uid. */
+export const anyGuestHasUid = (store: ConfigStore): boolean =>
+  [...usedVmids(store)].some((vmid) => currentIdentity(store, vmid)?.uid !== undefined);

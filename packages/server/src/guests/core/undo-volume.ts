@@ -62,7 +62,7 @@ export function assertNotMoved({ store, settings }: GuestServices, vmid: number)
     throw new UndoSkipped(msg('task.guestMoved')`guest ${vmid} is now on node '${node}'`);
 }
 
-/** Returns the reason to keep the volume if a guest refers to it. */
+/** Returns the reason to keep a volume that the config of a guest refers to, or may refer to. */
 export function findReference(
   { store, settings }: GuestServices,
   volid: string,

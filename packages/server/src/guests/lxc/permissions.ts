@@ -8,6 +8,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import { authorizeSetAsideUse } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -114,6 +115,7 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
   }
   const request = newVolumeRequest(value);
   if (request) return caller.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
+  authorizeSetAsideUse(caller, value.volume);
   const storage = value.volume.slice(0, value.volume.indexOf(':'));
   if (storage !== '')
     caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);

@@ -17,7 +17,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
-import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import { authorizeSetAsideUse, authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -208,6 +208,7 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
   if (!refersToVolume(drive)) return;
   const { storage, name } = parseVolumeId(drive.file);
   caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  authorizeSetAsideUse(caller, drive.file);
   // A LUN is not owned by any guest and could contain anything, including the volume group of another
   // storage.
   if (tryParseVolumeName(name)?.kind === 'lun') authorizeVolumeRead(caller, { storage, content: 'images' });
@@ -216,6 +217,7 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
 /** Requires read access to a source volume, because a copy exposes all of its contents. */
 function authorizeSourceVolume(caller: Caller, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
+  authorizeSetAsideUse(caller, volid);
   const volume = parseVolumeName(name);
   const content = volume.kind === 'image' ? 'images' : volume.content;
   authorizeVolumeRead(caller, {

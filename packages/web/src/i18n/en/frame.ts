@@ -77,6 +77,7 @@ export const frame = {
   'task.dircreate': '{{id}} – Create file system',
   'task.dirremove': '{{id}} – Remove file system',
   'task.diskinit': '{{id}} – Initialize disk',
+  'task.imgrecover': '{{id}} – Add set-aside volume',
   'task.lvmcreate': '{{id}} – Create volume group',
   'task.lvmremove': '{{id}} – Remove volume group',
   'task.lvmthincreate': '{{id}} – Create thin pool',

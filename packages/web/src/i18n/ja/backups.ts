@@ -51,6 +51,9 @@ export const backups = {
   'backup.submit': 'バックアップ',
   'backup.title': '{{name}} をバックアップ',
   'backup.unprotect': '保護を解除',
+  'backup.volumeSize': '{{key}} のサイズ (GiB)',
+  'backup.volumeSizeHelp':
+    '既定値はバックアップと同じ {{size}} GiB です。ファイルが収まらない場合は大きな値を入力してください。',
   'backupJob.add': 'バックアップジョブを追加',
   'backupJob.all': 'すべてのゲスト',
   'backupJob.allBut': '{{ids}} 以外のすべて',
@@ -86,6 +89,7 @@ export const backups = {
   'backupJob.some': '選択したゲスト',
   'backupJob.submit': '追加',
   'backupJob.unknown': '次の VMID のゲストはありません: {{ids}}',
+  'coverage.unreadable': 'バックアップを読み取れません',
   'notification.add': 'メールサーバを追加',
   'notification.disabled': '無効',
   'notification.editTitle': '{{name}} を編集',

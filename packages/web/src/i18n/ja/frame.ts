@@ -77,6 +77,7 @@ export const frame = {
   'task.dircreate': '{{id}} – ファイルシステムの作成',
   'task.dirremove': '{{id}} – ファイルシステムの削除',
   'task.diskinit': '{{id}} – ディスクの初期化',
+  'task.imgrecover': '{{id}} – 退避済みボリュームの追加',
   'task.lvmcreate': '{{id}} – ボリュームグループの作成',
   'task.lvmremove': '{{id}} – ボリュームグループの削除',
   'task.lvmthincreate': '{{id}} – シンプールの作成',

@@ -10,7 +10,7 @@ import { useFormat } from '../../util/use-format.ts';
 export default function RemoveVolumeDialog(props: {
   node: string;
   storage: string;
-  volume: Volume;
+  volume: Pick<Volume, 'volid' | 'size' | 'vmid'>;
   onClose: () => void;
 }) {
   const t = useT();

@@ -16,6 +16,8 @@ import { contentTypes, storageTabs } from './tabs.ts';
 
 const ObjectPermissions = lazyPage('rights', () => import('../permissions/object-permissions.tsx'));
 
+const SetAsideVolumes = lazy(() => import('./set-aside.tsx'));
+
 const StorageActions = lazy(() => import('../datacenter/storage/storage-actions.tsx'));
 
 /** Menu for editing or removing the datacenter-level definition of the storage. */
@@ -63,6 +65,10 @@ export default function StoragePage() {
     >
       {tab === 'permissions' ? (
         <ObjectPermissions path={`/storage/${storage}`} />
+      ) : tab === 'set-aside' ? (
+        <Suspense fallback={<Loading />}>
+          <SetAsideVolumes node={node} storage={storage} />
+        </Suspense>
       ) : content ? (
         <StorageContent key={content.type} node={node} storage={storage} content={content.type} />
       ) : (

@@ -36,7 +36,19 @@ it('reports guests with no job, a disabled job, a failed backup or excluded disk
   await updateBackupState(store, 102, { backup: { time: 1, problem: 'the storage is full' } });
   const table = new HandlerTable();
   const guests = { all: () => vmids.map((vmid) => ({ vmid, type: 'qemu', node: 'pve1' })) };
-  backupJobHandlers(table, { store, guests, paths: {} } as unknown as DaemonServices);
+  let backups: object[] = [
+    { volid: 'local:backup/a', vmid: 100, size: 1 },
+    { volid: 'local:backup/b', vmid: 101, size: 1 },
+  ];
+  const storage = { list: async () => backups };
+  const paths = { root: '/data', storage: '/data/storage' };
+  backupJobHandlers(table, {
+    store,
+    guests,
+    paths,
+    storage,
+    settings: { node: 'pve1' },
+  } as unknown as DaemonServices);
   const callHandler = async (id: string) => {
     const entry = table.get(id);
     if (entry?.kind !== 'call') throw new Error(`${id} has no handler`);
@@ -55,5 +67,13 @@ it('reports guests with no job, a disabled job, a failed backup or excluded disk
     ['backup-failed'],
     ['no-backup', 'job-disabled'],
     ['no-backup', 'no-job'],
+  ]);
+  backups = [{ volid: 'local:backup/b', vmid: 101, size: 1, unreadable: 'EIO' }];
+  expect(await callHandler(guestsNotBackedUp.id)).toMatchObject([
+    { vmid: 100, reason: 'backup-missing' },
+    { vmid: 101, reason: 'backup-unreadable' },
+    {},
+    {},
+    {},
   ]);
 });

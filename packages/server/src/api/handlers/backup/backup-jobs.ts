@@ -24,11 +24,11 @@ import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { coverageGaps, coveredDisks, findingsOf } from '../../../backup/coverage.ts';
-import { backupState } from '../../../backup/guest-state.ts';
 import { selectionIn, selectionOf } from '../../../backup/job-selection.ts';
 import { createBackupJob, type JobSettings, jobSectionType, updateBackupJob } from '../../../backup/jobs.ts';
 import { createRecoveryKey, knownKey } from '../../../backup/node-config/node-copy.ts';
 import { backupSettings } from '../../../backup/options.ts';
+import { BackupInventory } from '../../../backup/retention/backup-inventory.ts';
 import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
 import {
   type Section,
@@ -77,7 +77,9 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
   coverageHandlers(table, services);
 }
 
-function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonServices): void {
+function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store, guests, paths } = services;
+  const inventory = new BackupInventory(services);
   const visibleGuests = (call: Call) => {
     const config = readUserConfig(store);
     return [...guests.all()]
@@ -105,23 +107,31 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
     const picture = await readFile(screenshotPath(paths.root, vmid)).catch(() => undefined);
     return picture ? { screenshot: picture.toString('base64') } : {};
   });
-  table.on(guestBackupStates, (_params, call) => {
+  const coverage = async (call: Call) => {
     const visible = visibleGuests(call);
-    const gaps = new Map(coverageGaps(store, visible).map(({ vmid, reason }) => [vmid, reason]));
+    const states = await inventory.statesOf(
+      visible.map(({ vmid }) => vmid),
+      call.signal,
+    );
+    return { visible, states, gaps: coverageGaps(store, visible, states) };
+  };
+  table.on(guestBackupStates, async (_params, call) => {
+    const { visible, states, gaps } = await coverage(call);
+    const reasons = new Map(gaps.map(({ vmid, reason }) => [vmid, reason]));
     return visible.map(({ vmid, type, node, name }) => {
-      const state = backupState(store, vmid);
+      const state = states.get(vmid) ?? {};
       return {
         vmid,
         type,
         node,
-        findings: findingsOf(state, gaps.get(vmid)),
+        findings: findingsOf(state, reasons.get(vmid)),
         ...(name === undefined ? {} : { name }),
         ...(state.backup ? { 'last-backup': state.backup } : {}),
         ...(state.test ? { 'last-test': state.test } : {}),
       };
     });
   });
-  table.on(guestsNotBackedUp, (_params, call) => coverageGaps(store, visibleGuests(call)));
+  table.on(guestsNotBackedUp, async (_params, call) => (await coverage(call)).gaps);
 }
 
 /**

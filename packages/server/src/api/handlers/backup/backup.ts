@@ -45,7 +45,13 @@ import { assertBelowProtectedBackupLimit } from '../../../storage/protection-lim
 import { authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { authorizeBackup, authorizePrune, requireReadableBackup } from '../../policy/backup-access.ts';
+import {
+  authorizeBackup,
+  authorizeBackupOwner,
+  authorizePrune,
+  filterOwnBackups,
+  requireReadableBackup,
+} from '../../policy/backup-access.ts';
 import { authorizeBootTest, authorizeBootTestsOfRun, checkRestore } from '../../policy/restore-access.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
@@ -98,7 +104,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     // volume exists.
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
     authorizeVolumeRead(call, { storage: name, content, ...owner });
-    await storage.info(volid);
+    await authorizeBackupOwner(services, call, await storage.info(volid));
     if (content !== 'backup') throw notBackupError(volume);
     const config = await withBackup(storage, volid, (source) =>
       strategyFor(source).restorer.readConfig(source, call.signal),
@@ -114,7 +120,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         );
       if (targetStorage !== undefined)
         call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
-      const vmid = await requireReadableBackup(storage, volume, call);
+      const vmid = await requireReadableBackup(services, volume, call);
       call.authorize(`/vms/${vmid}`, ['VM.Backup']);
       await authorizeBootTest(services, volume, targetStorage, call);
       if (onScreen !== undefined) await assertTesseractInstalled();
@@ -133,7 +139,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(backupVerify, {
     async check({ volume }, call) {
-      await requireReadableBackup(storage, volume, call);
+      await requireReadableBackup(services, volume, call);
       if (isDeduplicated(volume)) return;
       throw new RyokanError(
         'unsupported',
@@ -198,13 +204,15 @@ function pruneHandlers(table: HandlerTable, { storage, store }: Services): void 
         ...(owner === undefined ? {} : { vmid: owner }),
       }),
     );
-    return visible.map(({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
-      volid,
-      ctime,
-      mark,
-      type: kind,
-      ...(owner === undefined ? {} : { vmid: owner }),
-    }));
+    return (await filterOwnBackups({ storage, store }, call, visible)).map(
+      ({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
+        volid,
+        ctime,
+        mark,
+        type: kind,
+        ...(owner === undefined ? {} : { vmid: owner }),
+      }),
+    );
   });
   table.onTask(pruneMethod, {
     check({ storage: name, vmid, ...params }, call) {

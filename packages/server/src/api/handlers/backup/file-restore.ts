@@ -3,7 +3,7 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { listBackupPath, saveBackupPath } from '../../../backup/files/backup-files.ts';
 import { notBackupError, withBackup } from '../../../backup/restore/source.ts';
 import type { BackupEntry, PathInBackup } from '../../../backup/strategy.ts';
@@ -13,6 +13,7 @@ import { decodeName, displayName, encodeName } from '../../../util/file-name.ts'
 import type { DaemonServices } from '../../daemon-services.ts';
 import { FileReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { authorizeBackupOwner } from '../../policy/backup-access.ts';
 
 const entryTypeCodes = { disk: 'v', folder: 'd', file: 'f', link: 'l', other: 'f' } as const satisfies Record<
   BackupEntry['type'],
@@ -24,13 +25,14 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
   table.on(fileRestoreList, async (params, call) => {
     const place = decoded(params.filepath);
     const entries = await inBackup(params, call, (location) => listBackupPath(paths, location));
-    return entries.map(({ name, type, size, time }) => ({
+    return entries.map(({ name, type, size, time, warning }) => ({
       filepath: encoded(place === '' ? name : `${place}/${name}`),
       text: displayName(name),
       type: entryTypeCodes[type],
       leaf: type !== 'disk' && type !== 'folder',
       size,
       ...(time === undefined ? {} : { mtime: time }),
+      ...(warning === undefined ? {} : withTexts({ warning })),
     }));
   });
   table.on(fileRestoreDownload, async ({ tar = false, ...params }, call) => {
@@ -50,7 +52,7 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
     if (file.kind !== 'file' || file.content !== 'backup') throw notBackupError(volid);
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
     authorizeVolumeRead(call, { storage, content: 'backup', ...owner });
-    await manager.info(volid);
+    await authorizeBackupOwner(services, call, await manager.info(volid));
     const place = decoded(params.filepath);
     return withBackup(manager, volid, (backup) => work({ backup, place, signal: call.signal }));
   }

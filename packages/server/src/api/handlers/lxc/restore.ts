@@ -77,6 +77,7 @@ export function runContainerRestore(
     unique: params.unique === true,
     changes: overridesOf(params).set,
     keepReplaced: params['keep-replaced'],
+    allowsIdentityMismatch: params['allow-identity-mismatch'],
     ignoresErrors: params['ignore-unpack-errors'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };

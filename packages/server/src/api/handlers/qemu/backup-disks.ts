@@ -21,7 +21,7 @@ export function backupDiskHandlers(table: HandlerTable, services: Services): voi
   table.onTask(backupRestoreDisk, {
     async check({ volume, vmid, disk, 'target-storage': wanted }, call) {
       if (wanted !== undefined) call.authorize(`/storage/${wanted}`, ['Datastore.AllocateSpace']);
-      await authorizeBackupRead(storage, volume, call);
+      await authorizeBackupRead(services, volume, call);
       loadLocalGuest(services, 'qemu', vmid);
       if (!isVmBackup(volume))
         throw new RyokanError(
@@ -47,7 +47,7 @@ export function backupDiskHandlers(table: HandlerTable, services: Services): voi
   });
   table.onTask(backupUnpackDisk, {
     async check({ volume }, call) {
-      await requireReadableBackup(storage, volume, call);
+      await requireReadableBackup(services, volume, call);
       if (isVmBackup(volume) && !isDeduplicated(volume)) return;
       throw new RyokanError(
         'parameter',

@@ -32,7 +32,7 @@ export async function checkVmRestore(
   if (params['live-restore'] && canResumeLiveRestore(services, params.vmid, params.archive)) {
     call.authorize(`/vms/${params.vmid}`, ['VM.Allocate', 'VM.Backup'], true);
     authorizePoolUse(services, call, params.pool);
-    await authorizeBackupRead(services.storage, params.archive, call);
+    await authorizeBackupRead(services, params.archive, call);
     skipInDryRun(`resumes the live restore of '${params.archive}'`);
     return [];
   }
@@ -49,6 +49,7 @@ export function runVmRestore(services: Services, params: RestoreParams, task: Ta
     unique: params.unique === true,
     changes: parseVmConfigChange(params).set,
     keepReplaced: params['keep-replaced'],
+    allowsIdentityMismatch: params['allow-identity-mismatch'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };
   return params['live-restore']

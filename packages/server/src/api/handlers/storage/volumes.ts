@@ -1,4 +1,5 @@
 /** Handlers that list, change, copy and remove volumes, and for uploads and downloads. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -22,6 +23,7 @@ import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts'
 import type { Volume } from '../../../storage/manager.ts';
 import { createOrphanFilter } from '../../../storage/orphans.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
+import { isShared } from '../../../storage/storage-config.ts';
 import { checkCopyToNode, copyToNode } from '../../../storage/streams/node-copy.ts';
 import { queryUrl } from '../../../storage/uploads/download.ts';
 import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
@@ -37,13 +39,16 @@ import { allocateVolume, assertVolumeUnused, volumeIdOf } from '../../../storage
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { authorizeBackupOwner, filterOwnBackups } from '../../policy/backup-access.ts';
 import { authorizeSnippetChange } from '../../policy/snippet-access.ts';
 import { urlReach } from '../../policy/url-policy.ts';
+import { setAsideHandlers } from './set-aside.ts';
 
 export function volumeHandlers(table: HandlerTable, services: Services): void {
   contentHandlers(table, services);
   removalHandlers(table, services);
   incomingHandlers(table, services);
+  setAsideHandlers(table, services);
 }
 
 function contentHandlers(table: HandlerTable, services: Services): void {
@@ -58,13 +63,14 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     // volumes.
     const visibility = new Map<string, boolean>();
     const isVisible = (volume: Volume) => {
-      const key = `${volume.content} ${volume.vmid}`;
+      const key = `${volume.content} ${volume.vmid} ${volume.setAside !== undefined}`;
       const known = visibility.get(key) ?? mayReadVolume(call, { ...volume, storage });
       visibility.set(key, known);
       return known;
     };
     const isOrphan = createOrphanFilter(services, storage);
-    return (seesAll ? volumes : volumes.filter(isVisible)).map((volume) => {
+    const visible = seesAll ? volumes : await filterOwnBackups(services, call, volumes.filter(isVisible));
+    return visible.map((volume) => {
       const shown = showVolume(volume);
       if (isOrphan(volume)) shown.orphaned = 1;
       return shown;
@@ -86,6 +92,7 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
     authorizeVolumeRead(call, { ...volume, storage });
+    await authorizeBackupOwner(services, call, volume);
     const { size, used, format, notes } = volume;
     const { localPath } = (await manager.driver(storage)).capabilities;
     return {
@@ -103,6 +110,7 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
     authorizeVolumeChange(call, { ...volume, storage });
+    await authorizeBackupOwner(services, call, volume);
     if (params.protected && !volume.protected && volume.vmid !== undefined) {
       const manages = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
       await assertBelowProtectedBackupLimit(manager, storage, [volume.vmid], manages);
@@ -157,6 +165,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
     authorizeVolumeChange(call, { ...volume, storage });
+    await authorizeBackupOwner(services, call, volume);
     if (volume.content === 'snippets') await authorizeSnippetChange(services, call, volid);
     if (volume.protected) {
       throw new RyokanError(
@@ -164,7 +173,9 @@ function removalHandlers(table: HandlerTable, services: Services): void {
         msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
       );
     }
-    assertVolumeUnused(store, volume);
+    // A guest on another node has its own volume of that name, unless the storage is shared.
+    const isLocalOnly = volume.setAside !== undefined && !isShared(manager.config(storage));
+    assertVolumeUnused(store, volume, isLocalOnly ? services.settings.node : undefined);
   };
   const remove = async (volid: string, task: TaskContext) => {
     await manager.remove(volid, 'requested');

@@ -12,7 +12,10 @@ export class LostAttributes {
 
   /** Returns true if the line of tar's error output reports such an attribute. */
   take(line: string): boolean {
-    const problem = /: (Cannot set (?:'.*' extended attribute|POSIX ACLs) .*)/.exec(line)?.[1];
+    const problem =
+      /: (Cannot set (?:'.*' extended attribute|POSIX ACLs) .*)/.exec(line)?.[1] ??
+      // tar drops an ACL that names a user or group unknown to the sandbox.
+      (line.includes(': Cannot acl_from_text') ? line.replace(/^\S*tar: /, '') : undefined);
     if (problem === undefined) return false;
     if (this.count++ === 0) this.first = problem.slice(0, 300);
     return true;

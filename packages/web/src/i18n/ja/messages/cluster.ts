@@ -1,6 +1,8 @@
 /** Japanese messages about the cluster and its configuration. */
 export const cluster = {
   'cluster.alreadyMember': 'このノードはすでにクラスタに参加しています。',
+  'cluster.applicantTooOld':
+    'ノード「{0}」のバージョンは古く、このクラスタのゲストを起動できません。アップグレードしてから、もう一度参加させてください。',
   'cluster.badJoinToken':
     '参加トークンが正しくないか、有効期限が切れています。クラスタのノードで pvecm token を実行し、新しいトークンを発行してください。',
   'cluster.badPass': 'ほかのノードからのリクエストが認証されていません。',

@@ -122,8 +122,12 @@ export const storage = {
   'storage.notMultipart': 'ファイルは multipart/form-data としてアップロードしてください。',
   'storage.notOnNode': 'ストレージ「{0}」はノード「{1}」では使用できません。',
   'storage.notRegularFile': '受信したファイルは通常のファイルではありません。',
+  'storage.notSetAside':
+    'ボリューム「{0}」は退避されていません。ゲストまたは実行中のタスクが使用している可能性があります。',
   'storage.nulCharacter': 'テキストに NUL 文字は使用できません。',
   'storage.onlyBackups': 'ストレージ「{0}」でメモと保護を設定できるのは、バックアップだけです。',
+  'storage.orphanReason':
+    '使用しているゲストがありません。途中で停止したタスクや失われた設定によって残ることがあります',
   'storage.otherMount':
     'ストレージ「{0}」はオフラインです。{2} には「{3}」ではなく「{1}」がマウントされています。',
   'storage.outsideMount': 'ストレージのパスは「{0}」の下にしてください。',
@@ -131,6 +135,9 @@ export const storage = {
   'storage.protectedLimit':
     'ストレージ「{1}」では、保護できるバックアップはゲストごとに {0} 個までです。先に、ゲスト {2} の古いバックアップの保護を解除してください。',
   'storage.protected': 'ボリューム「{0}」は保護されています。先に保護を解除してください。',
+  'storage.recoverOtherType':
+    'ボリューム「{0}」は、{1} {2} とは種類の異なるゲストのものです。別のゲストを選択してください。',
+  'storage.recovered': '「{0}」を未使用ディスクとして {1} {2} に追加しました',
   'storage.requiredOption': '必須オプション「{0}」は削除できません。',
   'storage.resized': '{0} の新しいサイズ: {1}',
   'storage.sameSize': '{0} はすでにこのサイズです',

@@ -14,6 +14,7 @@ type Finding = BackupState['findings'][number];
 const findings = {
   'no-backup': { words: 'coverage.noBackup', tone: 'bad' },
   'backup-failed': { words: 'coverage.backupFailed', tone: 'bad' },
+  'backup-unreadable': { words: 'coverage.unreadable', tone: 'bad' },
   'no-job': { words: 'coverage.noJob', tone: 'warn' },
   'job-disabled': { words: 'coverage.jobDisabled', tone: 'warn' },
   'disks-excluded': { words: 'coverage.disksExcluded', tone: 'warn' },

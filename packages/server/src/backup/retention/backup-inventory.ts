@@ -1,0 +1,137 @@
+/** Finds the newest usable backup of each guest on the storages of all nodes, for the coverage report. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { callNode } from '../../cluster/rpc/node-calls.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readStorageConfig } from '../../storage/relative-paths.ts';
+import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
+import { type BackupState, backupState } from '../guest-state.ts';
+import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
+
+export interface CheckedBackupState extends BackupState {
+  /** Why there is no `backup` although the guest has had one or may have one. */
+  readonly lack?: 'backup-missing' | 'backup-unreadable';
+}
+
+interface ListedBackup extends OwnedBackup {
+  readonly isUsable: boolean;
+  readonly isRemote: boolean;
+}
+
+/** The backups of one storage by VMID. Undefined if the storage could not be listed. */
+type Listing = ReadonlyMap<number | undefined, readonly ListedBackup[]> | undefined;
+
+const listTimeoutMs = 5000;
+/** A listing that took at least this long is reused for `reuseFactor` times as long, to bound the load of polling. */
+const slowListingMs = 1000;
+const reuseFactor = 30;
+
+export class BackupInventory {
+  private readonly listings = new Map<string, { readonly listing: Promise<Listing>; expires: number }>();
+
+  constructor(private readonly services: GuestServices) {}
+
+  /** Returns the recorded state of each guest, corrected by the backups that exist. */
+  async statesOf(vmids: readonly number[], signal: AbortSignal): Promise<Map<number, CheckedBackupState>> {
+    const places = await Promise.all(
+      this.places().map(async ({ node, storage }) => ({
+        storage,
+        listing: await Promise.race([
+          this.listing(node, storage),
+          sleep(listTimeoutMs, undefined, { ref: false }),
+        ]),
+      })),
+    );
+    const owners = new BackupOwners(this.services, signal);
+    const states = new Map<number, CheckedBackupState>();
+    for (const vmid of vmids) {
+      const { backup: recorded, sameDisk, ...rest } = backupState(this.services.store, vmid);
+      const backups = places.flatMap(({ listing }) => listing?.get(vmid) ?? []);
+      const usable = backups
+        .filter(({ isUsable }) => isUsable)
+        .sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
+      if (
+        recorded &&
+        (recorded.problem !== undefined || usable.some(({ volid }) => volid === recorded.volume))
+      ) {
+        states.set(vmid, { ...rest, backup: recorded, sameDisk: sameDisk === true });
+        continue;
+      }
+      const recordedStorage = recorded?.volume && parseVolumeId(recorded.volume).storage;
+      const isUnreadable =
+        usable.length < backups.length ||
+        places.some(({ storage, listing }) => storage === recordedStorage && !listing);
+      const lack = isUnreadable ? 'backup-unreadable' : recorded && 'backup-missing';
+      states.set(vmid, lack ? { ...rest, lack } : rest);
+      for (const backup of usable) {
+        if (await owners.isOfEarlierGuest(backup, backup.isRemote)) continue;
+        const isOnSameDisk = sameDisk === true && parseVolumeId(backup.volid).storage === recordedStorage;
+        states.set(vmid, {
+          ...rest,
+          backup: { time: backup.ctime ?? 0, volume: backup.volid },
+          sameDisk: isOnSameDisk,
+        });
+        break;
+      }
+    }
+    return states;
+  }
+
+  /** Returns each enabled backup storage once if it is shared, and otherwise once per node. */
+  private places(): { node: string; storage: string }[] {
+    const { store, paths, settings } = this.services;
+    const nodes = [...new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})])];
+    return readStorageConfig(store, paths)
+      .storages.filter(
+        (config) => !isOn(config.properties.disable) && contentOf(config, ['backup']).includes('backup'),
+      )
+      .flatMap((config) =>
+        nodes
+          .filter((node) => isForNode(config, node))
+          .slice(0, isShared(config) ? 1 : undefined)
+          .map((node) => ({ node, storage: config.storage })),
+      );
+  }
+
+  private listing(node: string, storage: string): Promise<Listing> {
+    const key = `${node}/${storage}`;
+    const cached = this.listings.get(key);
+    if (cached && cached.expires > performance.now()) return cached.listing;
+    const start = performance.now();
+    const listing = this.list(node, storage).then(groupByVmid, () => undefined);
+    const entry = { listing, expires: Number.POSITIVE_INFINITY };
+    this.listings.set(key, entry);
+    void listing.then((result) => {
+      const elapsedMs = performance.now() - start;
+      entry.expires = result && elapsedMs >= slowListingMs ? start + elapsedMs * reuseFactor : 0;
+    });
+    return listing;
+  }
+
+  private async list(node: string, storage: string): Promise<ListedBackup[]> {
+    const { services } = this;
+    if (node === services.settings.node)
+      return (await services.storage.list(storage, { content: 'backup' })).map((volume) => ({
+        ...volume,
+        isUsable: isUsable(volume, volume.verified),
+        isRemote: false,
+      }));
+    const path = `/nodes/${node}/storage/${storage}/content?content=backup`;
+    const rows = await callNode<ResultOf<typeof volumeList>>(services, node, { method: 'GET', path });
+    return rows.map((row) => ({ ...row, isUsable: isUsable(row, row.verification?.state), isRemote: true }));
+  }
+}
+
+const isUsable = (
+  backup: { size: number; unreadable?: string | undefined },
+  verified: string | undefined,
+): boolean => backup.size > 0 && backup.unreadable === undefined && verified !== 'failed';
+
+function groupByVmid(backups: readonly ListedBackup[]): Listing {
+  const groups = new Map<number | undefined, ListedBackup[]>();
+  for (const backup of backups) groups.set(backup.vmid, [...(groups.get(backup.vmid) ?? []), backup]);
+  return groups;
+}

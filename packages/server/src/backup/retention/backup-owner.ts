@@ -1,0 +1,74 @@
+/** Decides whether a backup belongs to the guest that has its VMID now, or to an earlier one. */
+import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { claimPath, guestOwner } from '../../guests/core/guest-store.ts';
+import { currentIdentity, type GuestIdentity, isSameGuest } from '../../guests/core/identity.ts';
+import type { Volume } from '../../storage/manager.ts';
+import { readBackupIdentity } from './backup-identity.ts';
+
+export type OwnedBackup = Pick<Volume, 'volid' | 'vmid' | 'ctime'> & { readonly size?: number };
+
+/** A backup's time is moved ahead of that of the previous backup, so it can be a little later than the truth. */
+const timeMarginMs = 60_000;
+const maxClaimChanges = 100;
+const maxCachedIdentities = 5000;
+
+/** Identities that have been read, because reading one from an archive starts a program. */
+const identities = new Map<string, GuestIdentity | undefined>();
+
+/** Answers for the backups of one request. It remembers since when each guest has had its VMID. */
+export class BackupOwners {
+  private readonly claims = new Map<number, Promise<number>>();
+
+  constructor(
+    private readonly services: Pick<GuestServices, 'store' | 'storage'>,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /**
+   * Returns true if the VMID is in use, and the backup is not known to belong to that guest. Set `isRemote` for a
+   * backup on another node, whose config cannot be read.
+   */
+  async isOfEarlierGuest(backup: OwnedBackup, isRemote = false): Promise<boolean> {
+    const { store } = this.services;
+    const { volid, vmid, ctime = 0 } = backup;
+    const present = vmid === undefined ? undefined : currentIdentity(store, vmid);
+    if (vmid === undefined || !present) return false;
+    if (isVmBackup(volid) !== (guestOwner(store, vmid)?.type === 'qemu')) return true;
+    const sinceClaimMs = ctime * 1000 - (await this.claimTime(vmid));
+    if (sinceClaimMs > timeMarginMs && ctime * 1000 <= Date.now()) return false;
+    try {
+      if (isRemote) return sinceClaimMs < 0;
+      const identity = await this.identityOf(backup);
+      // A file that is not an archive holds no data of another guest.
+      return identity !== undefined && !isSameGuest(identity, present);
+    } catch {
+      this.signal.throwIfAborted();
+      return sinceClaimMs < 0;
+    }
+  }
+
+  private async identityOf({ volid, ctime, size }: OwnedBackup): Promise<GuestIdentity | undefined> {
+    const key = JSON.stringify([volid, ctime, size]);
+    if (size !== undefined && identities.has(key)) return identities.get(key);
+    const identity = await readBackupIdentity(this.services.storage, volid, this.signal);
+    if (identities.size >= maxCachedIdentities) identities.clear();
+    identities.set(key, identity);
+    return identity;
+  }
+
+  /** Returns the earliest time in ms since which the VMID is known to have been in use without a break. */
+  private claimTime(vmid: number): Promise<number> {
+    const time =
+      this.claims.get(vmid) ??
+      this.services.store.history(claimPath(vmid), maxClaimChanges).then(
+        (changes) => {
+          const removal = changes.findIndex(({ text }) => text === null);
+          return (removal < 0 ? changes : changes.slice(0, removal)).at(-1)?.time ?? Date.now();
+        },
+        () => Date.now(),
+      );
+    this.claims.set(vmid, time);
+    return time;
+  }
+}
