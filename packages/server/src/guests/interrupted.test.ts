@@ -112,7 +112,7 @@ describe('guest removal', () => {
     const { storage } = services;
     const original = storage.remove.bind(storage);
     storage.remove = (volid, ground) =>
-      volid === volumes[2] ? Promise.reject(new Error('the storage is offline')) : original(volid);
+      volid === volumes[2] ? Promise.reject(new Error('the storage is offline')) : original(volid, ground);
     await expect(remove()).rejects.toThrow('offline');
     await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
     expect(Object.keys(config())).toEqual(['scsi2']);

@@ -9,6 +9,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { statfs } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
 import { type Readable, Transform, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -16,6 +17,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
 import { allAttributeOptions } from '../../../host/tar-attributes.ts';
 import type { FillOptions } from '../../core/copy/volume-copy.ts';
+import { LostAttributes } from '../template/attributes.ts';
 
 export interface TreeCopy {
   /** PID of a process whose mount namespace contains both directories. */
@@ -32,7 +34,7 @@ const createArgs = [
 ];
 const extractArgs = [
   ...['--extract', '--file=-', '--preserve-permissions', '--same-owner', '--numeric-owner'],
-  ...[...allAttributeOptions, '--delay-directory-restore'],
+  ...[...allAttributeOptions, '--warning=xattr-write', '--delay-directory-restore'],
 ];
 
 /**
@@ -78,10 +80,16 @@ function tar(
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
   });
   let complaints = '';
-  child.stderr?.on('data', (data) => {
-    if (complaints.length < 4000) complaints += String(data);
+  let firstLoss: string | undefined;
+  const lost = new LostAttributes();
+  createInterface({ input: child.stderr as Readable }).on('line', (line) => {
+    if (lost.take(line)) firstLoss ??= line;
+    else if (complaints.length < 4000) complaints += `${line}\n`;
   });
-  return { child, end: once(child, 'close').then(([code]) => ({ code, complaints })) };
+  // tar exits with 0 after losing an attribute. The copy must fail, because a move may delete the source.
+  const exitOf = (code: number | null): TarExit =>
+    code === 0 && firstLoss !== undefined ? { code: 1, complaints: firstLoss } : { code, complaints };
+  return { child, end: once(child, 'close').then(([code]) => exitOf(code)) };
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Reports the extended attributes that a restore could not set. */
+/** Reports the extended attributes that a restore or a copy could not set. */
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 /**
