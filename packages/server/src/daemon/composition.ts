@@ -42,6 +42,7 @@ import { quorumLoss } from '../cluster/quorum.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { withDryRunSupport } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { currentIdentity } from '../guests/core/identity.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
 import { createLogger, type Logger } from '../host/log.ts';
 import { type NodeSettings, readSettings } from '../host/node-settings.ts';
@@ -113,7 +114,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);
   const clusterLog = new ClusterLog(db);
-  const undos = new UndoTable(engine);
+  const undos = new UndoTable(engine, (vmid) => currentIdentity(store, vmid)?.uid);
   const locks = new NodeLocks(db, options.lockOwner);
   const access = createAccessService({
     store,

@@ -77,8 +77,7 @@ async function killedAfter(count: number, method: 'remove' | 'makeBase', work: (
   const { storage } = services;
   const original = storage[method].bind(storage) as (volid: string) => Promise<never>;
   let done = 0;
-  const failing = (volid: string) =>
-    done++ < count ? original(volid, ground) : Promise.reject(new Error('killed'));
+  const failing = (volid: string) => (done++ < count ? original(volid) : Promise.reject(new Error('killed')));
   Object.assign(storage, { [method]: failing });
   await expect(work()).rejects.toThrow('killed');
   Object.assign(storage, { [method]: original });

@@ -67,7 +67,7 @@ export async function runTask(
         ...withTexts({ note }),
       });
     },
-    undo: (name, args) => db.addUndo(upid, { name, args }),
+    undo: (name, args) => db.addUndo(upid, undos.withGuestUid({ name, args })),
     keep: () => db.clearUndos(upid),
     rollBack: () => undos.runAll(db, upid, log),
   };

@@ -154,7 +154,7 @@ export class TaskManager implements Tasks {
     try {
       worker = await this.pool.take();
       const row = this.register(type, id, user, worker, method);
-      for (const record of undo) this.options.db.addUndo(row.upid, record);
+      for (const record of undo) this.options.db.addUndo(row.upid, this.options.undos.withGuestUid(record));
       return { worker, row };
     } catch (error) {
       worker?.dismiss();

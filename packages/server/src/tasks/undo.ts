@@ -43,7 +43,7 @@ export class UndoSkipped extends RyokanError {
   }
 }
 
-export const describeUndo = ({ name, args }: UndoRecord): string =>
+export const describeUndo = ({ name, args: { guestUid: _uid, ...args } }: UndoRecord): string =>
   `${name} ${Object.values(args).join(' ')}`;
 
 const isUnavailable = (error: unknown): boolean =>
@@ -52,12 +52,26 @@ const isUnavailable = (error: unknown): boolean =>
 export class UndoTable {
   private readonly undos = new Map<string, Undo>();
 
-  constructor(readonly cluster: UndoCluster = { isClustered: false, catchUp: async () => {} }) {}
+  constructor(
+    readonly cluster: UndoCluster = { isClustered: false, catchUp: async () => {} },
+    /** Returns the permanent identity of the guest that has this VMID now. */
+    private readonly uidOf: (vmid: number) => string | undefined = () => undefined,
+  ) {}
 
-  /** Defines an undo that runs only after this node has caught up with the cluster. */
+  /** Adds the uid of the guest in the argument `vmid`, because the VMID may be reused before the undo runs. */
+  withGuestUid(undo: UndoRecord): UndoRecord {
+    const guestUid = undo.args.vmid === undefined ? undefined : this.uidOf(Number(undo.args.vmid));
+    return guestUid === undefined ? undo : { ...undo, args: { ...undo.args, guestUid } };
+  }
+
+  /** Defines an undo that runs only after this node has caught up with the cluster, and not for a later guest. */
   on(name: string, undo: Undo): void {
     this.onLocal(name, async (args, context) => {
       await context.catchUp();
+      const vmid = Number(args.vmid);
+      const present = context.interrupted && args.guestUid !== undefined ? this.uidOf(vmid) : undefined;
+      if (present !== undefined && present !== args.guestUid)
+        throw new UndoSkipped(msg('task.vmidReused')`VMID ${vmid} now belongs to another guest`);
       await undo(args, context);
     });
   }

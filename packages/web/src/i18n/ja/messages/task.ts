@@ -7,6 +7,7 @@ export const task = {
   'task.notStarted': 'タスクを開始できませんでした: {0}',
   'task.tooMany': 'すでに {0} 件のタスクが実行中です。いくつかのタスクが終了するまで待ってください。',
   'task.unknown': 'このタスクはありません。',
+  'task.vmidReused': 'VMID {0} は現在、別のゲストのものです',
   'task.volumeSetAside': 'ボリューム「{0}」は退避されているため残しました。',
   'task.warning': '警告: {0}',
   'task.error': 'エラー: {0}',
