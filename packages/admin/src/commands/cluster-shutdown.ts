@@ -11,8 +11,8 @@ import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { client } from './shutdown-guests.ts';
 
 const defaultGuestTimeoutSeconds = 120;
-/** How long HA may take to release a node after its guests have stopped. */
-const haTimeoutMs = 30_000;
+/** How long HA and the final replication may take after the guests of a node have stopped. */
+const haTimeoutMs = 120_000;
 
 interface ClusterNode {
   readonly type: string;
@@ -83,7 +83,8 @@ class NodeSteps {
     const left = await this.runningGuests(node);
     if (left.length > 0) throw new Problem(`still running: ${left.join(' ')}`);
     for (const end = Date.now() + haTimeoutMs; !(await this.leaveHa(node)); await sleep(1000))
-      if (Date.now() > end) throw new Problem('high availability has not released the node');
+      if (Date.now() > end)
+        throw new Problem('high availability or the final replication has not finished in time');
   }
 
   async powerOff(node: string): Promise<void> {

@@ -1,12 +1,16 @@
 /** Determines which nodes can accept a guest, from the migration preflight checks and the HA rules. */
+import { type TextsByProperty, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { haGuests } from '../guests/core/ha-start.ts';
 import type { Guest } from '../guests/guest.ts';
 import { checkTargetNodes } from '../migration/preflight.ts';
 import { currentHaState, type HaServices } from './cluster-state.ts';
 import { type PlannedMove, plannedMove } from './placement/planned-move.ts';
+import { moveRefusal } from './request-checks.ts';
 
 interface BlockingReasons {
+  readonly 'ha-reason'?: string;
+  readonly texts?: TextsByProperty;
   readonly unavailable_storages?: string[];
   readonly unavailable_bridges?: string[];
   readonly missing_cpu_flags?: string[];
@@ -43,7 +47,11 @@ export async function migrationTargets(
     const move = haState && plannedMove(haState, sid, node);
     if (move) companions = move.companions;
     const blocking = move?.blocking ?? [];
-    if ([storages, blocking, bridges, devices, cpuFlags].every((list) => list.length === 0)) continue;
+    if ([storages, blocking, bridges, devices, cpuFlags].every((list) => list.length === 0)) {
+      const reason = haState && moveRefusal(services, sid, node);
+      if (reason) notAllowed[node] = withTexts({ 'ha-reason': reason });
+      continue;
+    }
     notAllowed[node] = {
       ...(storages.length > 0 ? { unavailable_storages: [...storages] } : {}),
       ...(bridges.length > 0 ? { unavailable_bridges: [...bridges] } : {}),

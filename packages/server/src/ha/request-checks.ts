@@ -44,7 +44,7 @@ export function assertStateRequestable({ ha }: HaServices, sid: string, state: s
 }
 
 /** Returns why the manager would not move the service to `target`, or undefined if it would. */
-function moveRefusal(services: HaServices, sid: string, target: string): AnyText | undefined {
+export function moveRefusal(services: HaServices, sid: string, target: string): AnyText | undefined {
   const present = currentHaState(services);
   const owner = present.configuration.services.get(sid)?.node ?? '';
   if (owner === target) return msg('ha.alreadyOnNode')`it is already on node '${target}'`;

@@ -1,11 +1,12 @@
 /** Replicates HA guests once more after a node shutdown has stopped them, so that a failover loses no writes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { haGuests } from '../guests/core/ha-start.ts';
 import { isGuestRunning } from '../guests/drivers.ts';
 import { changeReplicationState } from './job-state.ts';
-import { replicationJobs, replicationState } from './jobs.ts';
+import { type ReplicationJob, replicationJobs, replicationState } from './jobs.ts';
 import type { ReplicationSchedulerParts } from './scheduler.ts';
 
 export class FinalRuns {
@@ -30,11 +31,15 @@ export class FinalRuns {
 }
 
 /**
- * Resolves when the runs have ended. A guest whose run fails or is cut short waits for its node instead of failing
- * over. Guests that are still running are skipped, because HA has frozen them on this node.
+ * Marks the replicas of this node's stopped HA guests as outdated until their next run, and returns their jobs. A
+ * guest whose run fails or is cut short then waits for its node instead of failing over. Guests that are still
+ * running are skipped, because HA has frozen them on this node.
  */
-async function runFinalReplications({ services, isOnline, run }: ReplicationSchedulerParts): Promise<void> {
-  const { store, paths, settings } = services;
+export async function markFinalRunsDue({
+  store,
+  paths,
+  settings,
+}: Pick<GuestServices, 'store' | 'paths' | 'settings'>): Promise<ReplicationJob[]> {
   const jobs = replicationJobs(store).filter(
     ({ id, vmid }) =>
       guestOwner(store, vmid)?.node === settings.node &&
@@ -44,7 +49,11 @@ async function runFinalReplications({ services, isOnline, run }: ReplicationSche
   );
   for (const job of jobs)
     await changeReplicationState(store, job, (state) => ({ ...state, lacksFinalRun: true, lastTry: 0 }));
-  for (const { id, target, isDisabled, removal } of jobs)
-    if (!isDisabled && !removal && isOnline(target) && replicationState(store, id).lacksFinalRun)
+  return jobs;
+}
+
+async function runFinalReplications({ services, isOnline, run }: ReplicationSchedulerParts): Promise<void> {
+  for (const { id, target, isDisabled, removal } of await markFinalRunsDue(services))
+    if (!isDisabled && !removal && isOnline(target) && replicationState(services.store, id).lacksFinalRun)
       await run(id);
 }

@@ -1,5 +1,5 @@
 /** Schemas for the reasons why a guest cannot migrate to a node. */
-import { Enum, Type } from '../../schema/types.ts';
+import { Enum, Texts, Type } from '../../schema/types.ts';
 
 /** HA rules that block the migration. */
 export const MigrationBlockingRules = {
@@ -12,6 +12,10 @@ const Names = Type.Optional(Type.Array(Type.String()));
 
 export const MigrationBlockingReasons = {
   ...MigrationBlockingRules,
+  'ha-reason': Type.Optional(
+    Type.String({ description: 'Reason why HA would not move the guest to the node.' }),
+  ),
+  texts: Texts(),
   unavailable_storages: Names,
   unavailable_bridges: Names,
   'unavailable-resources': Type.Optional(

@@ -18,6 +18,7 @@ import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
+import { markFinalRunsDue } from '../../replication/final-run.ts';
 import { replicaAge } from '../../replication/jobs.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
 import type { Ending, Env, Move, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
@@ -318,7 +319,18 @@ export class ClusterEnv implements Env {
   isGuarded = (sid: Sid): boolean => !this.isClustered || this.liveness.guarded(this.node).has(vmidOf(sid));
 
   async releaseProtection(keepGuestsRunning: boolean): Promise<boolean> {
-    return !this.isClustered || this.protection.release(keepGuestsRunning);
+    if (!this.isClustered) return true;
+    // This release fences the node, and the manager recovers its guests at once. By then, it must know that
+    // their replicas lack the last writes.
+    if (this.end !== undefined && !keepGuestsRunning && this.protection.guard !== undefined) {
+      try {
+        await markFinalRunsDue(this.services);
+      } catch (error) {
+        this.log('warning', `the replicas could not be marked as outdated: ${messageOf(error)}`);
+        return false;
+      }
+    }
+    return this.protection.release(keepGuestsRunning);
   }
 
   ending = (): Ending | undefined => this.end;

@@ -1,5 +1,6 @@
 import { lxcMigrate, lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate, qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { type TextsByProperty, textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
@@ -11,6 +12,7 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
 /** An empty storage ID keeps each disk on the storage with the same name. */
@@ -109,6 +111,8 @@ interface MigrationPreconditions {
 }
 
 interface BlockingReasons {
+  readonly 'ha-reason'?: string;
+  readonly texts?: TextsByProperty;
   readonly unavailable_storages?: readonly string[];
   readonly unavailable_bridges?: readonly string[];
   readonly missing_cpu_flags?: readonly string[];
@@ -197,7 +201,9 @@ function ExcludedNode({ node, blockingReasons }: { node: string; blockingReasons
     'unavailable-resources': devices,
   } = blockingReasons;
   const blocking = blockingReasons['blocking-ha-resources'] ?? [];
+  const haReason = textIn(blockingReasons, 'ha-reason');
   const reason = () => {
+    if (haReason) return `${node}: ${localized(haReason)}`;
     if (storages) return t('migrate.missingStorages', { node, storages: storages.join(', ') });
     if (bridges) return t('migrate.missingBridges', { node, bridges: bridges.join(', ') });
     if (devices) return t('migrate.missingDevices', { node, devices: devices.join(', ') });
