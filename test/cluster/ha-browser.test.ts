@@ -115,5 +115,7 @@ test('migrates a VM, puts it under HA, and shows its recovery after a node failu
       });
     });
   await isStarted();
+  // The two remaining nodes would lose their quorum in another failure.
+  await row.getByText('Unprotected').waitFor({ timeout: 30_000 });
   await screenshot(page, 'ha/4-returned');
 });

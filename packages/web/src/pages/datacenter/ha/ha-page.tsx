@@ -164,16 +164,18 @@ function Resources(props: {
         {
           key: 'state',
           title: t('column.status'),
-          width: 'min(16rem, 29vw)',
+          width: 'min(20rem, 29vw)',
           sort: ({ state }) => state,
-          render: (row) =>
-            isUnprotected(row) && row.state === 'started' ? (
-              <Badge tone="warn" title={reasonOf(row)}>
-                {t('ha.unprotected')}
-              </Badge>
-            ) : (
-              <HaState state={row.state ?? ''} />
-            ),
+          render: (row) => (
+            <>
+              <HaState state={row.state ?? ''} />{' '}
+              {isUnprotected(row) ? (
+                <Badge tone="warn" title={reasonOf(row)}>
+                  {t('ha.unprotected')}
+                </Badge>
+              ) : null}
+            </>
+          ),
         },
         {
           key: 'wanted',
