@@ -5,10 +5,11 @@ import { apiCall, guestPath, pickGuest, type Step } from './step.ts';
 
 const maxSnapshots = 3;
 
+/** A directory storage supports snapshots only for qcow2, and btrfs for everything else. */
 const canTakeSnapshot = ({ volids, config, snapshots }: Guest): boolean =>
   snapshots.size < maxSnapshots &&
   config.mp2 === undefined &&
-  Object.values(volids).every((volid) => volid.startsWith('pool:') || volid.endsWith('.qcow2'));
+  Object.values(volids).every((volid) => volid.startsWith('pool:') !== volid.endsWith('.qcow2'));
 
 const hasSnapshot = ({ snapshots }: Guest): boolean => snapshots.size > 0;
 
