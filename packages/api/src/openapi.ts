@@ -2,6 +2,7 @@
  * Generates an OpenAPI 3.1 document from the method definitions. It is served at /api2/openapi.json and used
  * for docs/generated/.
  */
+
 import { type CliCommand, type Method, type Permission, sessionHeader } from './method.ts';
 import {
   deduplicatePropertyStrings,
@@ -11,6 +12,7 @@ import {
   toJsonSchema,
 } from './openapi-schema.ts';
 import type { TSchema } from './schema/types.ts';
+import { productVersion } from './version.ts';
 
 export interface OpenApiOptions {
   readonly version?: string;
@@ -30,7 +32,7 @@ export function toOpenApi(methods: readonly Method[], options: OpenApiOptions = 
     openapi: '3.1.0',
     info: {
       title: 'Ryokan API',
-      version: options.version ?? '0.1.0',
+      version: options.version ?? productVersion,
       description:
         'Speaks the API of Proxmox VE. Every result stands in the field `data`. Operations that take longer than a moment answer with the id of a task (UPID) at once.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },

@@ -110,7 +110,7 @@ async function versionDetails(session: Session, version: Record<string, unknown>
   const accelerator = isRecord(status.accelerator) ? status.accelerator : {};
   return keyValueLines([
     ['ryokan', `${session.manifest.version} (running kernel: ${release()})`],
-    ['pve-manager', `${version.version} (API version that is spoken: ${version.version}/${version.repoid})`],
+    ['pve-manager', `${version.version} (compatible API version: ${version.version}/${version.repoid})`],
     ['qemu', String(status.qemuversion ?? 'not installed')],
     [
       'accelerator',

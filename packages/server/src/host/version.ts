@@ -1,4 +1,5 @@
 /** API and product versions. */
+import { productVersion } from '@ryokan/api/version.ts';
 
 /**
  * `version` is the Proxmox VE version that clients check for compatibility. `product` and `repoid` identify
@@ -8,5 +9,5 @@ export const apiVersion = {
   version: '9.2.1',
   release: '9.2',
   repoid: '0ea0000000000001',
-  product: 'Ryokan 0.1.0',
+  product: `Ryokan ${productVersion}`,
 } as const;

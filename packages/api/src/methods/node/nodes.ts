@@ -51,7 +51,12 @@ export const nodeVersion = defineMethod({
   path: '/nodes/{node}/version',
   description: 'Version of the software on the node.',
   params: nodeOnly,
-  returns: Type.Object({ version: Type.String(), release: Type.String(), repoid: Type.String() }),
+  returns: Type.Object({
+    version: Type.String(),
+    release: Type.String(),
+    repoid: Type.String(),
+    product: Optional(Type.String()),
+  }),
   permission: { user: 'all' },
   proxyTo: 'node',
 });

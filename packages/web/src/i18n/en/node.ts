@@ -23,6 +23,7 @@ export const node = {
   'node.threadCount_other': '{{count}} threads',
   'node.topologyText': '{{sockets}}, {{cores}}, {{threads}}',
   'node.version': 'Version',
+  'node.apiVersion': 'Compatible API',
   'natBridge.absent': 'No NAT bridge',
   'natBridge.expires': 'Lease expires',
   'natBridge.leases': 'DHCP leases',

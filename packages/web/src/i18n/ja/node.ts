@@ -22,6 +22,7 @@ export const node = {
   'node.threadCount_other': '{{count}} スレッド',
   'node.topologyText': '{{sockets}}、{{cores}}、{{threads}}',
   'node.version': 'バージョン',
+  'node.apiVersion': '互換 API',
   'natBridge.absent': 'NAT ブリッジはありません',
   'natBridge.expires': 'リース期限',
   'natBridge.leases': 'DHCP リース',

@@ -146,7 +146,8 @@ function System({ node, status }: { node: string; status: Status }) {
             </span>,
           ],
           [t('summary.qemu'), status.qemuversion],
-          [t('node.version'), version ? `${version.version} (${version.repoid})` : status.pveversion],
+          [t('node.version'), version?.product],
+          [t('node.apiVersion'), version ? `Proxmox VE ${version.version}` : status.pveversion],
         ]}
       />
     </Panel>

@@ -1,0 +1,2 @@
+/** The version of Ryokan. A test keeps the package.json files equal to it. */
+export const productVersion = '0.1.0';
