@@ -1,8 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { clientCommands } from '@ryokan/admin/client-commands.ts';
 import { helpText } from '@ryokan/admin/command.ts';
 import { commandTable } from '@ryokan/admin/command-table.ts';
+import { allMethods } from '@ryokan/api/method.ts';
+import '@ryokan/api/methods/index.ts';
+import { productVersion } from '@ryokan/api/version.ts';
 import { expect, test } from 'vitest';
+import { commandGroups } from '../packages/cli/src/commands/local-commands.ts';
+import { buildCliManifest } from '../packages/cli/src/manifest-build.ts';
 import { inProject } from './checkout.ts';
 import { developmentCommands } from './command-table.ts';
 import { launcherCommands } from './generate/launcher-commands.ts';
@@ -25,6 +31,18 @@ test('the help text lists exactly the commands from the command tables and the C
   const clientNames = readdirSync(inProject('bin')).filter((name) => name !== 'ryokan');
   expect(new Set([...named, 'cli'])).toEqual(new Set([...names, ...clientNames]));
 });
+
+test('every command of the CLI is installed under its own name', () => {
+  const { manifest } = buildCliManifest(allMethods(), productVersion);
+  expect(['ryokan', ...clientCommands.map(({ name }) => name)].sort()).toEqual(commandGroups(manifest));
+});
+
+test.each(['.', 'packages/admin', 'packages/api', 'packages/cli', 'packages/server', 'packages/web'])(
+  '%s/package.json has the version of the product',
+  (folder) => {
+    expect(JSON.parse(readFileSync(inProject(folder, 'package.json'), 'utf8')).version).toBe(productVersion);
+  },
+);
 
 test('command names are unique across both tables', () => {
   expect(names).toEqual([...new Set(names)]);

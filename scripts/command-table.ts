@@ -6,6 +6,7 @@ import type { CommandTable } from '@ryokan/admin/command.ts';
 import { buildCommand } from './build/prepare.ts';
 import { check } from './check/check.ts';
 import { writeGenerated } from './generate/generated-files.ts';
+import { packageCommand } from './package/package.ts';
 import { runBench, runTests } from './test/run-tests.ts';
 import { areas, suites } from './test/suites.ts';
 
@@ -68,6 +69,18 @@ export const developmentCommands: CommandTable = [
         },
       ],
       run: buildCommand,
+    },
+    {
+      name: 'package',
+      help: [
+        {
+          usage: 'package [--key FILE] [--output DIR]',
+          description:
+            'Builds the Debian 13 packages and a signed apt repository in DIR; default: dist/packages. FILE is ' +
+            'a secret OpenPGP key; default: ~/.config/ryokan/archive-key.asc, which is created if it is missing',
+        },
+      ],
+      run: packageCommand,
     },
     {
       name: 'bench',

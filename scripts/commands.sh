@@ -11,6 +11,8 @@ look_up_command() {
     restore-config) kind=product needs_root=yes ;;
     restore-node) kind=product needs_root=yes ;;
     install-service) kind=product needs_root=yes sets_up='x86_64' ;;
+    serve) kind=product needs_root=yes if_not_built=build ;;
+    take-over) kind=product needs_root=yes ;;
     shutdown-guests) kind=product needs_root=yes if_not_built=build ;;
     cluster) kind=product needs_root=yes if_not_built=build ;;
     witness) kind=product needs_root=yes sets_up='x86_64 aarch64' ;;
@@ -20,6 +22,7 @@ look_up_command() {
     check) kind=development ;;
     generate) kind=development ;;
     build) kind=development ;;
+    package) kind=development ;;
     bench) kind=development ;;
   esac
 }
@@ -30,9 +33,10 @@ Ryokan, a virtualization platform for Debian.
 
   sudo ./ryokan up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]
                    [--config-folder DIR] [--watchdog NAME]
-                             Installs missing packages, builds Ryokan and starts the node in the foreground. DIR shows
-                             the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan. NAME
-                             selects the watchdog for high availability, such as iTCO_wdt; default: the best available
+                             Starts the node in the foreground; a checkout first installs missing packages and builds.
+                             DIR shows the configuration as files; default: /etc/pve if the data folder is
+                             /var/lib/ryokan. NAME selects the watchdog for high availability, such as iTCO_wdt;
+                             default: the best available
   sudo ./ryokan down [--data DIR] [--guests [--timeout SECONDS]]
                              Stops the node. Guests keep running unless you add --guests, which shuts them down first
                              and stops those that are still running after the timeout (120 s)
@@ -45,8 +49,12 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan restore-node FILE [--data DIR]
                              Rebuilds a lost node from the encrypted copy next to its backups. Requires the recovery key
   sudo ./ryokan install-service [--data DIR] [options of up]
-                             Starts the node at boot with systemd, and shuts down guests with the machine
+                             Runs the node as a systemd service, now and at every boot, and shuts down guests with the
+                             machine. Run it again to change options. Guests keep running
 
+  sudo ./ryokan serve [--data DIR]
+                             Used by the service: starts the existing node, and fails if the data folder is empty
+  sudo ./ryokan take-over    Used by the Debian package: removes the units and command links of a checkout
   sudo ./ryokan shutdown-guests [--data DIR]
                              Used by the service before the machine shuts down: applies the shutdown policy to highly
                              available guests and shuts down all others
@@ -64,7 +72,7 @@ Ryokan, a virtualization platform for Debian.
                              Runs a scenario of the Proxmox VE HA simulator and shows which services start where and
                              when, with the intervals and timeouts of Proxmox VE or of Ryokan
 
-  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pveam|pveum|pvecm|pvenode|pvesh|pveversion|ha-manager ...
+  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveam|pveum|pvecm|pvenode|pvesh|pveversion|ha-manager ...
                              Runs a command of the command line client on the node
 
   sudo ./ryokan lab up|down|status [--nodes N] [--output-format text|json]
@@ -99,6 +107,10 @@ Ryokan, a virtualization platform for Debian.
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
   ./ryokan build [--packages]
                              Builds dist/. With --packages, also installs the missing Debian packages of a node
+  ./ryokan package [--key FILE] [--output DIR]
+                             Builds the Debian 13 packages and a signed apt repository in DIR; default: dist/packages.
+                             FILE is a secret OpenPGP key; default: ~/.config/ryokan/archive-key.asc, which is created
+                             if it is missing
   ./ryokan bench [NAME...]   Runs the benchmarks
 
 All data is stored in the folder --data; default: /var/lib/ryokan.

@@ -1,17 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inProject } from '../checkout.ts';
-import { packageFor, readPackageList } from './debian.ts';
+import { alternativesFor, readPackageList } from './debian.ts';
 
 it.each([
-  ['zstd', '12', 'zstd'],
-  ['zstd', '', 'zstd'],
-  ['old [12] | new', '12', 'old'],
-  ['old [12] | new', '13', 'new'],
-  ['old [12] | new', '', 'new'],
-  ['only-old [12]', '13', undefined],
-])('resolves %j on Debian %j to %j', (entry, release, name) => {
-  expect(packageFor(entry, release)).toBe(name);
+  ['zstd', '12', ['zstd']],
+  ['zstd', '', ['zstd']],
+  ['old [12] | new', '12', ['old']],
+  ['old [12] | new', '13', ['new']],
+  ['old [12] | new', '', ['new']],
+  ['only-old [12]', '13', []],
+  ['preferred | other', '13', ['preferred', 'other']],
+])('resolves %j on Debian %j to %j', (entry, release, names) => {
+  expect(alternativesFor(entry, release)).toEqual(names);
 });
 
 it.each(['packaging/debian-packages.txt', 'test/packages.txt'])(

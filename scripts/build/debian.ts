@@ -14,24 +14,44 @@ const lockTimeoutMs = 120_000;
  * `#` starts a comment.
  */
 export function readPackageList(path: string, release: string = debianRelease()): string[] {
+  return readAlternatives(path, release).flatMap((names) => names.slice(0, 1));
+}
+
+/** Like `readPackageList`, but returns all packages that satisfy each entry, the preferred one first. */
+export function readAlternatives(path: string, release: string = debianRelease()): string[][] {
   return readFileSync(path, 'utf8')
     .split('\n')
-    .map((line) => line.replace(/#.*/, '').trim())
-    .filter(Boolean)
-    .flatMap((entry) => packageFor(entry, release) ?? []);
+    .map((line) => alternativesFor(line.replace(/#.*/, '').trim(), release))
+    .filter((names) => names.length > 0);
 }
 
 /**
- * Picks a package from an entry such as `a [12] | b`. Returns the first alternative that applies to the given
- * release.
+ * Returns the packages of an entry such as `a [12] | b | c` that apply to a release. A package that is marked
+ * with the release is the only choice there.
  */
-export function packageFor(entry: string, release: string): string | undefined {
-  const matching = entry
-    .split('|')
-    .map((alternative) => /^(\S+)(?: \[(\d+)\])?$/.exec(alternative.trim()))
-    .find((match) => match && (match[2] === undefined || match[2] === release));
-  return matching?.[1];
+export function alternativesFor(entry: string, release: string): string[] {
+  const parsed = entry.split('|').map((alternative) => /^(\S+)(?: \[(\d+)\])?$/.exec(alternative.trim()));
+  const marked = (mark: string | undefined) =>
+    parsed.flatMap((match) => (match?.[1] !== undefined && match[2] === mark ? [match[1]] : []));
+  return marked(release).length > 0 ? marked(release) : marked(undefined);
 }
+
+/**
+ * Like `readPackageList`, but prefers an alternative that is installed. Alternatives can conflict, as busybox
+ * and busybox-static do, and no package is ever removed.
+ */
+export async function choosePackages(path: string): Promise<string[]> {
+  const entries = readAlternatives(path);
+  const missing = new Set(await missingPackages(entries.flat()));
+  return entries.flatMap((names) => names.find((name) => !missing.has(name)) ?? names.slice(0, 1));
+}
+
+/** Services that Ryokan does not use, by the package that would start them. A node runs its own instances. */
+export const unusedServices: Readonly<Record<string, readonly string[]>> = {
+  'etcd-server': ['etcd.service'],
+  lxc: ['lxc-net.service', 'lxc-monitord.service'],
+  ulogd2: ['ulogd2.service', 'ulogd.service'],
+};
 
 /**
  * Returns the release number, such as `12`. It is empty for Debian testing and other distributions, which get
@@ -73,7 +93,7 @@ async function install(missing: readonly string[]): Promise<string[]> {
   }
   note(`installing Debian packages: ${missing.join(' ')}`);
   if (missing.includes('lxc')) await disableLxcBridge();
-  if (missing.includes('etcd-server')) await maskEtcdService();
+  for (const unit of missing.flatMap((name) => unusedServices[name] ?? [])) await maskService(unit);
   try {
     await aptInstall(missing);
   } catch {
@@ -100,20 +120,16 @@ async function disableLxcBridge(): Promise<void> {
   });
 }
 
-/**
- * Masks the systemd service that the etcd-server package would start, in the same way as systemctl does. A
- * node runs its own etcd process, and only while the node is in a cluster. If the package was already
- * installed, its service is left alone.
- */
-async function maskEtcdService(): Promise<void> {
-  await symlink('/dev/null', '/etc/systemd/system/etcd.service').catch((error: unknown) => {
+/** Masks a service in the same way as systemctl does, so that its package cannot start it. */
+async function maskService(unit: string): Promise<void> {
+  await symlink('/dev/null', `/etc/systemd/system/${unit}`).catch((error: unknown) => {
     // ENOENT means that systemd is not installed.
     if (!['EEXIST', 'ENOENT'].includes(errorCode(error))) throw error;
   });
 }
 
 function aptInstall(names: readonly string[]): Promise<unknown> {
-  return apt(['install', '-y', '-q', '--no-install-recommends', ...names]);
+  return apt(['install', '-y', '-q', '--no-remove', '--no-install-recommends', ...names]);
 }
 
 /** Runs apt-get, waiting for any other apt process such as unattended upgrades to finish. */

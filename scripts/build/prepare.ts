@@ -3,10 +3,10 @@ import type { Installation } from '@ryokan/admin/command.ts';
 import { parseOptions } from '@ryokan/admin/terminal.ts';
 import { inProject } from '../checkout.ts';
 import { build, buildAdminOnly } from './build.ts';
-import { ensurePackages, readPackageList } from './debian.ts';
+import { choosePackages, ensurePackages } from './debian.ts';
 
-const ensureNodePackages = () =>
-  ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
+const ensureNodePackages = async () =>
+  ensurePackages(await choosePackages(inProject('packaging', 'debian-packages.txt')));
 
 /**
  * Builds only the `ryokan` program if `installation` is undefined. Does not use the network if nothing is

@@ -8,26 +8,29 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { linkInto } from './command-links.ts';
+import { createLinks } from './command-links.ts';
 
 let root: string;
 const at = (...parts: string[]) => join(root, ...parts);
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'ryokan-links-'));
-  for (const folder of ['new/bin', 'new/dist', 'usr', 'local']) mkdirSync(at(folder), { recursive: true });
+  for (const folder of ['new/dist', 'usr', 'local']) mkdirSync(at(folder), { recursive: true });
   writeFileSync(at('new/dist/cli.cjs'), '');
-  for (const name of ['pct', 'qm']) symlinkSync('../dist/cli.cjs', at('new/bin', name));
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-const link = () => linkInto({ target: at('local'), search: [at('local'), at('usr')] }, at('new/bin'));
+const link = () =>
+  createLinks(
+    ['pct', 'qm'].map((name) => ({ path: at('local', name), program: at('new/dist/cli.cjs') })),
+    [at('local'), at('usr')],
+  ).map((path) => basename(path));
 
 test('links each command only once', () => {
   expect(link()).toEqual(['pct', 'qm']);
-  expect(readlinkSync(at('local/qm'))).toBe(at('new/bin/qm'));
+  expect(readlinkSync(at('local/qm'))).toBe(at('new/dist/cli.cjs'));
   expect(link()).toEqual([]);
 });
 
@@ -41,5 +44,11 @@ test('leaves an unrelated program with the same name alone', () => {
 test('replaces a link to a checkout that no longer exists', () => {
   symlinkSync(at('old/bin/qm'), at('local/qm'));
   expect(link()).toEqual(['pct', 'qm']);
-  expect(readlinkSync(at('local/qm'))).toBe(at('new/bin/qm'));
+  expect(readlinkSync(at('local/qm'))).toBe(at('new/dist/cli.cjs'));
+});
+
+test('leaves the links of the Debian package alone', () => {
+  symlinkSync('../new/dist/cli.cjs', at('local/qm'));
+  expect(link()).toEqual(['pct']);
+  expect(readlinkSync(at('local/qm'))).toBe('../new/dist/cli.cjs');
 });

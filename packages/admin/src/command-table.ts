@@ -2,6 +2,7 @@
  * The commands of the `ryokan` program. After changing this table, run `./ryokan generate`, which updates the
  * copy that the launcher reads.
  */
+import { clientCommands } from './client-commands.ts';
 import type { Command, CommandTable, Installation } from './command.ts';
 import { runClient } from './commands/client.ts';
 import { cluster } from './commands/cluster-shutdown.ts';
@@ -10,8 +11,10 @@ import { ha } from './commands/ha-simulate.ts';
 import { checkInstallService, installService } from './commands/install-service.ts';
 import { restoreConfigCommand } from './commands/restore-config.ts';
 import { restoreNode } from './commands/restore-node.ts';
+import { serve } from './commands/serve.ts';
 import { shutdownGuests } from './commands/shutdown-guests.ts';
 import { status } from './commands/status.ts';
+import { takeOver } from './commands/take-over.ts';
 import { checkUp, up } from './commands/up.ts';
 import { checkWitness, witness } from './commands/witness.ts';
 import { checkLab, lab } from './lab/lab.ts';
@@ -21,7 +24,7 @@ export const clientCommand: Command = {
   name: 'cli',
   help: [
     {
-      usage: 'qm|qmrestore|pct|vzdump|pvesm|pveam|pveum|pvecm|pvenode|pvesh|pveversion|ha-manager ...',
+      usage: `${clientCommands.map(({ name }) => name).join('|')} ...`,
       description: 'Runs a command of the command line client on the node',
     },
   ],
@@ -37,7 +40,7 @@ export const commandTable: CommandTable = [
           usage:
             'up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]\n[--config-folder DIR] [--watchdog NAME]',
           description:
-            'Installs missing packages, builds Ryokan and starts the node in the foreground. DIR shows ' +
+            'Starts the node in the foreground; a checkout first installs missing packages and builds. DIR shows ' +
             'the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan. NAME ' +
             'selects the watchdog for high availability, such as iTCO_wdt; default: the best available',
         },
@@ -108,19 +111,44 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'install-service [--data DIR] [options of up]',
-          description: 'Starts the node at boot with systemd, and shuts down guests with the machine',
+          description:
+            'Runs the node as a systemd service, now and at every boot, and shuts down guests with the ' +
+            'machine. Run it again to change options. Guests keep running',
         },
       ],
       needsRoot: true,
       setsUp: ['x86_64'],
-      preflight: (args) => {
-        checkInstallService(args);
+      preflight: async (args): Promise<Installation> => {
+        await checkInstallService(args);
         return 'node';
       },
       run: installService,
     },
   ],
   [
+    {
+      name: 'serve',
+      help: [
+        {
+          usage: 'serve [--data DIR]',
+          description: 'Used by the service: starts the existing node, and fails if the data folder is empty',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: serve,
+    },
+    {
+      name: 'take-over',
+      help: [
+        {
+          usage: 'take-over',
+          description: 'Used by the Debian package: removes the units and command links of a checkout',
+        },
+      ],
+      needsRoot: true,
+      run: takeOver,
+    },
     {
       name: 'shutdown-guests',
       help: [

@@ -50,9 +50,12 @@ export const findCommand = (table: CommandTable, name: string): Command | undefi
 const descriptionIndent = ' '.repeat(29);
 const maxLineLength = 120;
 
-export function helpText(table: CommandTable): string {
+/** `programName` is the name by which the user runs the program. */
+export function helpText(table: CommandTable, programName = './ryokan'): string {
   const groups = table.map((group) =>
-    group.flatMap((command) => command.help.flatMap((entry) => helpLines(command, entry))).join('\n'),
+    group
+      .flatMap((command) => command.help.flatMap((entry) => helpLines(programName, command, entry)))
+      .join('\n'),
   );
   return [
     'Ryokan, a virtualization platform for Debian.',
@@ -61,8 +64,12 @@ export function helpText(table: CommandTable): string {
   ].join('\n\n');
 }
 
-function helpLines({ name, needsRoot }: Command, { usage, description }: HelpEntry): string[] {
-  const program = `  ${needsRoot ? 'sudo ' : ''}./ryokan `;
+function helpLines(
+  programName: string,
+  { name, needsRoot }: Command,
+  { usage, description }: HelpEntry,
+): string[] {
+  const program = `  ${needsRoot ? 'sudo ' : ''}${programName} `;
   const argumentIndent = ' '.repeat(program.length + name.length + 1);
   const heading = program + usage.replaceAll('\n', `\n${argumentIndent}`);
   const [first = '', ...rest] = wrap(description, maxLineLength - descriptionIndent.length);

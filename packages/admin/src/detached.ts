@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readSync, statSync, watch } from 'node:fs';
 import { basename, join } from 'node:path';
-import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { daemonFlags, mallocTrimEnv } from '@ryokan/server/host/process/heap-tuning.ts';
 import { type Ready, readReady } from './node-settings.ts';
@@ -25,13 +24,14 @@ const gate = 'read -r go && exec "$@" </dev/null';
  * the last lines of the log if the daemon exits. `onPid` is called before the daemon starts running.
  */
 export async function startDetached(
+  program: string,
   paths: DataPaths,
   onPid: (pid: number) => void,
 ): Promise<Ready | undefined> {
   const logPath = join(paths.log, 'daemon.log');
   const log = openSync(logPath, 'a', 0o640);
   const logStart = statSync(logPath).size;
-  const daemon = [process.execPath, ...daemonFlags, installedPath('daemon.js'), '--data', paths.root];
+  const daemon = [process.execPath, ...daemonFlags, program, '--data', paths.root];
   const child = spawn('/bin/sh', ['-c', gate, 'ryokan-daemon', ...daemon], {
     cwd: '/',
     env: { ...process.env, ...mallocTrimEnv },

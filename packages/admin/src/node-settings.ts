@@ -11,6 +11,12 @@ import { Problem } from './terminal.ts';
 
 export const defaultDataDir = '/var/lib/ryokan';
 
+/**
+ * Allows the service to create a node, once. The Debian package creates this file when it is first installed.
+ * The node is not created at that time, because all machines made from an image would share its keys.
+ */
+export const firstStartMarker = '/etc/ryokan/first-start';
+
 /** Stored in DATA/node.json. The other keys in that file belong to the daemon and are preserved. */
 export interface NodeSettings {
   readonly node: string;

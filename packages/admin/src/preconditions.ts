@@ -20,7 +20,6 @@ const minFreeBytes = 500 * 1024 * 1024;
  * - the data directory is empty or belongs to Ryokan
  * - the socket paths in it are short enough
  * - the system users can access it
- * - no node is running on it
  */
 export function checkDataFolder(paths: DataPaths): void {
   const tooLong = socketPathProblem(paths.root);
@@ -29,13 +28,6 @@ export function checkDataFolder(paths: DataPaths): void {
   if (blocked) {
     throw new Problem(
       `${paths.root} cannot be the data folder: ${blocked} lets its owner in only, and the users ${gatewayUser} and ${guestUser} must get through; name another with --data, or 'chmod o+x ${blocked}'`,
-    );
-  }
-  const daemon = runningDaemon(paths);
-  if (daemon) {
-    const url = readReady(paths, daemon.pid)?.url;
-    throw new Problem(
-      `a node is already running on ${paths.root} (pid ${daemon.pid}${url ? `, ${url}` : ''})`,
     );
   }
   // Refuse an unrelated directory, because its owner and mode are about to be changed.
@@ -47,6 +39,13 @@ export function checkDataFolder(paths: DataPaths): void {
   }
 }
 
+export function checkNotRunning(paths: DataPaths): void {
+  const daemon = runningDaemon(paths);
+  if (!daemon) return;
+  const url = readReady(paths, daemon.pid)?.url;
+  throw new Problem(`a node is already running on ${paths.root} (pid ${daemon.pid}${url ? `, ${url}` : ''})`);
+}
+
 /**
  * Returns the entries of the directory, or an empty list if it is already a Ryokan data directory. A
  * directory with a PID file also counts as Ryokan's. That file is created first, so it marks a first start
@@ -54,7 +53,9 @@ export function checkDataFolder(paths: DataPaths): void {
  */
 function foreignFiles(paths: DataPaths): string[] {
   const ours = storedSettings(paths) !== undefined || existsSync(daemonPidFile(paths));
-  return ours ? [] : listFolder(paths.root).filter((name) => name !== basename(paths.run));
+  // A new ext4 file system has lost+found.
+  const ignored = [basename(paths.run), 'lost+found'];
+  return ours ? [] : listFolder(paths.root).filter((name) => !ignored.includes(name));
 }
 
 /** The gateway runs as an unprivileged user, which must be able to execute this Node.js binary. */

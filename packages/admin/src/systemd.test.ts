@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { unitText } from './systemd.ts';
+import { dataDropIn, execStartWords, unitText } from './systemd.ts';
 
 test('the service unit quotes every word of the command', () => {
   const template = readFileSync(new URL('../../../packaging/ryokan.service', import.meta.url), 'utf8');
-  const unit = unitText(template, '/opt/my ryokan/ryokan', ['--data', '/srv/50%/a$b"c']);
-  expect(unit).toContain('ExecStart="/opt/my ryokan/ryokan" up "--data" "/srv/50%%/a$$b\\"c"\n');
+  const unit = unitText(template, '/opt/my ryokan/ryokan');
+  expect(unit).toContain('ExecStart="/opt/my ryokan/ryokan" serve\n');
+  expect(unit).toContain('RequiresMountsFor="/opt/my ryokan" ');
   expect(unit).not.toMatch(/@[A-Z]+@/);
   // Guests must outlive the service.
   expect(unit).toContain('KillMode=process');
@@ -13,9 +14,21 @@ test('the service unit quotes every word of the command', () => {
 
 test("the guests unit stops before the node's unit and is not tied to its restarts", () => {
   const template = readFileSync(new URL('../../../packaging/ryokan-guests.service', import.meta.url), 'utf8');
-  const unit = unitText(template, '/opt/ryokan/ryokan', ['--data', '/srv']);
-  expect(unit).toContain('ExecStop="/opt/ryokan/ryokan" shutdown-guests "--data" "/srv"\n');
+  const unit = unitText(template, '/opt/ryokan/ryokan');
+  expect(unit).toContain('ExecStop="/opt/ryokan/ryokan" shutdown-guests\n');
   expect(unit).toMatch(/^After=.*ryokan\.service/m);
   // Restarting the node must not stop the guests unit.
   expect(unit).not.toMatch(/^(Requires|BindsTo|PartOf)=/m);
+});
+
+test('the drop-in waits for the mount of the data folder and does not escape variables', () => {
+  const text = dataDropIn('/srv/50% a$b');
+  expect(text).toContain('RequiresMountsFor="/srv/50%% a$b"\n');
+  expect(text).toContain('Environment="RYOKAN_DATA=/srv/50%% a$b"\n');
+});
+
+test('reads back the words of a command line', () => {
+  const options = ['--data', '/srv/50%/a$b "c\\'];
+  const unit = unitText('[Service]\nExecStart=@RYOKAN@ up @OPTIONS@\n', '/opt/my ryokan/ryokan', options);
+  expect(execStartWords(unit)).toEqual(['/opt/my ryokan/ryokan', 'up', ...options]);
 });

@@ -1,29 +1,64 @@
 /** Writes systemd units from the templates in packaging/. The units run the built program directly. */
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { dirname, join } from 'node:path';
+import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 
 export const isSystemdRunning = (): boolean => existsSync('/run/systemd/system');
+
+export const unitFolder = '/etc/systemd/system';
+export const nodeUnits = ['ryokan.service', 'ryokan-guests.service'] as const;
 
 /**
  * Writes the unit file `name` from its template and returns the file's path. `options` are passed to the
  * command that the unit runs.
  */
-export async function writeUnit(name: `${string}.service`, options: readonly string[]): Promise<string> {
+export async function writeUnit(name: `${string}.service`, options: readonly string[] = []): Promise<string> {
   const template = readFileSync(installedPath(`systemd/${name}`), 'utf8');
-  const path = join('/etc/systemd/system', name);
-  await writeFileAtomic(path, unitText(template, installedPath('ryokan'), options));
+  const path = join(unitFolder, name);
+  await writeFileAtomic(path, unitText(template, installedPath('ryokan'), options), { mode: 0o644 });
   return path;
 }
 
-/** Fills in the placeholders @RYOKAN@ and @OPTIONS@ of a unit template. */
-export function unitText(template: string, program: string, options: readonly string[]): string {
-  return template.replace(/@RYOKAN@|@OPTIONS@/g, (placeholder) =>
-    (placeholder === '@RYOKAN@' ? [program] : options).map(quote).join(' '),
+/** Fills in the placeholders @RYOKAN@, @FOLDER@ and @OPTIONS@ of a unit template. */
+export function unitText(template: string, program: string, options: readonly string[] = []): string {
+  const values: Record<string, string> = {
+    '@RYOKAN@': quoteArgument(program),
+    '@FOLDER@': quote(dirname(program)),
+    '@OPTIONS@': options.map(quoteArgument).join(' '),
+  };
+  return template.replace(/@[A-Z]+@/g, (placeholder) => values[placeholder] ?? placeholder);
+}
+
+/** Sets the data folder of the node's units. A drop-in does that for the units of a checkout and of the package. */
+export async function writeDataDropIns(dataDir: string): Promise<void> {
+  for (const name of nodeUnits) {
+    const folder = join(unitFolder, `${name}.d`);
+    await ensureDir(folder, { mode: 0o755 });
+    await writeFileAtomic(join(folder, 'data.conf'), dataDropIn(dataDir), { mode: 0o644 });
+  }
+}
+
+export const dataDropIn = (dataDir: string): string =>
+  [
+    "# Written by 'ryokan install-service'.",
+    '[Unit]',
+    `RequiresMountsFor=${quote(dataDir)}`,
+    '[Service]',
+    `Environment=${quote(`RYOKAN_DATA=${dataDir}`)}`,
+    '',
+  ].join('\n');
+
+/** Returns the words of the ExecStart line of a unit that `install-service` wrote. */
+export function execStartWords(unit: string): string[] {
+  const line = /^ExecStart=(.*)$/m.exec(unit)?.[1] ?? '';
+  return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|\S+/g)].map(([word, quoted]) =>
+    (quoted ?? word).replace(/\\(.)|%(%)|\$(\$)/g, '$1$2$3'),
   );
 }
 
 /** Quotes a word according to systemd.syntax(7). */
-const quote = (word: string): string =>
-  `"${word.replace(/[\\"]/g, '\\$&').replace(/%/g, '%%').replace(/\$/g, '$$$$')}"`;
+const quote = (word: string): string => `"${word.replace(/[\\"]/g, '\\$&').replace(/%/g, '%%')}"`;
+
+/** Command lines also expand variables. */
+const quoteArgument = (word: string): string => quote(word).replace(/\$/g, '$$$$');

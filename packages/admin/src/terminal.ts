@@ -53,6 +53,6 @@ export function parseOptions<const T extends OptionSpecs>(
     return parseArgs({ args: [...args], options, strict: true, allowPositionals });
   } catch (error) {
     const text = error instanceof Error ? error.message.split('. ')[0] : String(error);
-    throw new Problem(`${text}; './ryokan help' lists the options`, 2);
+    throw new Problem(`${text}; 'ryokan help' lists the options`, 2);
   }
 }

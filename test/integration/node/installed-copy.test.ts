@@ -2,17 +2,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { chmod, cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { copyProgramFiles, programFiles } from '@ryokan/admin/program-files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { HttpClient } from '../../support/node/http-client.ts';
 import { projectRoot } from '../../support/node/node.ts';
 
-/** The native modules, which the build does not bundle, and the packages that they load. */
-const nativeModules = ['@photostructure', 'node-gyp-build', '@lydell', 'koffi', '@koromix'];
 const buildTools = ['npm', 'apt-get', 'gcc'];
 
 let folder = '';
@@ -22,12 +21,7 @@ beforeAll(async () => {
   // Keep the path short, because the length of Unix socket paths below it is limited.
   folder = await mkdtemp(join(tmpdir(), 'ryi-'));
   await chmod(folder, 0o755);
-  const dist = join(projectRoot, 'dist');
-  await cp(dist, at('lib'), { recursive: true, filter: (path) => path !== join(dist, 'scripts') });
-  for (const name of nativeModules) {
-    const options = { recursive: true, dereference: true };
-    await cp(join(projectRoot, 'node_modules', name), at('lib', 'node_modules', name), options);
-  }
+  copyProgramFiles(programFiles(join(projectRoot, 'dist')), at('lib'));
   await mkdir(at('stubs'));
   for (const name of buildTools)
     await writeFile(at('stubs', name), `#!/bin/sh\n: >'${at(`${name}-called`)}'\nexit 1\n`, { mode: 0o755 });
@@ -61,7 +55,7 @@ async function freePort(): Promise<number> {
 
 test('starts a node, runs a VM, shuts down the guests and stops, without sources or build tools', async () => {
   const port = await freePort();
-  // Start in the foreground, as the systemd unit does.
+  // Start in the foreground, where the shell script becomes the daemon.
   const up = ['up', '--listen', '127.0.0.1', '--port', String(port), '--node', 'pve1'];
   const daemon = spawn('unshare', withoutCheckout(up), { stdio: ['ignore', 'pipe', 'pipe'] });
   const exit = once(daemon, 'exit');

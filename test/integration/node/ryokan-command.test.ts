@@ -155,16 +155,17 @@ describe('up, status and down', () => {
     expect((await command(['down', '--data', data])).stdout).toContain('no node runs');
   });
 
-  test('restarts within seconds from the stored settings without calling apt or npm', async () => {
+  test('restarts from the stored settings without building or calling apt or npm', async () => {
     const data = newData();
     const args = await upArgs(data);
     await command([...args, '--detach']);
     await command(['down', '--data', data]);
     const settings = readFileSync(join(data, 'node.json'), 'utf8');
-    const begin = performance.now();
     const env = { PATH: `${await createAptStubs()}:${process.env.PATH}` };
     const again = await command(['up', '--data', data, '--detach'], env);
-    expect(performance.now() - begin).toBeLessThan(6000);
+    expect(again.code, again.stderr).toBe(0);
+    // Installing and building are what would make a restart slow. A time limit would only measure the load.
+    expect(again.stderr).not.toMatch(/building|installing/);
     expect(existsSync(aptCalls())).toBe(false);
     expect(again.stdout).toContain(`:${args[6]}/`);
     expect(readFileSync(join(data, 'node.json'), 'utf8')).toBe(settings);
@@ -267,9 +268,7 @@ test('down leaves guests running and reports them, while down --guests shuts the
   expect(await nodeStatus()).toMatchObject({ running: false, guests: 1 });
   const refusedDown = await command(['down', '--data', data, '--guests']);
   expect(refusedDown.code).toBe(1);
-  expect(refusedDown.stderr).toContain(
-    "guests run (100), but the node does not; start it with './ryokan up'",
-  );
+  expect(refusedDown.stderr).toContain("guests run (100), but the node does not; start it with 'ryokan up'");
 
   await command(['up', '--data', data, '--detach']);
   expect((await command(['qm', 'status', '100', '--data', data])).stdout).toContain('running');
@@ -289,6 +288,19 @@ test('shutdown-guests, which systemd runs before a reboot, shuts down the runnin
   const shutdown = await command(['shutdown-guests', '--data', data]);
   expect(shutdown.code, shutdown.stderr).toBe(0);
   expect((await command(['qm', 'status', '100', '--data', data])).stdout).toContain('stopped');
+});
+
+test('shutdown-guests starts a stopped node for the duration of the shutdown', async () => {
+  const data = newData();
+  await command([...(await upArgs(data)), '--detach']);
+  await command(['qm', 'create', '100', '--memory', '32', '--startup', 'down=1', '--data', data]);
+  expect((await command(['qm', 'start', '100', '--data', data])).code).toBe(0);
+  await command(['down', '--data', data]);
+
+  const shutdown = await command(['shutdown-guests', '--data', data]);
+  expect(shutdown.code, shutdown.stderr).toBe(0);
+  const { stdout } = await command(['status', '--data', data, '--output-format', 'json']);
+  expect(JSON.parse(stdout)).toMatchObject({ running: false, guests: 0 });
 });
 
 describe('--with-nat-bridge', () => {
@@ -467,7 +479,8 @@ describe('precondition errors', () => {
 
   test.each([
     ['v18.19.0', 'found: v18.19.0'],
-    ['v20.8.1', 'found: v20.8.1'],
+    ['v20.18.3', 'found: v20.18.3'],
+    ['v22.11.0', 'found: v22.11.0'],
   ])('rejects Node.js %s', async (version, text) => {
     const bin = join(folder, `bin-${version}`);
     mkdirSync(bin);
@@ -496,6 +509,23 @@ describe('precondition errors', () => {
       data,
     );
     expect(existsSync(aptCalls())).toBe(false);
+  });
+
+  test('stops on a Proxmox VE host before it installs anything', async () => {
+    const bin = join(folder, 'bin-proxmox');
+    mkdirSync(bin);
+    writeFileSync(join(bin, 'dpkg-query'), '#!/bin/sh\ncase $* in *pve-manager) printf installed ;; esac\n', {
+      mode: 0o755,
+    });
+    const data = newData();
+    const env = { PATH: `${bin}:${await createAptStubs()}:${process.env.PATH}` };
+    await expectRejected(command(['up', '--data', data], env), 'this machine runs Proxmox VE', data);
+    expect(existsSync(aptCalls())).toBe(false);
+  });
+
+  test('serve does not create a node in an empty data folder', async () => {
+    const data = newData();
+    await expectRejected(command(['serve', '--data', data]), 'is its file system mounted?', data);
   });
 
   test('rejects an unknown command', async () => {

@@ -1,51 +1,105 @@
 /**
- * Implements `./ryokan shutdown-guests`. systemd runs it before stopping the node when the machine reboots or
+ * Implements `ryokan shutdown-guests`. systemd runs it before stopping the node when the machine reboots or
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { pathsOf } from '../node-settings.ts';
-import { note, parseOptions } from '../terminal.ts';
+import { pathsOf, readReady, runningDaemon } from '../node-settings.ts';
+import { pollUntil, stopDaemon } from '../stop-daemon.ts';
+import { note, Problem, parseOptions } from '../terminal.ts';
 
 /** How long HA may take to move its guests off this node. */
 const haTimeoutMs = 15 * 60_000;
+/** How long the daemon may take to start, and then to answer a request. */
+const daemonTimeoutSeconds = 60;
+/** The time that guests get without the daemon, which knows their own timeouts. It is the default of those. */
+const directTimeoutSeconds = 180;
 
-type ShutdownKind = 'reboot' | 'poweroff';
+interface Shutdown {
+  readonly kind: 'reboot' | 'poweroff';
+  /** Replaces the default timeout of the guests. */
+  readonly timeoutSeconds?: number;
+}
 
 /** Runs a command of the command line client on this node. */
-export const client = (paths: DataPaths, words: readonly string[]) =>
-  run(process.execPath, [installedPath('cli.cjs'), ...words, '--data', paths.root]);
+export const client = (paths: DataPaths, words: readonly string[], timeout?: number) =>
+  run(process.execPath, [installedPath('cli.cjs'), ...words, '--data', paths.root], { timeout });
+
+const report = (error: unknown) => note(messageOf(error));
 
 export async function shutdownGuests(args: string[]): Promise<number> {
   const paths = pathsOf(parseOptions(args, { data: { type: 'string' } }).values.data);
-  await stopBackups(paths);
-  await leaveHa(paths, await detectShutdownKind());
-  await client(paths, ['pvenode', 'stopall']);
+  if (!runningDaemon(paths) && runningVmids(paths).length === 0) return 0;
+  await shutDownAllGuests(paths, { kind: await detectShutdownKind() });
+  const left = runningVmids(paths);
+  if (left.length > 0) throw new Problem(`these guests did not shut down: ${left.join(' ')}`);
   return 0;
 }
 
-/** Stops running backups, because a guest can neither migrate nor shut down during a backup. */
-export async function stopBackups(paths: DataPaths): Promise<void> {
-  await client(paths, ['vzdump', '--stop', '1']).catch((error: unknown) => note(messageOf(error)));
+/**
+ * Shuts down all guests. The daemon follows their order, timeouts, hook scripts and HA policy, so a stopped
+ * daemon is started for the duration. Guests that still run after that are asked directly.
+ */
+export async function shutDownAllGuests(paths: DataPaths, shutdown: Shutdown): Promise<void> {
+  const wasRunning = runningDaemon(paths) !== undefined;
+  try {
+    if (!wasRunning) await startDaemon(paths);
+    await shutDownThroughDaemon(paths, shutdown);
+  } catch (error) {
+    report(error);
+  }
+  await shutDownDirectly(paths, shutdown.timeoutSeconds ?? directTimeoutSeconds);
+  const daemon = runningDaemon(paths);
+  if (daemon && !wasRunning) await stopDaemon(daemon);
 }
 
-/** Waits until HA no longer needs this node. Gives up on timeout or if the request fails. */
-export async function leaveHa(paths: DataPaths, kind: ShutdownKind): Promise<void> {
-  try {
-    for (const end = Date.now() + haTimeoutMs; Date.now() < end; ) {
-      const { stdout } = await client(paths, ['pvenode', 'leave-ha', kind, '--output-format', 'json']);
-      if ((JSON.parse(stdout) as { done: number }).done === 1) return;
-    }
-    note('high availability still needs this node; its guests are shut down now');
-  } catch (error) {
-    note(messageOf(error));
+async function startDaemon(paths: DataPaths): Promise<void> {
+  note('the node is not running; starting it to shut down the guests');
+  // systemd starts no units while the machine shuts down.
+  await run(installedPath('ryokan'), ['up', '--detach', '--data', paths.root], {
+    timeout: daemonTimeoutSeconds * 1000,
+  });
+}
+
+async function shutDownThroughDaemon(paths: DataPaths, { kind, timeoutSeconds }: Shutdown): Promise<void> {
+  const isStarting = () => {
+    const daemon = runningDaemon(paths);
+    return daemon !== undefined && readReady(paths, daemon.pid) === undefined;
+  };
+  await pollUntil(() => !isStarting(), daemonTimeoutSeconds);
+  // The later requests have no time limit, so a hung daemon must be detected here.
+  await client(paths, ['pveversion'], daemonTimeoutSeconds * 1000);
+  // A guest can neither migrate nor shut down during a backup.
+  await client(paths, ['vzdump', '--stop', '1']).catch(report);
+  await leaveHa(paths, kind).catch(report);
+  const guests = runningVmids(paths);
+  if (guests.length > 0) note(`shutting down guests: ${guests.join(' ')}`);
+  const timeout = timeoutSeconds === undefined ? [] : ['--timeout', String(timeoutSeconds)];
+  await client(paths, ['pvenode', 'stopall', ...timeout]);
+}
+
+/** Waits until HA no longer needs this node. Gives up on timeout. */
+async function leaveHa(paths: DataPaths, kind: Shutdown['kind']): Promise<void> {
+  for (const end = Date.now() + haTimeoutMs; Date.now() < end; ) {
+    const { stdout } = await client(paths, ['pvenode', 'leave-ha', kind, '--output-format', 'json']);
+    if ((JSON.parse(stdout) as { done: number }).done === 1) return;
   }
+  note('high availability still needs this node; its guests are shut down now');
+}
+
+async function shutDownDirectly(paths: DataPaths, timeoutSeconds: number): Promise<void> {
+  const guests = runningVmids(paths);
+  if (guests.length === 0) return;
+  note(`shutting down guests without the node: ${guests.join(' ')} (up to ${timeoutSeconds} s)`);
+  await requestShutdownOfAll(paths, (vmid, error) => note(`guest ${vmid}: ${messageOf(error)}`));
+  await pollUntil(() => runningVmids(paths).length === 0, timeoutSeconds);
 }
 
 /** Returns whether systemd is about to reboot or power off the machine. */
-async function detectShutdownKind(): Promise<ShutdownKind> {
+async function detectShutdownKind(): Promise<Shutdown['kind']> {
   const jobs = await run('systemctl', ['list-jobs', '--no-legend', '--plain']).catch(() => undefined);
   return /\b(?:reboot|kexec|soft-reboot)\.target\b/.test(jobs?.stdout ?? '') ? 'reboot' : 'poweroff';
 }

@@ -1,13 +1,16 @@
 /**
- * Implements `./ryokan up`, which sets up the data directory and starts the node. All preconditions are
+ * Implements `ryokan up`, which sets up the data directory and starts the node. All preconditions are
  * checked before anything is changed, and changes are rolled back if a later step fails.
  */
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { assertConfigDbIntact } from '@ryokan/server/config-store/backup-files.ts';
 import { makeDataFolders, removeFolders } from '@ryokan/server/host/data-folder.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
+import { ownsMachine } from '@ryokan/server/host/node-settings.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
@@ -19,10 +22,19 @@ import {
   decideSettings,
   type NodeSettings,
   pathsOf,
+  type Ready,
+  runningDaemon,
   storedSettings,
   storeSettings,
 } from '../node-settings.ts';
-import { checkDataFolder, checkListen, checkNodeProgram, checkSpace } from '../preconditions.ts';
+import { pinInstalledBuild } from '../pinned-build.ts';
+import {
+  checkDataFolder,
+  checkListen,
+  checkNodeProgram,
+  checkNotRunning,
+  checkSpace,
+} from '../preconditions.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 const bridgeName = 'vmbr0';
@@ -44,11 +56,12 @@ export function upOptions(args: readonly string[]) {
 type Undos = Array<() => Promise<void>>;
 
 /** Throws if the node cannot start with these arguments. Otherwise returns what `up` needs to start it. */
-export async function checkUp(args: readonly string[]) {
+export async function checkUp(args: readonly string[], { mayBeRunning = false } = {}) {
   const options = upOptions(args);
   const paths = pathsOf(options.data);
   checkNodeProgram();
   checkDataFolder(paths);
+  if (!mayBeRunning) checkNotRunning(paths);
   const { 'config-folder': configFolder, watchdog } = options;
   const settings = {
     ...decideSettings(options, storedSettings(paths)),
@@ -56,21 +69,49 @@ export async function checkUp(args: readonly string[]) {
     ...(watchdog === undefined ? {} : { watchdog }),
   };
   assertConfigDbIntact(paths);
-  await checkListen(settings.listen, settings.port);
+  // A running node holds its own port. Port 0 then checks the address alone.
+  const holdsPort = mayBeRunning && runningDaemon(paths) && storedSettings(paths)?.port === settings.port;
+  await checkListen(settings.listen, holdsPort ? 0 : settings.port);
   const spaceWarning = await checkSpace(paths);
   return { options, paths, settings, spaceWarning };
 }
 
+type Plan = Awaited<ReturnType<typeof checkUp>>;
+
 export async function up(args: string[]): Promise<number> {
-  const { options, paths, settings, spaceWarning } = await checkUp(args);
-  if (spaceWarning) note(`warning: ${spaceWarning}`);
+  const plan = await checkUp(args);
+  // Tests and labs start many nodes, and must not write outside their data folders.
+  const inPlace = async () => dirname(installedPath('daemon.js'));
+  return startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
+}
+
+/** Sets up and starts the node. `buildFolder` returns the folder with the daemon. Returns the exit code. */
+export async function startNode(plan: Plan, buildFolder: () => Promise<string>): Promise<number> {
   const undos: Undos = [];
-  await claim(paths, undos);
+  await claim(plan.paths, undos);
+  return withRollback(undos, async () => {
+    await setUp(plan, undos);
+    const program = join(await buildFolder(), 'daemon.js');
+    return (await start(program, plan.paths, plan.options.detach === true)) ? 0 : 1;
+  });
+}
+
+/** Sets up the node without starting it. A running node uses the new settings from its next start. */
+export function setUpNode(plan: Plan): Promise<void> {
+  const undos: Undos = [];
+  return withRollback(undos, () => setUp(plan, undos));
+}
+
+async function setUp({ options, paths, settings, spaceWarning }: Plan, undos: Undos): Promise<void> {
+  if (spaceWarning) note(`warning: ${spaceWarning}`);
+  await prepare(paths, settings, undos);
+  if (options['with-nat-bridge']) await ensureBridge(paths, undos);
+  linkCommands(paths);
+}
+
+async function withRollback<T>(undos: Undos, work: () => Promise<T>): Promise<T> {
   try {
-    await prepare(paths, settings, undos);
-    if (options['with-nat-bridge']) await ensureBridge(paths, undos);
-    linkCommands(paths);
-    return (await start(paths, options.detach === true)) ? 0 : 1;
+    return await work();
   } catch (error) {
     for (const undo of undos.reverse()) {
       await undo().catch((problem: unknown) => note(`could not take back a step: ${messageOf(problem)}`));
@@ -127,24 +168,28 @@ async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
  * Starts the daemon. In foreground mode, returns control to bin/ryokan.sh, which then execs the daemon.
  * Returns false if the daemon is running but not ready yet.
  */
-async function start(paths: DataPaths, detach: boolean): Promise<boolean> {
+async function start(program: string, paths: DataPaths, detach: boolean): Promise<boolean> {
   await rm(paths.ready, { force: true });
   const handOverPidFile = (pid: number) => transferPidFile(daemonPidFile(paths), pid);
   if (!detach) {
     handOverPidFile(Number(process.env.RYOKAN_PID));
-    writeSync(3, paths.root);
+    writeSync(3, `${program}\n${paths.root}`);
     return true;
   }
-  const ready = await startDetached(paths, handOverPidFile);
+  const ready = await startDetached(program, paths, handOverPidFile);
   if (!ready) {
-    note(`it goes on starting; './ryokan status --data ${paths.root}' says when it is ready`);
+    note(`it goes on starting; 'ryokan status --data ${paths.root}' says when it is ready`);
     return false;
   }
+  printLoginHelp(paths, ready);
+  return true;
+}
+
+export function printLoginHelp(paths: DataPaths, ready: Ready): void {
   printLine(`URL:      ${ready.url}`);
   printLine('User:     admin@pve (or root@pam with the password of root on this machine)');
   const hasInitialPassword = readTextIfPresent(paths.initialPassword) !== undefined;
   printLine(
     hasInitialPassword ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set',
   );
-  return true;
 }

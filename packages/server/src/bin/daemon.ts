@@ -7,11 +7,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { startNode } from '../daemon/start.ts';
 import { createLogger } from '../host/log.ts';
 import { collectAfterStart, unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
+import { takeReadyNotifier } from '../host/process/service-manager.ts';
 import { keepServing } from '../host/unexpected-errors.ts';
 
 const { values } = parseArgs({ options: { data: { type: 'string', default: '/var/lib/ryokan' } } });
 process.title = 'ryokan-daemon';
 unsetMallocTrimEnv();
+const notifyReady = takeReadyNotifier();
 
 const log = createLogger('daemon');
 // An uncaught exception from a single console, guest or timer must not take down the node for all users.
@@ -34,3 +36,5 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     void stopNode().finally(() => process.exit(0));
   });
 }
+
+await notifyReady().catch((error: unknown) => log.error({ err: error }, 'could not notify systemd'));

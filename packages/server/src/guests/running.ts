@@ -1,4 +1,4 @@
-/** Lists the guests running on this node from their PID files. Works even if the daemon is not running. */
+/** Finds the running guests of this node by their PID files. Works even if the daemon is not running. */
 
 import type { DataPaths } from '../host/paths.ts';
 import { guestDrivers } from './drivers.ts';
@@ -8,4 +8,19 @@ export function runningVmids(paths: DataPaths): number[] {
   return Object.values(guestDrivers)
     .flatMap(({ lifecycle }) => lifecycle.runningVmids(paths))
     .sort((a, b) => a - b);
+}
+
+/** Asks all running guests to shut down at once, and does not wait for them. */
+export async function requestShutdownOfAll(
+  paths: DataPaths,
+  onFailure: (vmid: number, error: unknown) => void,
+): Promise<void> {
+  const requests = Object.values(guestDrivers).flatMap(({ lifecycle }) =>
+    lifecycle
+      .runningVmids(paths)
+      .map((vmid) =>
+        lifecycle.requestShutdown(paths, vmid).catch((error: unknown) => onFailure(vmid, error)),
+      ),
+  );
+  await Promise.all(requests);
 }

@@ -33,13 +33,15 @@ export type InstalledFile =
 /** Returns the absolute path of a built program or asset. */
 export const installedPath = (name: InstalledFile): string => join(installFolder(), name);
 
-/**
- * Returns the checkout's bin/ folder, which has a link for each command name. Returns undefined when running
- * from an installed copy, because the system package then provides the commands.
- */
-export function checkoutCommandsFolder(): string | undefined {
+/** The installation folder of the Debian package. */
+export const packageFolder = '/usr/lib/ryokan';
+
+export const isPackaged = (): boolean => installFolder() === packageFolder;
+
+/** Returns the program that users run as `ryokan`. In a checkout, that is the launcher, which also builds. */
+export function ryokanCommand(): string {
   const parent = dirname(installFolder());
-  return existsSync(join(parent, 'packages', 'admin')) ? join(parent, 'bin') : undefined;
+  return existsSync(join(parent, 'packages', 'admin')) ? join(parent, 'ryokan') : installedPath('ryokan');
 }
 
 function installFolder(): string {

@@ -1,6 +1,7 @@
 /** `GuestRuntime` for VMs. */
 
 import type { GuestRuntime } from '../../core/driver.ts';
+import { connectQmp } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { cleanUpAfter, isRunning, runningVms } from './process.ts';
 
@@ -8,6 +9,14 @@ export const vmRuntime: GuestRuntime = {
   type: 'qemu',
   isRunning,
   runningVmids: runningVms,
+  async requestShutdown(paths, vmid) {
+    const qmp = await connectQmp(qemuRunPaths(paths, vmid).qmp);
+    try {
+      await qmp.execute('system_powerdown');
+    } finally {
+      qmp.close();
+    }
+  },
   stopHookFile: (paths, vmid) => qemuRunPaths(paths, vmid).hook,
   cleanUpAfter: ({ paths, settings }, vmid) => cleanUpAfter(paths, settings.controlGroup, vmid),
 };
