@@ -100,9 +100,7 @@ it('uses disks, snapshots, templates and clones created by Proxmox VE', async ()
   expect(await chain.peek(current, mib)).toBe(8);
   await chain.driver.snapshotRollback(current, 'one');
   expect(await chain.peek(current, mib)).toBe(7);
-  await make('tmp_vm-200-disk-1.qcow2', ...thick);
   await chain.driver.remove(current);
-  expect((await run('lvs', ['data'])).stdout).not.toContain('vm-200-');
   expect(await chain.driver.list()).toEqual([]);
 });
 

@@ -11,18 +11,24 @@ import { grantDeviceToGuestUser } from './device.ts';
 import { IscsiSessions, withPort } from './iscsi-sessions.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
-export const createIscsiDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
-  createLunDriver(config, new IscsiTarget(config, host));
+/** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
+export const createIscsiDriver = (config: StorageConfig, host: DriverHost, systemRoot = '/'): StorageDriver =>
+  createLunDriver(config, new IscsiTarget(config, host, systemRoot));
 
-const sessions = '/sys/class/iscsi_session';
-const stableNames = '/dev/disk/by-id';
+const sessions = 'sys/class/iscsi_session';
+const stableNames = 'dev/disk/by-id';
+const blockDevices = 'sys/class/block';
 const sectorSize = 512;
 
 class IscsiTarget implements LunBackend {
   private readonly target: string;
   private readonly sessions: IscsiSessions;
 
-  constructor({ properties }: StorageConfig, host: DriverHost) {
+  constructor(
+    { properties }: StorageConfig,
+    host: DriverHost,
+    private readonly root: string,
+  ) {
     this.target = properties.target ?? '';
     this.sessions = new IscsiSessions(this.target, withPort(properties.portal ?? ''), host.runFolder);
   }
@@ -37,23 +43,23 @@ class IscsiTarget implements LunBackend {
 
   /** Lists the LUNs from sysfs, without contacting the server. */
   async list(): Promise<Lun[]> {
-    const links = await namesOfDisks();
+    const links = await namesOfDisks(join(this.root, stableNames));
     // With several portals, a LUN has one disk per session, and its links point to any of them.
     const devicesByAddress = new Map<string, string[]>();
-    for (const session of await entries(sessions)) {
-      const folder = join(sessions, session);
+    for (const session of await entries(join(this.root, sessions))) {
+      const folder = join(this.root, sessions, session);
       if ((await text(join(folder, 'targetname'))) !== this.target) continue;
       for (const { address, device } of await disksBelow(join(folder, 'device')))
         devicesByAddress.set(address, [...(devicesByAddress.get(address) ?? []), device]);
     }
     const luns: Lun[] = [];
     for (const [address, disks] of devicesByAddress) {
-      const multipath = disks.flatMap((disk) => multipathOf(disk)?.device ?? []);
+      const multipath = disks.flatMap((disk) => multipathOf(this.root, disk)?.device ?? []);
       const devices = [...new Set([...multipath, ...disks])];
       const names = devices.flatMap((device) => links.get(device) ?? []).map((link) => `${address}.${link}`);
       const name = names.sort().at(-1);
       if (name === undefined) continue;
-      const size = Number(await text(join('/sys/class/block', devices[0] ?? '', 'size'))) * sectorSize;
+      const size = Number(await text(join(this.root, blockDevices, devices[0] ?? '', 'size'))) * sectorSize;
       luns.push({ name, size, aliases: names });
     }
     return luns;
@@ -65,9 +71,9 @@ class IscsiTarget implements LunBackend {
 
   /** Returns the multipath device if there is one. A single path does not fail over, and may be held exclusively. */
   path(name: string): string {
-    const link = join(stableNames, name.replace(/^\d+\.\d+\.\d+\./, ''));
-    const multipath = multipathOf(link);
-    return multipath ? join(stableNames, `dm-uuid-${multipath.uuid}`) : link;
+    const link = join(this.root, stableNames, name.replace(/^\d+\.\d+\.\d+\./, ''));
+    const multipath = multipathOf(this.root, link);
+    return multipath ? join(this.root, stableNames, `dm-uuid-${multipath.uuid}`) : link;
   }
 
   source(name: string): QemuBlockSource {
@@ -76,13 +82,16 @@ class IscsiTarget implements LunBackend {
 }
 
 /** Returns the multipath device above a disk, given as a kernel name or a link. Reads only /dev and sysfs. */
-function multipathOf(disk: string): { readonly device: string; readonly uuid: string } | undefined {
+function multipathOf(
+  root: string,
+  disk: string,
+): { readonly device: string; readonly uuid: string } | undefined {
   try {
     const name = disk.startsWith('/') ? basename(realpathSync(disk)) : disk;
-    return readdirSync(`/sys/class/block/${name}/holders`)
+    return readdirSync(join(root, blockDevices, name, 'holders'))
       .map((device) => ({
         device,
-        uuid: readTextIfPresent(`/sys/class/block/${device}/dm/uuid`)?.trim() ?? '',
+        uuid: readTextIfPresent(join(root, blockDevices, device, 'dm/uuid'))?.trim() ?? '',
       }))
       .find(({ uuid }) => uuid.startsWith('mpath-'));
   } catch {
@@ -117,11 +126,11 @@ async function disksBelow(folder: string): Promise<ScsiDisk[]> {
 }
 
 /** Maps kernel device names to by-id names, which are the same on every node and across reboots. */
-async function namesOfDisks(): Promise<Map<string, string[]>> {
+async function namesOfDisks(folder: string): Promise<Map<string, string[]>> {
   const names = new Map<string, string[]>();
-  for (const name of await entries(stableNames)) {
+  for (const name of await entries(folder)) {
     if (!/^(scsi|dm-uuid-mpath)-/.test(name) || /-part\d+$/.test(name)) continue;
-    const device = basename(await readlink(join(stableNames, name)).catch(() => ''));
+    const device = basename(await readlink(join(folder, name)).catch(() => ''));
     names.set(device, [...(names.get(device) ?? []), name]);
   }
   return names;
