@@ -1,10 +1,8 @@
 /** Clone tasks of VMs and containers. The daemon runs the checks, and a worker does the work. */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { type ClonePlan, cloneGuest, planClone } from '../../../guests/core/copy/clone.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
@@ -24,8 +22,7 @@ export function cloneHandlers(table: HandlerTable, services: Services): void {
   for (const driver of Object.values(guestDrivers)) {
     table.onTask(methods[driver.type], {
       async check(params, call) {
-        const { newid, pool, target } = params;
-        if (target !== undefined && target !== settings.node) throw otherNodeError(settings.node);
+        const { newid, pool } = params;
         authorizePoolUse(services, call, pool);
         authorizeClone(call, driver, await planClone(services, driver, params));
         await authorizeVmidUse(services, call, newid);
@@ -58,11 +55,3 @@ function authorizeClone(
   authorizeAllocateSpace(call, ...storages, properties.vmstatestorage);
   driver.permissions.authorizeDevices(call, properties);
 }
-
-const otherNodeError = (node: string) =>
-  new RyokanError(
-    'unsupported',
-    msg(
-      'guest.cloneTarget',
-    )`A clone can only be created on the node of the original. Leave out 'target' or set it to '${node}'`,
-  );

@@ -16,8 +16,10 @@ import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
 import { withNewIdentity } from '../identity.ts';
+import { handOver } from '../ownership.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
+import { assertCloneTarget } from './clone-target.ts';
 import {
   allocateCopyTarget,
   assertSpaceForCopies,
@@ -38,6 +40,8 @@ export interface CloneRequest {
   readonly storage?: string | undefined;
   readonly format?: string | undefined;
   readonly snapname?: string | undefined;
+  /** The node that gets the clone. Defaults to this node. */
+  readonly target?: string | undefined;
 }
 
 export interface ClonePlan {
@@ -68,14 +72,19 @@ export async function cloneGuest(
       volumes = targets.copies.map(({ target }) => target);
     } else volumes = await createLinkedClones(services, request, plan, task);
     const properties = await driver.cloning.finish(services, request, plan, volumes, task);
-    const claimed = readGuest(services.store, driver.type, services.settings.node, newid);
+    const { node } = services.settings;
+    const { target = node } = request;
+    const claimed = readGuest(services.store, driver.type, node, newid);
+    const file = newConfigFile(withNewIdentity(services.store, properties));
     await copyFirewall(services, vmid, newid, task.user);
-    await writeGuest(
-      services.store,
-      claimed,
-      newConfigFile(withNewIdentity(services.store, properties)),
-      task.user,
-    );
+    if (target === node) await writeGuest(services.store, claimed, file, task.user);
+    else
+      await handOver(
+        services.store,
+        { type: driver.type, vmid: newid, from: node, to: target },
+        task.user,
+        () => file,
+      );
   });
 }
 
@@ -87,6 +96,7 @@ export async function planClone(
 ): Promise<ClonePlan> {
   const plan = await planVolumes(services, driver, request);
   await driver.cloning.assertCloneable(services, request, plan);
+  assertCloneTarget(services, driver, request, plan);
   return plan;
 }
 

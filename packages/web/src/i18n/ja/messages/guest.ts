@@ -9,8 +9,8 @@ export const guest = {
   'guest.bulkStep': 'ゲスト {0}',
   'guest.changeApplied': '{0}: 実行中のゲストに適用しました',
   'guest.changeWaits': '{0}: ゲストの再起動後に適用されます: {1}',
-  'guest.cloneTarget':
-    'クローンは元のゲストと同じノードにのみ作成できます。target を省略するか、「{0}」を指定してください。',
+  'guest.cloneTargetStorage':
+    'ストレージ「{0}」はノード「{1}」と共有されていません。共有ストレージにフルクローンを作成するか、クローンの作成後にマイグレーションしてください。',
   'guest.damagedLineKeepsVolumes': '設定の {0} 行目: {1}。この行だけが参照するボリュームは削除されません。',
   'guest.diskMissing': 'ディスク「{0}」は存在しません。',
   'guest.diskReassigned': '{1} の「{0}」を {3} の「{2}」に割り当てました',

@@ -123,7 +123,7 @@ export default function CloneDialog(props: {
       {full ? (
         <CopyTargetFields
           type={guest.type}
-          node={target}
+          node={node}
           storage={storage}
           format={format}
           onChange={(next) => {
