@@ -41,9 +41,9 @@ export const Resource = Type.Object({
   hastate: Optional(Type.String()),
   'cgroup-mode': Optional(Type.Integer()),
   reason: Optional(
-    Enum(['silent', 'stopped', 'stranger', 'refused'], {
+    Enum(['silent', 'stopped', 'stranger', 'refused', 'clock'], {
       description:
-        'Why a node is offline. silent: it does not respond; stopped: the machine runs, but Ryokan does not; stranger: another certificate responds at its address; refused: it does not accept calls of this node.',
+        'Why a node is offline. silent: it does not respond; stopped: the machine runs, but Ryokan does not; stranger: another certificate responds at its address; refused: it does not accept calls of this node; clock: its clock differs too much.',
     }),
   ),
   error: Optional(

@@ -45,6 +45,7 @@ export function condition(row: Resource): Condition {
 }
 
 const offlineReasons = {
+  clock: 'node.offline.clock',
   refused: 'node.offline.refused',
   silent: 'node.offline.silent',
   stopped: 'node.offline.stopped',

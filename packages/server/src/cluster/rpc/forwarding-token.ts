@@ -88,7 +88,7 @@ export class ForwardingTokens {
 
   /**
    * Verifies a token and returns the caller. Throws 'unauthenticated' unless the token is valid for exactly
-   * this request.
+   * this request, and 'unavailable' if only its time is wrong.
    */
   accept(presented: PresentedForwardingToken): ForwardedCaller {
     const [text = '', signature = ''] = presented.pass.split('.');
@@ -108,9 +108,9 @@ export class ForwardingTokens {
         caller.fingerprint.toUpperCase() &&
       claim.target === this.node &&
       claim.method === presented.method &&
-      claim.url === urlOrDigest(presented.url) &&
-      this.consumeNonce(claim, presented.upload);
-    if (!isValid || !claim)
+      claim.url === urlOrDigest(presented.url);
+    if (isValid && presented.upload !== 'commit') this.assertTimely(claim);
+    if (!isValid || !this.consumeNonce(claim, presented.upload))
       throw new RyokanError(
         'unauthenticated',
         msg('cluster.badPass')`The request from the other node is not authorized`,
@@ -118,8 +118,20 @@ export class ForwardingTokens {
     return { user: claim.user, session: claim.session, remote: claim.remote };
   }
 
-  /** Consumes the nonce. Returns false if the token has expired or was already used. */
-  private consumeNonce({ nonce, time }: Claim, upload: PresentedForwardingToken['upload']): boolean {
+  /** A wrong clock is not the caller's fault. Reporting it as a failed authentication would also end the session. */
+  private assertTimely({ node, time }: Claim): void {
+    const differenceMs = Math.abs(Date.now() - time);
+    if (differenceMs < tokenLifetimeMs) return;
+    throw new RyokanError(
+      'unavailable',
+      msg(
+        'cluster.clocksDiffer',
+      )`The clocks of nodes '${node}' and '${this.node}' differ by ${Math.round(differenceMs / 1000)} s. Synchronize the time of both nodes`,
+    );
+  }
+
+  /** Consumes the nonce. Returns false if the token was already used. */
+  private consumeNonce({ nonce }: Claim, upload: PresentedForwardingToken['upload']): boolean {
     const now = Date.now();
     for (const list of [this.used, this.uploads])
       for (const [old, until] of list) {
@@ -128,7 +140,7 @@ export class ForwardingTokens {
         list.delete(old);
       }
     if (upload === 'commit') return this.uploads.delete(nonce);
-    if (Math.abs(now - time) >= tokenLifetimeMs || this.used.has(nonce)) return false;
+    if (this.used.has(nonce)) return false;
     this.used.set(nonce, now + 2 * tokenLifetimeMs);
     if (upload === 'begin') this.uploads.set(nonce, now + maxUploadMs);
     return true;

@@ -89,6 +89,8 @@ export const common = {
   'node.offline.silent': 'The node does not respond. It is powered off, or its network connection is down.',
   'node.offline.stopped': 'The machine is running, but Ryokan is not.',
   'node.offline.stranger': 'A server with a different certificate responds at the address of the node.',
+  'node.offline.clock':
+    'The clock of the node differs from this node by 30 seconds or more. Synchronize the time.',
   'node.offline.refused': 'The node rejects requests from this node.',
   'state.online': 'Online',
   'state.paused': 'Paused',

@@ -87,6 +87,7 @@ export const common = {
   'node.offline.silent': 'ノードが応答しません。電源が切れているか、ネットワーク接続が切れています。',
   'node.offline.stopped': 'マシンは動作していますが、Ryokan が動作していません。',
   'node.offline.stranger': 'ノードのアドレスで、別の証明書を持つサーバが応答しています。',
+  'node.offline.clock': 'ノードの時刻がこのノードと 30 秒以上ずれています。時刻を同期してください。',
   'node.offline.refused': 'ノードがこのノードからのリクエストを拒否しています。',
   'state.online': 'オンライン',
   'state.paused': '一時停止中',

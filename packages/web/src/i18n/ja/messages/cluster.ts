@@ -5,6 +5,8 @@ export const cluster = {
     'ノード「{0}」のバージョンは古く、このクラスタのゲストを起動できません。アップグレードしてから、もう一度参加させてください。',
   'cluster.badJoinToken':
     '参加トークンが正しくないか、有効期限が切れています。クラスタのノードで pvecm token を実行し、新しいトークンを発行してください。',
+  'cluster.clocksDiffer':
+    'ノード「{0}」と「{1}」の時刻が {2} 秒ずれています。両方のノードの時刻を同期してください。',
   'cluster.badPass': 'ほかのノードからのリクエストが認証されていません。',
   'cluster.documentTooLarge': 'etcd の設定ドキュメントが大きすぎるため、読み取れません。',
   'cluster.etcdDamages':
