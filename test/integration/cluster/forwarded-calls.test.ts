@@ -3,12 +3,13 @@
  * and logins.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
-import { ApiSession, logIn } from '../../support/node/api-session.ts';
+import { ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
 import { openTerminal, rfbGreeting } from '../../support/vm/console-client.ts';
 
 interface Row {
@@ -135,6 +136,62 @@ describe('client connected to one cluster node', () => {
     );
   });
 
+  test('clones a template to another node if its disk is shared', async () => {
+    const path = join(entryNode.data, 'both');
+    await admin.call('POST', '/storage', {
+      storage: 'both',
+      type: 'dir',
+      path,
+      shared: true,
+      content: 'images',
+    });
+    await admin.run('POST', '/nodes/pve1/qemu', { vmid: 400, memory: 32, scsi0: 'both:0.01' });
+    await admin.run('POST', '/nodes/pve1/qemu/400/template');
+    const clone = (params: object) =>
+      admin.run('POST', '/nodes/pve1/qemu/400/clone', { newid: 401, ...params });
+    await expect(clone({ target: 'pve9' })).rejects.toThrow("no such node 'pve9'");
+    await expect(clone({ target: 'pve2', full: true, storage: 'local' })).rejects.toThrow('is not shared');
+    await clone({ target: 'pve2' });
+    const config = await admin.get<Record<string, string>>('/nodes/pve2/qemu/401/config');
+    expect(config.scsi0).toContain('vm-401-disk-0');
+    expect(config.lock).toBeUndefined();
+  });
+
+  test("runs bulk actions with the caller's permissions on every node", async () => {
+    await admin.call('POST', '/access/roles', { roleid: 'Mover', privs: 'VM.Migrate,VM.Audit' });
+    await admin.call('POST', '/access/users', { userid: 'mover@pve' });
+    await admin.call('PUT', '/access/acl', { path: '/vms', users: 'mover@pve', roles: 'Mover' });
+    const { value } = await admin.call<{ value: string }>('POST', '/access/users/mover@pve/token/t', {
+      privsep: false,
+    });
+    const mover = tokenSession(urlOf(entryNode), `mover@pve!t=${value}`);
+    const migrate = async (vms: string, target: string) =>
+      mover.waitForTask(
+        await mover.call<string>('POST', '/cluster/bulk-action/guest/migrate', { vms, target }),
+      );
+    for (const [vmid, node, target] of [['410', 'pve1', 'pve2'] as const, ['411', 'pve2', 'pve1'] as const]) {
+      await admin.run('POST', `/nodes/${node}/qemu`, { vmid, memory: 32, scsi0: 'local:0.01' });
+      expect((await migrate(vmid, target)).log.join('\n')).toContain('Permission check failed');
+      expect(await admin.get(`/nodes/${node}/qemu/${vmid}/config`)).toHaveProperty('scsi0');
+    }
+    expect((await migrate('401', 'pve1')).exitstatus).toBe('OK');
+    mover.close();
+  });
+
+  test('stays reachable in both directions after its certificate has changed', async () => {
+    const folder = join(remoteNode.data, 'other-pki');
+    const { fingerprint } = await loadCertificate(folder, 'pve2');
+    for (const name of ['node.key', 'node.pem'])
+      copyFileSync(join(folder, name), join(remoteNode.data, 'pki', name));
+    await vi.waitFor(async () => {
+      expect(await admin.get('/nodes')).toContainEqual(
+        expect.objectContaining({ node: 'pve2', status: 'online', ssl_fingerprint: fingerprint }),
+      );
+      await admin.get('/nodes/pve2/status');
+    }, waitOptions);
+    await admin.run('POST', '/nodes/pve2/qemu/302/migrate', { target: 'pve1' });
+  });
+
   test('sees within 5 s that a node is offline, and gets the reason when a request to it fails', async () => {
     await remoteNode.kill('daemon');
     const begin = performance.now();
@@ -146,6 +203,9 @@ describe('client connected to one cluster node', () => {
     };
     await vi.waitFor(expectOffline, { timeout: 5000, interval: 50 });
     expect(performance.now() - begin).toBeLessThan(5000);
+    expect(await admin.get('/nodes')).toContainEqual(
+      expect.objectContaining({ node: 'pve2', status: 'offline' }),
+    );
     const answer = await admin.request('GET', '/nodes/pve2/status');
     expect([answer.status, answer.reason]).toEqual([595, expect.stringContaining('cannot be reached')]);
   });

@@ -40,6 +40,6 @@ export interface DaemonServices extends Services {
   readonly healthChecks: readonly HealthCheck[];
   /** Saves the node's accelerator setting and probes the accelerator again. */
   readonly setAccelerator: (setting: AcceleratorSetting) => Promise<AcceleratorResult>;
-  /** The node's certificate in PEM format and its SHA-256 fingerprint. */
-  readonly certificate: { readonly pem: string; readonly fingerprint: string };
+  /** The node's current certificate chain in PEM format and its SHA-256 fingerprint. */
+  readonly certificate: { readonly cert: string; readonly fingerprint: string };
 }

@@ -62,8 +62,10 @@ export class FileReply {
 }
 
 export interface DispatchOptions {
-  /** True if the request arrived on root's Unix socket, in which case the caller is root@pam. */
+  /** True if the request arrived on root's Unix socket. */
   readonly trusted?: boolean;
+  /** The user for whom a trusted request is made. Defaults to root@pam. */
+  readonly user?: string | undefined;
   /**
    * Aborted when the client disconnects. Read it only when needed, because it may be created lazily on first
    * access.
@@ -226,7 +228,7 @@ export class Dispatcher {
   }
 
   private identify(head: RequestHead, options: DispatchOptions, method: Method | undefined): Caller {
-    if (options.trusted) return { user: rootUser, isStillValid: always };
+    if (options.trusted) return { user: options.user ?? rootUser, isStillValid: always };
     if (head.pass !== undefined && this.parts.forwardingTokens)
       return this.acceptForwardingToken(head.pass, head, this.parts.forwardingTokens);
     const needCsrf = head.method !== 'GET' && method?.transport !== 'upload';
@@ -252,7 +254,7 @@ export class Dispatcher {
       const isStillValid = this.services.access.loginOf(holder.user, holder.session);
       return { ...holder, isStillValid };
     } catch (error) {
-      if (error instanceof RyokanError) throw new Unauthenticated(error);
+      if (error instanceof RyokanError && error.code === 'unauthenticated') throw new Unauthenticated(error);
       throw error;
     }
   }

@@ -3,6 +3,7 @@ import { chmodSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { loginHeader } from '@ryokan/api/method.ts';
+import { onBehalfOfHeader } from '../cluster/rpc/local-call.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
 import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
 import { sendFile } from '../host/ipc/spooled-file.ts';
@@ -182,7 +183,13 @@ async function handleHttpRequest(
     remote: 'local',
     upload: localUpload(request, body),
   };
-  const reply: HttpReply = await dispatcher.dispatch(head, body, { trusted: true, signal: abort.signal });
+  const onBehalfOf = request.headers[onBehalfOfHeader];
+  const user = typeof onBehalfOf === 'string' ? decodeURIComponent(onBehalfOf) : undefined;
+  const reply: HttpReply = await dispatcher.dispatch(head, body, {
+    trusted: true,
+    user,
+    signal: abort.signal,
+  });
   if (response.destroyed) return;
   if (reply.file !== undefined)
     return sendFile(spool, reply.file, response, { 'Content-Type': reply.contentType ?? 'text/plain' });

@@ -231,7 +231,12 @@ async function startBackupOnNode(
 ): Promise<void> {
   const params = { ...options, node, vmid: String(vmid) };
   const path = `/nodes/${node}/vzdump`;
-  const upid = await callNode<string>(services, node, { method: 'POST', path, params }, task.signal);
+  const upid = await callNode<string>(
+    services,
+    node,
+    { method: 'POST', path, params, user: task.user },
+    task.signal,
+  );
   task.log(
     msg(
       'backup.guestMoved',

@@ -41,7 +41,7 @@ import {
   removeIdentity,
   storeTrusted,
 } from './pki/cluster-certificates.ts';
-import { readNodeIdentity } from './pki/node-certificate.ts';
+import { readServedCertificate } from './pki/served-certificate.ts';
 import { hasReported, membersWithStaleTrust } from './pki/trust.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
 import { requestNode } from './rpc/node-request.ts';
@@ -316,7 +316,7 @@ export class Membership {
     for (const [name, node] of Array.from({ length: 4 }, () => Object.entries(nodes)).flat()) {
       try {
         const headers = { [forwardingTokenHeader]: forwardingTokens.issue(name, nodeCaller, 'DELETE', url) };
-        const identity = readNodeIdentity(paths.pki);
+        const identity = readServedCertificate(paths.pki);
         const response = await requestNode(node, {
           method: 'DELETE',
           url,
@@ -353,6 +353,11 @@ export class Membership {
     );
     await this.etcd.discard();
     await removeIdentity(paths);
+  }
+
+  /** Updates this node's entry in cluster.json now, instead of in the next round. */
+  announce(): Promise<void> {
+    return this.reconciler.run();
   }
 
   /** Reissues this node's certificate. etcd reloads it for each new connection. */

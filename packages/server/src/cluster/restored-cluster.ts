@@ -20,7 +20,7 @@ import {
   peerUrls,
   readMembers,
 } from './members-document.ts';
-import { readNodeIdentity } from './pki/node-certificate.ts';
+import { readServedCertificate } from './pki/served-certificate.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
 import { requestNode } from './rpc/node-request.ts';
 
@@ -117,7 +117,7 @@ export class RestoredCluster {
             url,
             timeout: responseTimeoutMs,
             body: Buffer.from(body.toString()),
-            identity: readNodeIdentity(paths.pki),
+            identity: readServedCertificate(paths.pki),
             headers: {
               [forwardingTokenHeader]: forwardingTokens.issue(
                 name,

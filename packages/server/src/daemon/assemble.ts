@@ -8,7 +8,7 @@ import type { LxcDaemonServices } from '../api/handlers/lxc/services.ts';
 import type { QemuDaemonServices } from '../api/handlers/qemu/services.ts';
 import { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
-import { loadCertificate, type NodeCertificate } from '../cluster/pki/node-certificate.ts';
+import { ServedCertificate } from '../cluster/pki/served-certificate.ts';
 import { QuorumWatch } from '../cluster/quorum.ts';
 import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { ConsoleSessions } from '../console/sessions.ts';
@@ -38,7 +38,7 @@ export interface Daemon {
   readonly accelerator: NodeAccelerator;
   readonly space: SpaceWatch;
   readonly firewall: FirewallWatch;
-  readonly certificate: NodeCertificate;
+  readonly certificate: ServedCertificate;
   readonly forwardingTokens: ForwardingTokens;
 }
 
@@ -55,7 +55,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const space = new SpaceWatch(paths.root, paths.reserve, warningsChanged);
   const live = createLiveState(core.services, events);
   const firewall = new FirewallWatch(core.services, log, warningsChanged);
-  const certificate = await loadCertificate(paths.pki, settings.node);
+  const certificate = await ServedCertificate.open(paths.pki, settings.node);
   const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
   const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
   const etcdMaintenance = new EtcdMaintenance({
@@ -107,7 +107,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     qemuVersion: () => qemuVersion(join(paths.run, 'qemu-version')),
     healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha }),
     setAccelerator: (setting) => accelerator.set(setting),
-    certificate: { pem: certificate.cert, fingerprint: certificate.fingerprint },
+    certificate,
   };
   daemonHandlers(core.table, services);
   return { core, services, live, accelerator, space, firewall, certificate, forwardingTokens };

@@ -58,27 +58,39 @@ export function socketServices(
   ];
 }
 
-/** Starts the gateway process and keeps its settings in sync with the datacenter options. */
+/** Starts the gateway process and keeps its settings and its certificate current. */
 export async function runGateway({ core, services, certificate }: Daemon): Promise<Stop> {
   const { settings, paths, store, log } = services;
   const gateway = await startGateway({
     settings,
     paths,
-    certificate,
     files: await installGatewayFiles(paths.gatewayFiles),
     dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
-      return hsts === undefined ? {} : { hsts: Number(hsts) };
+      const { cert, key } = certificate;
+      return { cert, key, ...(hsts === undefined ? {} : { hsts: Number(hsts) }) };
     },
     cleanUp: () => sweepSpool(core, paths.spool),
     log,
   });
   const stopUpdates = store.watch(datacenterOptionsPath, () => gateway.update());
+  const stopRenewals = certificate.watch({
+    canChange: () => services.quorum.hadQuorum && !hasTransfer(services),
+    reload: () => gateway.update(),
+    announce: () => services.membership.announce(),
+  });
   return () => {
+    stopRenewals();
     stopUpdates();
     return gateway.stop();
   };
 }
+
+/** Returns whether a task is running that fails if the nodes reject each other's requests for a moment. */
+const hasTransfer = ({ tasks }: DaemonServices): boolean =>
+  tasks
+    .list({ source: 'active', limit: 1000 })
+    .rows.some(({ type }) => /migr|repli|arriv|cluster/.test(type));
 
 /** Writes DATA/run/ready. Returns a function that removes it. */
 export function markReady({ paths, settings }: DaemonServices): Stop {

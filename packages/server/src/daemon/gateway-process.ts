@@ -6,7 +6,6 @@ import { createInterface } from 'node:readline';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { NodeCertificate } from '../cluster/pki/node-certificate.ts';
 import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from '../gateway/settings.ts';
 import type { Logger } from '../host/log.ts';
 import { type NodeSettings, nodeAddress } from '../host/node-settings.ts';
@@ -19,7 +18,6 @@ import type { GatewayFiles } from './gateway-files.ts';
 export interface GatewayOptions {
   readonly settings: NodeSettings;
   readonly paths: DataPaths;
-  readonly certificate: NodeCertificate;
   readonly files: GatewayFiles;
   /** Returns the current dynamic settings. Called on every gateway start. */
   readonly dynamicSettings: () => GatewayDynamicSettings;
@@ -84,7 +82,7 @@ const dropPrivilegesArgs = ({ uid, gid }: { readonly uid: number; readonly gid: 
 ];
 
 function launch(options: GatewayOptions): Promise<ChildProcess> {
-  const { settings, paths, certificate } = options;
+  const { settings, paths } = options;
   const user = requireUser(gatewayUser);
   const program = [process.execPath, '--max-semi-space-size=8', options.files.program];
   const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...program], {
@@ -96,8 +94,6 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
     node: settings.node,
     listen: settings.listen,
     port: settings.port,
-    cert: certificate.cert,
-    key: certificate.key,
     socket: paths.gatewaySocket,
     relaySocket: join(paths.run, 'relay.sock'),
     spool: paths.spool,

@@ -59,7 +59,13 @@ export type Refuse = (status: number, text: AnyText) => void;
 export class NodeRelay {
   private readonly agents = new Map<string, PeerHttpsAgent>();
 
-  constructor(private readonly identity: NodeIdentity) {}
+  constructor(private identity: NodeIdentity) {}
+
+  /** Stops reusing connections, because the other nodes no longer accept the certificate that opened them. */
+  useIdentity(identity: NodeIdentity): void {
+    this.identity = identity;
+    this.agents.clear();
+  }
 
   /** Forwards a request. Sends `body` if given, and otherwise streams the request body. */
   call(

@@ -83,8 +83,14 @@ export async function runGatewayServer(): Promise<void> {
   plain.on('connect', spiceProxy({ link, ...settings }));
   plain.on('clientError', refuseMalformed);
   listen(settings, { tls, nodes, plain });
-  for await (const line of { [Symbol.asyncIterator]: () => lines })
+  for await (const line of { [Symbol.asyncIterator]: () => lines }) {
+    const previous = dynamicSettings;
     dynamicSettings = JSON.parse(line) as GatewayDynamicSettings;
+    const { cert, key } = dynamicSettings;
+    if (cert === previous.cert) continue;
+    for (const server of [tls, nodes]) server.setSecureContext({ cert, key, ...tlsRules });
+    relay.useIdentity({ cert, key });
+  }
 }
 
 interface Servers {

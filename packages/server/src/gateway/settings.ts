@@ -3,8 +3,6 @@ export interface GatewaySettings extends GatewayDynamicSettings {
   readonly node: string;
   readonly listen: string;
   readonly port: number;
-  readonly cert: string;
-  readonly key: string;
   /** Path of the daemon's socket for API calls. Consoles use `relaySocket`. */
   readonly socket: string;
   readonly relaySocket: string;
@@ -16,6 +14,8 @@ export interface GatewaySettings extends GatewayDynamicSettings {
 
 /** Settings that can change while the gateway runs. Each further line on stdin is an update. */
 export interface GatewayDynamicSettings {
+  readonly cert: string;
+  readonly key: string;
   /**
    * HSTS max-age in seconds (RFC 6797). 0 makes browsers drop the policy. If undefined, no header is sent.
    */

@@ -1,12 +1,12 @@
 /**
  * Runs one action on many guests across the cluster, with bounded concurrency. Each guest's action runs as a
- * task on the node that owns the guest.
+ * task on the node that owns the guest, with the permissions of the user who started the bulk action.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callOwnNode } from '../cluster/rpc/local-call.ts';
-import { callNode } from '../cluster/rpc/node-calls.ts';
+import { callNode, type NodeCall } from '../cluster/rpc/node-calls.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
@@ -130,18 +130,18 @@ function guestClientFor(
   task: TaskContext,
 ): GuestClient {
   const base = `/nodes/${node}/${type}/${vmid}`;
-  const call = <T>(method: 'GET' | 'POST', path: string, params?: Request['params']) =>
+  const call = <T>(request: NodeCall) =>
     node === services.settings.node
-      ? callOwnNode<T>(services, { method, path, ...(params ? { params } : {}) }, task.signal)
-      : callNode<T>(services, node, { method, path, ...(params ? { params } : {}) }, task.signal);
+      ? callOwnNode<T>(services, request, task.signal)
+      : callNode<T>(services, node, request, task.signal);
+  const get = <T>(path: string) => call<T>({ method: 'GET', path });
   return {
-    isRunning: async () =>
-      (await call<{ status: string }>('GET', `${base}/status/current`)).status === 'running',
+    isRunning: async () => (await get<{ status: string }>(`${base}/status/current`)).status === 'running',
     async run({ path, params }) {
-      const upid = await call<string>('POST', `${base}/${path}`, params);
+      const upid = await call<string>({ method: 'POST', path: `${base}/${path}`, params, user: task.user });
       const state = `/nodes/${node}/tasks/${encodeURIComponent(upid)}/status`;
       for (;;) {
-        const { status, exitstatus = '' } = await call<{ status: string; exitstatus?: string }>('GET', state);
+        const { status, exitstatus = '' } = await get<{ status: string; exitstatus?: string }>(state);
         if (status === 'stopped') return exitstatus;
         await sleep(pollIntervalMs, undefined, { signal: task.signal });
       }

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { type Member, readMembers } from '../cluster/members-document.ts';
-import { readNodeIdentity } from '../cluster/pki/node-certificate.ts';
+import { readServedCertificate } from '../cluster/pki/served-certificate.ts';
 import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { requestNode } from '../cluster/rpc/node-request.ts';
 import { isForCluster, replacedByRestore } from '../config-store/backup-files.ts';
@@ -132,7 +132,7 @@ async function viewOf(host: RestoreHost, node: string, member: Member): Promise<
       method: 'GET',
       url,
       timeout: responseTimeoutMs,
-      identity: readNodeIdentity(paths.pki),
+      identity: readServedCertificate(paths.pki),
       headers: { [forwardingTokenHeader]: token },
     });
     if (status !== 200) throw new Error(`it answered ${status} ${reason}`);

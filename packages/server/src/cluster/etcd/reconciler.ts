@@ -35,7 +35,7 @@ import {
   refreshCertificate,
   storeTrusted,
 } from '../pki/cluster-certificates.ts';
-import { readNodeCertificate } from '../pki/node-certificate.ts';
+import { readServedCertificate } from '../pki/served-certificate.ts';
 import {
   anyMemberUsesSharedCa,
   forgetTrust,
@@ -220,7 +220,7 @@ export class EtcdReconciler {
         ? {}
         : {
             port: settings.port,
-            fingerprint: readNodeCertificate(paths.pki).fingerprint,
+            fingerprint: readServedCertificate(paths.pki).fingerprint,
             features: ownFeatures,
           }),
     };

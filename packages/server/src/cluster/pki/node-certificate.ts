@@ -24,35 +24,45 @@ const serverDays = 397;
 /** A certificate is renewed if it expires within this time. */
 const renewBeforeMs = 30 * 24 * 3600 * 1000;
 
+/** Creates or renews the certificate where necessary. Only the daemon may call this; see served-certificate.ts. */
 export async function loadCertificate(folder: string, node: string): Promise<NodeCertificate> {
   await ensureDir(folder, { mode: 0o700 });
-  const files = {
-    ca: join(folder, 'ca.pem'),
-    caKey: join(folder, 'ca.key'),
-    cert: join(folder, 'node.pem'),
-    key: join(folder, 'node.key'),
-  };
+  const files = filesIn(folder);
   if (!isPair(files.ca, files.caKey)) await makeAuthority(folder, files);
-  if (!isPair(files.cert, files.key) || expiresSoon(files.cert)) await makeServer(folder, files, node);
+  if (!isPair(files.cert, files.key) || isDueForRenewal(folder)) await makeServer(folder, files, node);
+  return readCertificateFiles(folder);
+}
+
+/** Returns the certificate on disk, or undefined if it does not match its key, as while a user replaces both. */
+export function readStoredCertificate(folder: string): NodeCertificate | undefined {
+  const files = filesIn(folder);
+  return isPair(files.cert, files.key) ? readCertificateFiles(folder) : undefined;
+}
+
+/** A certificate that the user has installed is never due, because the node cannot renew it. */
+export function isDueForRenewal(folder: string): boolean {
+  const files = filesIn(folder);
+  const certificate = new X509Certificate(readFileSync(files.cert));
+  const authority = new X509Certificate(readFileSync(files.ca));
+  return expiresWithin(certificate, renewBeforeMs) && certificate.issuer === authority.subject;
+}
+
+export function readCertificateFiles(folder: string): NodeCertificate {
+  const files = filesIn(folder);
   const leaf = readFileSync(files.cert, 'utf8');
-  const cert = leaf + readFileSync(files.ca, 'utf8');
   return {
-    cert,
+    cert: leaf + readFileSync(files.ca, 'utf8'),
     key: readFileSync(files.key, 'utf8'),
     fingerprint: new X509Certificate(leaf).fingerprint256,
   };
 }
 
-/** Returns the fingerprint of the API certificate that `loadCertificate` created. */
-export function readNodeCertificate(folder: string): { readonly fingerprint: string } {
-  return { fingerprint: new X509Certificate(readFileSync(join(folder, 'node.pem'))).fingerprint256 };
-}
-
-/** Returns the client certificate and key for calls to other nodes. */
-export function readNodeIdentity(folder: string): { readonly cert: string; readonly key: string } {
-  const read = (name: string) => readFileSync(join(folder, name), 'utf8');
-  return { cert: read('node.pem'), key: read('node.key') };
-}
+const filesIn = (folder: string): Files => ({
+  ca: join(folder, 'ca.pem'),
+  caKey: join(folder, 'ca.key'),
+  cert: join(folder, 'node.pem'),
+  key: join(folder, 'node.key'),
+});
 
 interface Files {
   readonly ca: string;
@@ -72,9 +82,6 @@ function isPair(cert: string, key: string): boolean {
     return false;
   }
 }
-
-const expiresSoon = (path: string): boolean =>
-  expiresWithin(new X509Certificate(readFileSync(path)), renewBeforeMs);
 
 async function makeAuthority(folder: string, files: Files): Promise<void> {
   const { cert, key } = await createAuthority(folder, { commonName: 'Ryokan node authority', days: caDays });

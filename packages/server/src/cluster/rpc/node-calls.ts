@@ -1,4 +1,4 @@
-/** Lets this node's tasks call the API of another cluster node as root@pam. */
+/** Lets this node's tasks call the API of another cluster node. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -10,7 +10,7 @@ import {
 } from '../../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { readMembers } from '../members-document.ts';
-import { loadCertificate } from '../pki/node-certificate.ts';
+import { readServedCertificate } from '../pki/served-certificate.ts';
 import { ForwardingTokens } from './forwarding-token.ts';
 import { nodeConnectTimeoutMs, requestNode } from './node-request.ts';
 
@@ -29,11 +29,15 @@ export interface NodeCall {
    * other node has not closed it yet.
    */
   readonly isNext?: boolean;
+  /**
+   * The user or API token whose permissions apply. Set it for everything that a user has asked for. Without it, the
+   * call is the node's own and runs as root@pam.
+   */
+  readonly user?: string;
   /** Parameters for the request body. */
   readonly params?: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 }
 
-const caller = { user: 'root@pam', remote: '' };
 const timeoutMs = 30_000;
 
 /**
@@ -60,20 +64,20 @@ function agentFor(node: NodeAddress, identity: NodeIdentity): PeerHttpsAgent {
 export async function callNode<T>(
   { store, paths, settings }: CallServices,
   node: string,
-  { method, path, params, isNext }: NodeCall,
+  { method, path, params, isNext, user = 'root@pam' }: NodeCall,
   signal?: AbortSignal,
 ): Promise<T> {
   const member = readMembers(store)?.nodes[node];
   if (!member) throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
   const url = `/api2/json${path}`;
-  const identity = await loadCertificate(paths.pki, settings.node);
+  const identity = readServedCertificate(paths.pki);
   const response = await requestNode(member, {
     method,
     url,
     headers: {
       [forwardingTokenHeader]: new ForwardingTokens(store, paths, settings.node).issue(
         node,
-        caller,
+        { user, remote: '' },
         method,
         url,
       ),

@@ -8,7 +8,7 @@ import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import type { Self } from '../../cluster/membership.ts';
-import { readNodeCertificate } from '../../cluster/pki/node-certificate.ts';
+import { readServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
 import type { Services } from '../services.ts';
 import { assertChecksPassed, checkLink } from './change-checks.ts';
@@ -31,7 +31,7 @@ export async function selfOf({ settings, paths }: Services, links: Links): Promi
     address: address ?? nodeAddress(settings),
     ...(address1 === undefined ? {} : { address1 }),
     port: settings.port,
-    fingerprint: readNodeCertificate(paths.pki).fingerprint,
+    fingerprint: readServedCertificate(paths.pki).fingerprint,
   };
 }
 

@@ -44,7 +44,7 @@ export function lxcConsoleHandlers(table: HandlerTable, services: DaemonServices
       const { vmid, width = defaultSize.width, height = defaultSize.height } = params;
       const name = `CT ${vmid} - ${requireRunningConfig(vmid).hostname ?? `CT${vmid}`}`;
       const target = vncTarget(terminalOf(vmid), { name, width, height }, log);
-      return { ...open(call, vmid, target), cert: certificate.pem };
+      return { ...open(call, vmid, target), cert: certificate.cert };
     },
     { plan: assertScreenAvailable },
   );

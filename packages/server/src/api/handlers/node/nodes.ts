@@ -25,6 +25,8 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
+const nodeStates = ['online', 'offline'] as const;
+
 export function nodeHandlers(table: HandlerTable, services: DaemonServices): void {
   stateHandlers(table, services);
   networkHandlers(table, services);
@@ -36,15 +38,18 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
     resources.updateNode();
     return resources.list('node').map((row) => {
       const { id, node = settings.node, level = '', uptime: up, ...measured } = row;
+      const isOwn = node === settings.node;
+      const fingerprint = (isOwn ? services.certificate : services.membership.members?.nodes[node])
+        ?.fingerprint;
       const base = {
         id,
         node,
         type: 'node',
-        status: 'online' as const,
+        status: nodeStates.find((state) => state === row.status) ?? ('unknown' as const),
         level,
-        ssl_fingerprint: services.certificate.fingerprint,
+        ssl_fingerprint: fingerprint,
       };
-      if (!call.can(`/nodes/${node}`, ['Sys.Audit'])) return base;
+      if (base.status !== 'online' || !call.can(`/nodes/${node}`, ['Sys.Audit'])) return base;
       const { cpu, maxcpu, mem, maxmem, disk, maxdisk } = measured;
       return { ...base, uptime: up, cpu, maxcpu, mem, maxmem, disk, maxdisk };
     });

@@ -17,7 +17,7 @@ export function placeholderHandlers(table: HandlerTable, { certificate }: Daemon
     status: 'notfound',
     message: 'Ryokan has no subscriptions: every feature is free to use.',
   }));
-  table.on(nodeCertificates, () => certificateRows(certificate.pem));
+  table.on(nodeCertificates, () => certificateRows(certificate.cert));
 }
 
 /** Monitoring tools expect the certificate file names of Proxmox VE. */

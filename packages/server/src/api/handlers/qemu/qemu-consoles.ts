@@ -56,7 +56,7 @@ export function qemuConsoleHandlers(table: HandlerTable, services: QemuDaemonSer
     const qmp = await services.monitor.connection(vmid);
     await qmp.execute('set_password', { protocol: 'vnc', password });
     await qmp.execute('expire_password', { protocol: 'vnc', time: `+${vncPasswordTtlSeconds}` });
-    const { pem } = services.certificate;
+    const { cert: pem } = services.certificate;
     return { ...opened, cert: pem, ...(params['generate-password'] ? { password } : {}) };
   };
   table.on(qemuVncproxy, openScreen, { plan: ({ vmid }) => assertScreenAvailable(vmid) });

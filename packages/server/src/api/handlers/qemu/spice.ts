@@ -58,7 +58,7 @@ export function spiceHandlers(table: HandlerTable, services: QemuDaemonServices)
       proxy: `http://${urlHost(proxy ?? nodeAddress(settings))}:${settings.port}`,
       'tls-port': spicePort,
       password,
-      ...tlsTrustFields(services.certificate.pem),
+      ...tlsTrustFields(services.certificate.cert),
       ...viewerKeys,
       'delete-this-file': 1 as const,
     };

@@ -1,0 +1,76 @@
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { createAuthority, createKey, issueCertificate } from './issuing.ts';
+import { loadCertificate } from './node-certificate.ts';
+import { readServedCertificate, ServedCertificate } from './served-certificate.ts';
+
+let folder: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'ryokan-pki-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+const published = () => readServedCertificate(folder).fingerprint;
+const users = (canChange = true) => ({ canChange: () => canChange, reload: vi.fn(), announce: vi.fn() });
+
+async function installExpiring(authority = { cert: read('ca.pem'), key: read('ca.key') }): Promise<void> {
+  const key = createKey();
+  const request = {
+    commonName: 'pve1',
+    days: 20,
+    key,
+    altNames: ['DNS:pve1'],
+    usages: ['serverAuth'] as const,
+  };
+  writeFileSync(join(folder, 'node.pem'), await issueCertificate(folder, authority, request));
+  writeFileSync(join(folder, 'node.key'), key);
+}
+
+test('reloads a renewed certificate before it publishes and announces it', async () => {
+  const served = await ServedCertificate.open(folder, 'pve1');
+  const old = served.fingerprint;
+  await installExpiring();
+  const expiring = read('node.pem');
+  const seen: string[] = [];
+  await served.reconcile({
+    canChange: () => true,
+    reload: () => void seen.push(published()),
+    announce: async () => void seen.push(published()),
+  });
+  expect(read('node.pem')).not.toBe(expiring);
+  expect(served.fingerprint).not.toBe(old);
+  expect(seen).toEqual([old, served.fingerprint]);
+  expect(readServedCertificate(folder)).toMatchObject({ cert: served.cert, key: served.key });
+});
+
+test('keeps the published certificate while the other nodes could not learn a new one', async () => {
+  const served = await ServedCertificate.open(folder, 'pve1');
+  const old = served.fingerprint;
+  await installExpiring();
+  await served.reconcile(users(false));
+  expect([served.fingerprint, published()]).toEqual([old, old]);
+});
+
+test('waits until a user has replaced both the certificate and its key', async () => {
+  const served = await ServedCertificate.open(folder, 'pve1');
+  const own = await loadCertificate(join(folder, 'own'), 'www');
+  const gateway = users();
+  copyFileSync(join(folder, 'own/node.pem'), join(folder, 'node.pem'));
+  await served.reconcile(gateway);
+  expect(gateway.reload).not.toHaveBeenCalled();
+  copyFileSync(join(folder, 'own/node.key'), join(folder, 'node.key'));
+  await served.reconcile(gateway);
+  expect(published()).toBe(own.fingerprint);
+});
+
+test("never replaces a user's certificate that is about to expire", async () => {
+  await ServedCertificate.open(folder, 'pve1');
+  await installExpiring(await createAuthority(folder, { commonName: 'Example CA', days: 100 }));
+  const own = read('node.pem');
+  const served = await ServedCertificate.open(folder, 'pve1');
+  await served.reconcile(users());
+  expect(served.cert).toContain(own);
+});

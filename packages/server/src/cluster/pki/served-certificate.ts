@@ -1,0 +1,100 @@
+/**
+ * The API certificate that this node currently presents. The other nodes pin its fingerprint, so the gateway, the
+ * workers and cluster.json must agree on it. The daemon is therefore its only owner: it renews the files, reloads
+ * the gateway, and only then publishes the certificate in `served.pem`, which all other code reads.
+ */
+import { X509Certificate } from 'node:crypto';
+import { join } from 'node:path';
+import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { recordUnexpected } from '../../host/unexpected-errors.ts';
+import {
+  isDueForRenewal,
+  loadCertificate,
+  type NodeCertificate,
+  readCertificateFiles,
+  readStoredCertificate,
+} from './node-certificate.ts';
+
+const checkIntervalMs = 10_000;
+const servedFile = (folder: string): string => join(folder, 'served.pem');
+
+export function readServedCertificate(folder: string): NodeCertificate {
+  const text = readTextIfPresent(servedFile(folder));
+  // The file is missing in the data of earlier releases, until the daemon has started.
+  if (text === undefined) return readCertificateFiles(folder);
+  const start = text.indexOf('-----BEGIN CERTIFICATE-----');
+  const cert = text.slice(start);
+  return { cert, key: text.slice(0, start), fingerprint: new X509Certificate(cert).fingerprint256 };
+}
+
+export interface CertificateUsers {
+  /**
+   * Returns whether the certificate can change now. The other nodes reject this node until they know the new
+   * fingerprint, which takes a moment and needs quorum.
+   */
+  canChange(): boolean;
+  /** Makes the gateway present the current certificate. */
+  reload(): void;
+  /** Tells the other nodes the current fingerprint. */
+  announce(): Promise<void>;
+}
+
+export class ServedCertificate implements NodeCertificate {
+  private constructor(
+    private readonly folder: string,
+    private readonly node: string,
+    private current: NodeCertificate,
+  ) {}
+
+  static async open(folder: string, node: string): Promise<ServedCertificate> {
+    const served = new ServedCertificate(folder, node, await loadCertificate(folder, node));
+    await served.publish();
+    return served;
+  }
+
+  get cert(): string {
+    return this.current.cert;
+  }
+
+  get key(): string {
+    return this.current.key;
+  }
+
+  get fingerprint(): string {
+    return this.current.fingerprint;
+  }
+
+  /** Keeps the certificate current until the returned function is called. */
+  watch(users: CertificateUsers): () => void {
+    let isChecking = false;
+    const timer = setInterval(async () => {
+      if (isChecking) return;
+      isChecking = true;
+      await this.reconcile(users).catch((error: unknown) =>
+        recordUnexpected(error, 'the renewal of the certificate'),
+      );
+      isChecking = false;
+    }, checkIntervalMs).unref();
+    return () => clearInterval(timer);
+  }
+
+  /** Renews the certificate if it is due, and switches to the files on disk if they have changed. */
+  async reconcile(users: CertificateUsers): Promise<void> {
+    const stored = readStoredCertificate(this.folder);
+    if (!stored) return;
+    const isDue = isDueForRenewal(this.folder);
+    if (isDue || stored.cert !== this.cert) {
+      if (!users.canChange()) return;
+      this.current = isDue ? await loadCertificate(this.folder, this.node) : stored;
+      users.reload();
+    }
+    // Compared with the file, so that a publication that has failed is repeated.
+    if (readServedCertificate(this.folder).cert === this.cert) return;
+    await this.publish();
+    await users.announce();
+  }
+
+  private publish(): Promise<void> {
+    return writeFileAtomic(servedFile(this.folder), `${this.key.trimEnd()}\n${this.cert}`, { mode: 0o600 });
+  }
+}
