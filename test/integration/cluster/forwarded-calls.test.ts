@@ -3,7 +3,7 @@
  * and logins.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
@@ -24,6 +24,7 @@ describe('client connected to one cluster node', () => {
   const nodes = clusterNodes(2);
   const [entryNode, remoteNode] = nodes as [ClusterNode, ClusterNode];
   const urlOf = ({ address }: ClusterNode) => `https://${address}:8006`;
+  const shared = `${entryNode.data}-shared`;
   let admin: ApiSession;
 
   beforeAll(async () => {
@@ -37,7 +38,10 @@ describe('client connected to one cluster node', () => {
       expect(rows.map(({ status }) => status)).toEqual(['online', 'online']);
     }, waitOptions);
   });
-  afterAll(() => Promise.all(nodes.map((node) => node.stop())));
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(shared, { recursive: true, force: true });
+  });
 
   test('opens the VNC and serial consoles of a guest on another node', async () => {
     const hardware = { vmid: 200, memory: 32, serial0: 'socket', acpi: false };
@@ -137,11 +141,10 @@ describe('client connected to one cluster node', () => {
   });
 
   test('clones a template to another node if its disk is shared', async () => {
-    const path = join(entryNode.data, 'both');
     await admin.call('POST', '/storage', {
       storage: 'both',
       type: 'dir',
-      path,
+      path: shared,
       shared: true,
       content: 'images',
     });
@@ -161,10 +164,10 @@ describe('client connected to one cluster node', () => {
     await admin.call('POST', '/access/roles', { roleid: 'Mover', privs: 'VM.Migrate,VM.Audit' });
     await admin.call('POST', '/access/users', { userid: 'mover@pve' });
     await admin.call('PUT', '/access/acl', { path: '/vms', users: 'mover@pve', roles: 'Mover' });
-    const { value } = await admin.call<{ value: string }>('POST', '/access/users/mover@pve/token/t', {
+    const { value } = await admin.call<{ value: string }>('POST', '/access/users/mover@pve/token/api', {
       privsep: false,
     });
-    const mover = tokenSession(urlOf(entryNode), `mover@pve!t=${value}`);
+    const mover = tokenSession(urlOf(entryNode), `mover@pve!api=${value}`);
     const migrate = async (vms: string, target: string) =>
       mover.waitForTask(
         await mover.call<string>('POST', '/cluster/bulk-action/guest/migrate', { vms, target }),
@@ -176,6 +179,18 @@ describe('client connected to one cluster node', () => {
     }
     expect((await migrate('401', 'pve1')).exitstatus).toBe('OK');
     mover.close();
+  });
+
+  test('keeps the graphs of a guest that has moved to another node', async () => {
+    await admin.run('POST', '/nodes/pve2/qemu/200/status/start');
+    const points = (node: string) =>
+      admin.get<object[]>(`/nodes/${node}/qemu/200/rrddata`, { timeframe: 'day' });
+    await vi.waitFor(async () => expect(await points('pve2')).not.toEqual([]), waitOptions);
+    const [trend] = await admin.get<{ cpu: unknown[] }[]>('/cluster/trends', { vmids: '200' });
+    expect(trend?.cpu).toContainEqual(expect.any(Number));
+    await admin.run('POST', '/nodes/pve2/qemu/200/status/stop');
+    await admin.run('POST', '/nodes/pve2/qemu/200/migrate', { target: 'pve1' });
+    expect(await points('pve1')).not.toEqual([]);
   });
 
   test('stays reachable in both directions after its certificate has changed', async () => {

@@ -4,6 +4,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
 import { readUserConfig, userCfg } from '../access/access-documents.ts';
 import { nodeOption } from '../config-store/documents/datacenter-options.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
 import { AllGuests } from '../guests/core/running-guests.ts';
 import { GuestAddresses, type InterfaceAddresses } from '../guests/guest-addresses.ts';
 import { GuestIndex } from '../guests/guest-index.ts';
@@ -61,7 +62,8 @@ export function createLiveState(services: Services, events: EventHub): LiveState
   const all = new AllGuests([monitor, containers]);
   const guests = new GuestIndex(store, (vmid, summary, path) => {
     resources.updateGuest(vmid);
-    if (!summary) sampler.forget(vmid);
+    // A guest that has only moved keeps the history that this node has recorded.
+    if (!summary && !guestOwner(store, vmid)) sampler.forget(vmid);
     if (!events.active) return;
     events.publish({
       type: 'config',

@@ -60,3 +60,10 @@ export function useGuestConfig(guest: GuestRef): UseQueryResult<Config, Error> {
   const { node, vmid } = guest;
   return useCall(kindOf(guest).config, { node, vmid }) as UseQueryResult<Config, Error>;
 }
+
+export function useOnlineNodeNames(): string[] {
+  const { rows } = useResources();
+  return rows.flatMap(({ type, status, node }) =>
+    type === 'node' && status === 'online' && node ? [node] : [],
+  );
+}

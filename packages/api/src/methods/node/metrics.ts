@@ -141,3 +141,20 @@ export const clusterTrends = defineMethod({
   permission: { user: 'all' },
   extension: true,
 });
+
+export const nodeGuestMetrics = defineMethod({
+  id: 'node.guest-metrics',
+  verb: 'GET',
+  path: '/nodes/{node}/guest-metrics',
+  description:
+    'Metrics that this node recorded while the guests were running on it. Guests that the caller cannot view are omitted.',
+  params: Type.Object({
+    node: Node(),
+    vmids: Format('pve-vmid-list', { description: 'VMIDs of the guests.' }),
+    ...guestFrame,
+  }),
+  returns: Type.Array(Type.Object({ vmid: Vmid(), points: Points() })),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+});

@@ -6,15 +6,10 @@ import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Task history of a node or of one of its guests. It goes further back than the task drawer. */
-export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
+/** Task history of a node. It goes further back than the task drawer. */
+export default function NodeTasks({ node }: { node: string }) {
   const t = useT();
-  const answer = useCall(taskList, {
-    node,
-    source: 'all',
-    limit: 500,
-    ...(vmid === undefined ? {} : { vmid }),
-  });
+  const answer = useCall(taskList, { node, source: 'all', limit: 500 });
   const { refetch } = answer;
   useEffect(
     () =>
@@ -24,8 +19,4 @@ export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
     [node, refetch],
   );
   return <Loaded answer={answer}>{(tasks) => <TaskTable tasks={tasks} label={t('tab.tasks')} />}</Loaded>;
-}
-
-export default function NodeTasks({ node }: { node: string }) {
-  return <TaskHistory node={node} />;
 }

@@ -7,6 +7,7 @@ import {
   clusterTrends,
   lxcRrd,
   lxcRrddata,
+  nodeGuestMetrics,
   nodeRrd,
   nodeRrddata,
   qemuRrd,
@@ -16,17 +17,17 @@ import {
 } from '@ryokan/api/methods/node/metrics.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { callNode } from '../../../cluster/rpc/node-calls.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import { drawGraph } from '../../../metrics/graph.ts';
-import type { Timeframe } from '../../../metrics/series.ts';
+import { type GuestPoints, type HistoryQuery, mergePoints } from '../../../metrics/guest-history.ts';
+import { frames } from '../../../metrics/series.ts';
 import { trendOf } from '../../../metrics/trend.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
-import { type HandlerTable, PictureReply } from '../../handler-table.ts';
+import { type Call, type HandlerTable, PictureReply } from '../../handler-table.ts';
 
-interface MetricsQuery {
-  readonly timeframe: Timeframe;
-  readonly cf?: 'AVERAGE' | 'MAX';
-}
+/** A graph is drawn without the points of a node that is this slow. */
+const peerTimeoutMs = 2000;
 
 /** Maximum number of data sources in one graph. More lines would be hard to tell apart. */
 const maxSources = 6;
@@ -34,18 +35,21 @@ const maxSources = 6;
 export function metricsHandlers(table: HandlerTable, services: DaemonServices): void {
   const { guests, paths, sampler, settings, store } = services;
 
-  const nodePoints = ({ timeframe, cf }: MetricsQuery) => sampler.nodeSeries.read(timeframe, cf === 'MAX');
-  const guestPoints = (kind: 'qemu' | 'lxc', vmid: number, { timeframe, cf }: MetricsQuery) => {
+  const nodePoints = ({ timeframe, cf }: HistoryQuery) => sampler.nodeSeries.read(timeframe, cf === 'MAX');
+  const guestPoints = async (kind: 'qemu' | 'lxc', vmid: number, query: HistoryQuery) => {
     readGuest(store, kind, settings.node, vmid);
     const { cpus = 1, maxmem = 0, maxdisk = 0 } = guests.get(vmid) ?? {};
-    return sampler
-      .series(vmid)
-      .read(timeframe, cf === 'MAX')
+    return mergePoints(vmid, await recordedInCluster(services, [vmid], query))
+      .slice(-frames[query.timeframe].points)
       .map((point) => ({ ...point, cpu: (point.cpu ?? 0) / cpus, maxcpu: cpus, maxmem, maxdisk }));
   };
+  const visible = (vmids: string, call: Call) =>
+    [...new Set(splitList(vmids).map(Number))].filter(
+      (vmid) => guests.get(vmid) && call.can(`/vms/${vmid}`, ['VM.Audit']),
+    );
   const draw = async (
     name: string,
-    { timeframe, ds }: MetricsQuery & { readonly ds: string },
+    { timeframe, ds }: HistoryQuery & { readonly ds: string },
     points: readonly Readonly<Record<string, number>>[],
   ) => {
     const sources = [...new Set(splitList(ds))];
@@ -68,26 +72,24 @@ export function metricsHandlers(table: HandlerTable, services: DaemonServices): 
   table.on(qemuRrddata, (params) => guestPoints('qemu', params.vmid, params));
   table.on(lxcRrddata, (params) => guestPoints('lxc', params.vmid, params));
   table.on(nodeRrddata, (params) => nodePoints(params));
-  table.on(clusterTrends, ({ vmids }, call) =>
-    [...new Set(splitList(vmids).map(Number))].flatMap((vmid) => {
-      const guest = guests.get(vmid);
-      if (!guest || !call.can(`/vms/${vmid}`, ['VM.Audit'])) return [];
-      const points = sampler.series(vmid).read('hour');
-      const now = Math.floor(Date.now() / 1000);
-      return [
-        {
-          vmid,
-          cpu: trendOf(points, 'cpu', guest.cpus, now),
-          mem: trendOf(points, 'mem', guest.maxmem, now),
-        },
-      ];
-    }),
+  table.on(nodeGuestMetrics, (params, call) => recordedHere(services, visible(params.vmids, call), params));
+  table.on(clusterTrends, async ({ vmids }, call) => {
+    const wanted = visible(vmids, call);
+    const recorded = await recordedInCluster(services, wanted, { timeframe: 'hour' });
+    const now = Math.floor(Date.now() / 1000);
+    return wanted.map((vmid) => {
+      const { cpus = 1, maxmem = 0 } = guests.get(vmid) ?? {};
+      const points = mergePoints(vmid, recorded);
+      return { vmid, cpu: trendOf(points, 'cpu', cpus, now), mem: trendOf(points, 'mem', maxmem, now) };
+    });
+  });
+  table.on(qemuRrd, async (params) =>
+    draw(`qemu-${params.vmid}`, params, await guestPoints('qemu', params.vmid, params)),
   );
-  table.on(qemuRrd, (params) =>
-    draw(`qemu-${params.vmid}`, params, guestPoints('qemu', params.vmid, params)),
+  table.on(lxcRrd, async (params) =>
+    draw(`lxc-${params.vmid}`, params, await guestPoints('lxc', params.vmid, params)),
   );
-  table.on(lxcRrd, (params) => draw(`lxc-${params.vmid}`, params, guestPoints('lxc', params.vmid, params)));
-  const storagePoints = (name: string, { timeframe, cf }: MetricsQuery) => {
+  const storagePoints = (name: string, { timeframe, cf }: HistoryQuery) => {
     services.storage.config(name);
     return sampler.storage(name).read(timeframe, cf === 'MAX');
   };
@@ -96,4 +98,36 @@ export function metricsHandlers(table: HandlerTable, services: DaemonServices): 
     draw(`storage-${params.storage}`, params, storagePoints(params.storage, params)),
   );
   table.on(nodeRrd, (params) => draw('node', params, nodePoints(params)));
+}
+
+const recordedHere = (
+  { sampler }: DaemonServices,
+  vmids: readonly number[],
+  { timeframe, cf }: HistoryQuery,
+): GuestPoints[] =>
+  vmids.map((vmid) => ({ vmid, points: sampler.series(vmid).read(timeframe, cf === 'MAX') }));
+
+/** Returns this node's points first. The caller has checked the permissions for the guests. */
+async function recordedInCluster(
+  services: DaemonServices,
+  vmids: readonly number[],
+  query: HistoryQuery,
+): Promise<GuestPoints[]> {
+  const { membership, peers, settings } = services;
+  const nodes = Object.keys(membership.members?.nodes ?? {});
+  const others = nodes.filter((node) => vmids.length > 0 && node !== settings.node && peers.isOnline(node));
+  const params = new URLSearchParams({
+    vmids: vmids.join(','),
+    timeframe: query.timeframe,
+    cf: query.cf ?? 'AVERAGE',
+  });
+  const responses = await Promise.all(
+    others.map((node) => {
+      const request = { method: 'GET', path: `/nodes/${node}/guest-metrics?${params}` } as const;
+      return callNode<GuestPoints[]>(services, node, request, AbortSignal.timeout(peerTimeoutMs)).catch(
+        () => [],
+      );
+    }),
+  );
+  return [...recordedHere(services, vmids, query), ...responses.flat()];
 }

@@ -8,7 +8,7 @@ import { onTaskEnd } from '../../../api/live.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
-import { useStorages, useVolumes, type Volume, volumeName } from '../../../api/volumes.ts';
+import { useStorages, type Volume, volumeName } from '../../../api/volumes.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
@@ -19,6 +19,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { GuestFindings } from './findings.tsx';
+import { type GuestBackup, refetchBackups, useGuestBackups } from './guest-backups.ts';
 
 const BackupDialog = lazy(() => import('./backup-dialog.tsx'));
 const RestoreDialog = lazy(() => import('./restore-dialog.tsx'));
@@ -29,7 +30,7 @@ const RemoveVolumeDialog = lazy(() => import('../../storage/remove-volume-dialog
 
 type Open =
   | { readonly dialog: 'backup' }
-  | { readonly dialog: 'restore' | 'files' | 'test' | 'notes' | 'remove'; readonly volume: Volume };
+  | { readonly dialog: 'restore' | 'files' | 'test' | 'notes' | 'remove'; readonly volume: GuestBackup };
 
 const taskTypes = new Set([
   'vzdump',
@@ -47,33 +48,40 @@ const isImmutable = (volume: Volume): boolean => (volume['immutable-until'] ?? 0
 
 export const storageOf = (volid: string): string => volid.slice(0, volid.indexOf(':'));
 
-/** Lists the backups of a guest across all storages of its node. */
+/** Lists the backups of a guest across all storages of the cluster. */
 export default function Backups({ guest, state }: GuestTabProps) {
   const t = useT();
   const can = useCan();
   const { node, vmid } = guest;
   const [open, setOpen] = useState<Open>();
   const { storages, loaded: storagesLoaded } = useStorages(node, 'backup');
-  const { volumes, loaded, refetch } = useVolumes(node, 'backup');
+  const { backups, loaded } = useGuestBackups(node, vmid);
   const running = useTasksOf(vmid, taskTypes);
-  useEffect(() => onTaskEnd((task) => void (task.node === node && refetch())), [node, refetch]);
-  const guestBackups = volumes.filter((volume) => volume.vmid === vmid);
+  useEffect(
+    () => onTaskEnd((task) => void ((task.node === node || task.id === String(vmid)) && refetchBackups())),
+    [node, vmid],
+  );
   const reason = !canOnGuest(can, guest, 'VM.Backup')
     ? t('reason.noPermission')
     : storagesLoaded && storages.length === 0
       ? t('backup.noStorage')
       : undefined;
-  const columns = useColumns();
+  const columns = useColumns(node);
   const format = useFormat();
-  const protect = (volume: Volume) =>
+  const protect = (volume: GuestBackup) =>
     run(t('config.failed'), async () => {
       const { volid: id, protected: before } = volume;
-      await api.call(volumeUpdate, { node, storage: storageOf(id), volume: id, protected: !before });
-      refetch();
+      await api.call(volumeUpdate, {
+        node: volume.node,
+        storage: storageOf(id),
+        volume: id,
+        protected: !before,
+      });
+      refetchBackups();
     });
-  const verify = ({ volid }: Volume) =>
-    run(t('backup.verifyFailed'), () => api.call(backupVerify, { node, volume: volid }));
-  const entries = (volume: Volume): MenuEntry[] => [
+  const verify = (volume: GuestBackup) =>
+    run(t('backup.verifyFailed'), () => api.call(backupVerify, { node: volume.node, volume: volume.volid }));
+  const entries = (volume: GuestBackup): MenuEntry[] => [
     {
       key: 'restore',
       label: t('backup.restore'),
@@ -131,10 +139,10 @@ export default function Backups({ guest, state }: GuestTabProps) {
   );
   return (
     <>
-      <DataTable<Volume>
+      <DataTable<GuestBackup>
         label={t('tab.backups')}
-        rows={guestBackups}
-        rowKey={(volume) => volume.volid}
+        rows={backups}
+        rowKey={(volume) => `${volume.node}/${volume.volid}`}
         filterBy={(volume) => [volume.volid, volume.notes]}
         initialSort={{ key: 'ctime', descending: true }}
         columns={columns}
@@ -154,25 +162,34 @@ export default function Backups({ guest, state }: GuestTabProps) {
           <BackupDialog guest={guest} state={state} onClose={() => setOpen(undefined)} />
         ) : open?.dialog === 'restore' ? (
           <RestoreDialog
-            guest={guest}
-            state={state}
+            guest={{ ...guest, node: open.volume.node }}
+            // A backup that only another node can read is restored there, as a new guest.
+            state={open.volume.node === node ? state : undefined}
             volume={open.volume}
             onClose={() => setOpen(undefined)}
           />
         ) : open?.dialog === 'files' ? (
-          <FilesDialog guest={guest} volume={open.volume} onClose={() => setOpen(undefined)} />
+          <FilesDialog
+            guest={{ ...guest, node: open.volume.node }}
+            volume={open.volume}
+            onClose={() => setOpen(undefined)}
+          />
         ) : open?.dialog === 'test' ? (
-          <BootTestDialog guest={guest} volume={open.volume} onClose={() => setOpen(undefined)} />
+          <BootTestDialog
+            guest={{ ...guest, node: open.volume.node }}
+            volume={open.volume}
+            onClose={() => setOpen(undefined)}
+          />
         ) : open?.dialog === 'notes' ? (
           <VolumeNotesDialog
-            node={node}
+            node={open.volume.node}
             storage={storageOf(open.volume.volid)}
             volume={open.volume}
             onClose={() => setOpen(undefined)}
           />
         ) : open?.dialog === 'remove' ? (
           <RemoveVolumeDialog
-            node={node}
+            node={open.volume.node}
             storage={storageOf(open.volume.volid)}
             volume={open.volume}
             onClose={() => setOpen(undefined)}
@@ -183,7 +200,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
   );
 }
 
-function useColumns(): Column<Volume>[] {
+function useColumns(guestNode: string): Column<GuestBackup>[] {
   const t = useT();
   const format = useFormat();
   return [
@@ -232,7 +249,7 @@ function useColumns(): Column<Volume>[] {
       width: '8rem',
       wide: true,
       sort: (volume) => storageOf(volume.volid),
-      render: (volume) => storageOf(volume.volid),
+      render: ({ volid, node }) => (node === guestNode ? storageOf(volid) : `${storageOf(volid)} (${node})`),
     },
     {
       key: 'size',
