@@ -6,7 +6,9 @@
  * right owners and device nodes cannot be created. For a privileged container, it runs as host root with only
  * the capabilities that unpacking needs. It can then create device nodes but not open them.
  */
+
 import { access } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
@@ -108,6 +110,8 @@ function bubblewrapArgs({ root, ids, folder = '/rootfs', read = {} }: RootSandbo
     ...['--clearenv', '--setenv', 'PATH', '/usr/bin', '--setenv', 'LC_ALL', 'C.UTF-8'],
     ...['--ro-bind', '/usr', '/usr', '--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],
     ...['--symlink', 'usr/bin', '/bin'],
+    // bubblewrap would create a missing parent directory with a mode that shuts out the container's root user.
+    ...Object.keys(read).flatMap((inside) => (dirname(inside) === '/' ? [] : ['--dir', dirname(inside)])),
     ...Object.entries(read).flatMap(([inside, outside]) => ['--ro-bind', outside, inside]),
     ...['--bind', root, '/rootfs', '--remount-ro', '/', '--chdir', folder],
   ];

@@ -258,8 +258,10 @@ async function unpackTree(
     if (options.isBackup) args.push(...allAttributeOptions, '--warning=xattr-write');
     // Otherwise tar stops at the first empty blocks, which damage can produce, before the checksum has been verified.
     if (isBackup) args.push('--ignore-zeros');
+    // Archives from Proxmox VE name the users and groups in ACLs as the host knows them, such as `www-data`.
+    const read = isBackup ? { '/etc/passwd': '/etc/passwd', '/etc/group': '/etc/group' } : {};
     await withLinePipe(names, (stdout) =>
-      runInRoot({ root, ids, memory, allAttributes: options.isBackup }, '/usr/bin/tar', args, {
+      runInRoot({ root, ids, memory, read, allAttributes: options.isBackup }, '/usr/bin/tar', args, {
         stdin: file,
         stdout,
         mustWait: options.mustWait,
