@@ -7,11 +7,11 @@
  *    wait may last until a later run. Abandoned backups (heartbeat.ts) are discarded instead, and inactive
  *    ones are kept like finished backups.
  * 3. Restore the chunks that an index references by then, and delete the rest.
- * Every step can be interrupted and repeated.
+ * Every step can be interrupted and repeated, and several tasks or nodes may collect at the same time.
  */
 import { randomUUID } from 'node:crypto';
 import type { Dirent } from 'node:fs';
-import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
@@ -40,11 +40,16 @@ interface PendingCollection {
  */
 export async function collectGarbage(root: string, signal?: AbortSignal): Promise<GarbageCollectionResult> {
   const store = new ChunkStore(root);
-  const isRequested = await rm(join(root, gcMarkerFile)).then(
+  let isRequested = await rm(join(root, gcMarkerFile)).then(
     () => true,
     () => false,
   );
   try {
+    for (const collection of await store.collections()) {
+      if (await readWaiting(join(store.trash, collection))) continue;
+      isRequested = true;
+      await revert(store, join(store.trash, collection));
+    }
     const mayHaveWork = isRequested || (await store.collections()).length > 0;
     const discarded = mayHaveWork ? await discardAbandonedBackups(root) : [];
     if (isRequested || discarded.length > 0) await trashUnreferencedChunks(store, signal);
@@ -108,17 +113,15 @@ async function trashUnreferencedChunks(store: ChunkStore, signal: AbortSignal | 
  * Records the backups that are currently unfinished, since they may rely on trashed chunks. Backups that
  * start later find those chunks in the trash themselves.
  */
-async function writeWaiting(
-  store: ChunkStore,
-  folder: string,
-  files: readonly string[],
-): Promise<PendingCollection> {
+async function writeWaiting(store: ChunkStore, folder: string, files: readonly string[]): Promise<void> {
   const waiting: PendingCollection = { backups: await listUnfinishedBackups(store.root), files };
-  await writeFileAtomic(join(folder, waitingFile), JSON.stringify(waiting));
-  return waiting;
+  // If the directory is gone, another task has reverted this collection and started its own.
+  await writeFileAtomic(join(folder, waitingFile), JSON.stringify(waiting)).catch(ignoreMissing);
 }
 
-function parseWaiting(text = ''): PendingCollection | undefined {
+/** Returns undefined if the collection is still moving chunks, or was interrupted while doing so. */
+async function readWaiting(folder: string): Promise<PendingCollection | undefined> {
+  const text = (await readFile(join(folder, waitingFile), 'utf8').catch(ignoreMissing)) ?? '';
   try {
     const waiting = JSON.parse(text) as PendingCollection;
     return Array.isArray(waiting.backups) && Array.isArray(waiting.files) ? waiting : undefined;
@@ -127,33 +130,47 @@ function parseWaiting(text = ''): PendingCollection | undefined {
   }
 }
 
+/**
+ * Moves all chunks of a collection back. It cannot be completed instead: its task may still be moving chunks that
+ * belong to backups which have not even started yet.
+ */
+async function revert(store: ChunkStore, folder: string): Promise<void> {
+  for (const name of (await readdir(folder).catch(ignoreMissing)) ?? []) {
+    if (digestPattern.test(name)) await restoreChunk(store, folder, name);
+    else await rm(join(folder, name), { force: true });
+  }
+  // Never recursively, because more chunks may have arrived.
+  await rmdir(folder).catch(() => {});
+}
+
+async function restoreChunk(store: ChunkStore, folder: string, digest: string): Promise<void> {
+  const path = join(folder, digest);
+  // A backup has stored the chunk again, possibly because the trashed file is incomplete.
+  if (await store.makeDurable(digest)) return rm(path, { force: true });
+  // Create the chunk's directory first. Otherwise the rename would fail as if the chunk were gone.
+  await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
+  await rename(path, store.path(digest)).catch(ignoreMissing);
+}
+
 async function complete(
   store: ChunkStore,
   name: string,
   signal?: AbortSignal,
 ): Promise<GarbageCollectionResult> {
   const folder = join(store.trash, name);
-  const text = await readFile(join(folder, waitingFile), 'utf8').catch(ignoreMissing);
-  // The file is missing or truncated if the collection was interrupted. Waiting for the backups that are
-  // unfinished now covers all that it would have named.
-  const waiting = parseWaiting(text) ?? (await writeWaiting(store, folder, []));
+  const waiting = await readWaiting(folder);
+  if (!waiting) return { chunks: 0, bytes: 0, waitsFor: [] };
   const stillUnfinished = new Set(await listUnfinishedBackups(store.root));
   const waitsFor = waiting.backups.filter((backup) => stillUnfinished.has(backup));
   if (waitsFor.length > 0) return { chunks: 0, bytes: 0, waitsFor };
   const referenced = await digestsInUse(store.root, signal);
   let [chunks, bytes] = [0, 0];
-  for (const digest of await readdir(folder)) {
+  for (const digest of (await readdir(folder).catch(ignoreMissing)) ?? []) {
     signal?.throwIfAborted();
     if (!digestPattern.test(digest)) continue;
     const path = join(folder, digest);
-    if (referenced.has(digest)) {
-      // A backup has stored the chunk again, possibly because the trashed file is incomplete.
-      if (await store.makeDurable(digest)) continue;
-      // Create the chunk's directory first. Otherwise the rename would fail as if the chunk were gone, and
-      // the chunk would be deleted below.
-      await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
-      await rename(path, store.path(digest)).catch(ignoreMissing);
-    } else {
+    if (referenced.has(digest)) await restoreChunk(store, folder, digest);
+    else {
       bytes += (await stat(path).catch(ignoreMissing))?.size ?? 0;
       chunks++;
       await rm(path, { force: true });

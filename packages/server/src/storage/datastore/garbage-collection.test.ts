@@ -1,0 +1,63 @@
+/**
+ * Tests that garbage collection and verification leave the chunks of intact backups alone.
+ *
+ * @module-tag safety
+ */
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { addChunk, type StoredBackup } from './datastore.ts';
+import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
+import { collectGarbage } from './garbage-collection.ts';
+import { DynamicIndex, sha256 } from './index-file.ts';
+import { verifyBackup } from './verify.ts';
+
+let root: string;
+beforeEach(async () => {
+  root = await mkdtemp('/tmp/ryokan-collection-');
+});
+afterEach(() => rm(root, { recursive: true }));
+
+const digestOf = (content: string) => sha256(Buffer.from(content)).toString('hex');
+
+/** Stores one chunk. The backup has no index until `finish` is called. */
+async function startBackup(vmid: number, content: string) {
+  const backup = await new FolderDatastore(root).begin({ type: 'ct', vmid, time: 1000 });
+  const files = await backup.beginIndex('root.tar');
+  const index = new DynamicIndex();
+  index.add((await addChunk(files, Buffer.from(content))).digest, content.length);
+  return async (): Promise<NewFolderBackup> => {
+    await files.finish(index);
+    await backup.finish();
+    return backup;
+  };
+}
+
+const backUp = async (vmid: number, content: string) => (await startBackup(vmid, content))();
+const open = ({ name }: NewFolderBackup) => new FolderDatastore(root).open(name);
+const verify = (backup: StoredBackup) =>
+  verifyBackup(backup, { upid: 'UPID:test', signal: new AbortController().signal, onProgress: () => {} });
+
+test('does not complete a collection that another task is still moving chunks into', async () => {
+  const early = await startBackup(100, 'early');
+  const trash = join(root, '.trash', 'other-task');
+  await mkdir(trash, { recursive: true });
+  await collectGarbage(root);
+  const finishLate = await startBackup(101, 'late');
+  const { store } = await early();
+  // The other task has found no index for this chunk, and is stopped before it records whom to wait for.
+  await mkdir(trash, { recursive: true });
+  await rename(store.path(digestOf('late')), join(trash, digestOf('late')));
+  await collectGarbage(root);
+  expect(await verify(await open(await finishLate()))).toEqual([]);
+});
+
+test('frees the chunks of an interrupted collection', async () => {
+  const removed = await backUp(100, 'unused');
+  await rm(removed.folder, { recursive: true });
+  const trash = join(root, '.trash', 'interrupted');
+  await mkdir(trash, { recursive: true });
+  await rename(removed.store.path(digestOf('unused')), join(trash, digestOf('unused')));
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
+  expect(await removed.store.collections()).toEqual([]);
+});
