@@ -3,13 +3,14 @@
  *
  * @module-tag safety
  */
-import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { addChunk, type StoredBackup } from './datastore.ts';
 import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
 import { collectGarbage } from './garbage-collection.ts';
 import { DynamicIndex, sha256 } from './index-file.ts';
+import { listSnapshots, removeSnapshot } from './snapshots.ts';
 import { verifyBackup } from './verify.ts';
 
 let root: string;
@@ -60,4 +61,14 @@ test('frees the chunks of an interrupted collection', async () => {
   await rename(removed.store.path(digestOf('unused')), join(trash, digestOf('unused')));
   expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
   expect(await removed.store.collections()).toEqual([]);
+});
+
+test.each(['ct', 'ct/100'])('keeps the chunks of backups behind the symbolic link %s', async (link) => {
+  const [kept, removed] = [await backUp(100, 'kept'), await backUp(101, 'removed')];
+  await rename(join(root, link), join(root, '.elsewhere'));
+  await symlink(join(root, '.elsewhere'), join(root, link));
+  expect(await listSnapshots(root, 100)).toHaveLength(1);
+  await removeSnapshot(root, removed.name);
+  await collectGarbage(root);
+  expect(await verify(await open(kept))).toEqual([]);
 });

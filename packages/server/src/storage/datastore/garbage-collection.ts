@@ -12,7 +12,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Dirent } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
@@ -26,6 +26,8 @@ import { isUnfinished, snapshotFolders } from './snapshots.ts';
 const waitingFile = 'waiting.json';
 
 const digestPattern = /^[0-9a-f]{64}$/;
+/** Backups can be read and written through symbolic links at these paths. */
+const backupFolderPattern = /^(vm|ct)(\/\d+(\/[^/]+)?)?$/;
 
 interface PendingCollection {
   /** Names of the backups that were unfinished when the chunks were trashed. */
@@ -203,7 +205,10 @@ async function digestsInUse(root: string, signal: AbortSignal | undefined): Prom
       const path = join(folder, entry.name);
       if (entry.name.startsWith('.')) continue;
       if (entry.isDirectory()) await visit(path);
-      else if (/\.[fd]idx$/.test(entry.name)) {
+      // `stat` rejects if the link's target is missing, for example because its disk is not mounted.
+      else if (entry.isSymbolicLink() && backupFolderPattern.test(relative(root, path))) {
+        if ((await stat(path)).isDirectory()) await visit(path);
+      } else if (/\.[fd]idx$/.test(entry.name)) {
         const file = await readFile(path).catch(ignoreMissing);
         if (file) found.addIndex(path, file);
       }
