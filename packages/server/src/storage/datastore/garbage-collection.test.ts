@@ -72,3 +72,18 @@ test.each(['ct', 'ct/100'])('keeps the chunks of backups behind the symbolic lin
   await collectGarbage(root);
   expect(await verify(await open(kept))).toEqual([]);
 });
+
+test('verification does not quarantine a chunk that a backup has repaired in the meantime', async () => {
+  const old = await backUp(100, 'shared');
+  await rm(old.store.path(digestOf('shared')));
+  const opened = await open(old);
+  const read = opened.chunk.bind(opened);
+  let reads = 0;
+  let repair: NewFolderBackup | undefined;
+  opened.chunk = (digest) =>
+    read(digest).finally(async () => {
+      if (++reads === 2) repair = await backUp(101, 'shared');
+    });
+  await verify(opened);
+  expect(repair && (await verify(await open(repair)))).toEqual([]);
+});

@@ -48,7 +48,9 @@ export async function verifyBackup(
     if (!result) damagedFiles.push(filename);
   }
   // The quarantine comes first: it is what stops new backups from reusing the chunks.
-  for (const digest of damagedChunks) await backup.condemn?.(digest);
+  // A verification can take hours, so each chunk is read once more. A backup may have replaced it since.
+  for (const digest of damagedChunks)
+    if (!(await isChunkIntact(backup, digest))) await backup.condemn?.(digest);
   await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
   return damagedFiles;
 }
@@ -65,6 +67,9 @@ function readFailure(filename: string, cause: unknown): RyokanError {
   );
 }
 
+const isChunkIntact = (backup: StoredBackup, digest: string): Promise<boolean | undefined> =>
+  withPooledBuffer((memory) => backup.chunk(digest, memory).then(() => true, unlessDamaged));
+
 async function findDamagedChunks(
   backup: StoredBackup,
   index: Buffer,
@@ -77,8 +82,7 @@ async function findDamagedChunks(
   await mapConcurrent(digests.length, verifyConcurrency, async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
-    const isIntact = () =>
-      withPooledBuffer((memory) => backup.chunk(digest, memory).then(() => true, unlessDamaged));
+    const isIntact = () => isChunkIntact(backup, digest);
     // A second read rules out corruption in transit.
     if (!(await isIntact()) && !(await isIntact())) damaged.push(digest);
     onProgress(++done / digests.length);
