@@ -10,6 +10,9 @@ const maxSilenceMs = 3_600_000;
 /** Earlier versions and other programs write no heartbeat, and a first backup over a slow link takes days. */
 const maxAgeWithoutHeartbeatMs = 7 * 86_400_000;
 
+/** Marks a backup as abandoned as soon as it has no manifest. */
+export const expiredHeartbeat = Buffer.from(new Date(0).toISOString());
+
 export class Heartbeat {
   private timer: NodeJS.Timeout | undefined;
 

@@ -20,9 +20,12 @@ let server: Server;
 let failures: number[] = [];
 /** Replaces the response to every GET request whose URL contains `match`. */
 let fault: { match: string; status: number; body: string } | undefined;
+/** Number of DELETE requests that succeed before the others are refused. */
+let allowedDeletions = 0;
 
 beforeEach(async () => {
   objects.clear();
+  allowedDeletions = Number.POSITIVE_INFINITY;
   fault = undefined;
   server = createServer(async (request, response) => {
     const parts: Buffer[] = [];
@@ -31,6 +34,7 @@ beforeEach(async () => {
     if (failure !== undefined) return response.writeHead(failure).end('<Code>Busy</Code>');
     if (fault && request.method === 'GET' && request.url?.includes(fault.match))
       return response.writeHead(fault.status).end(fault.body);
+    if (request.method === 'DELETE' && allowedDeletions-- <= 0) return response.writeHead(403).end();
     const url = new URL(request.url ?? '', 'http://server');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
     if (url.searchParams.get('list-type') === '2') return response.end(listResponse(url.searchParams));
@@ -251,4 +255,32 @@ test('storages with the same bucket and prefix share a lock', async () => {
   };
   const [first, same, other] = [await locksOf('a', 'x'), await locksOf('b', '/x/'), await locksOf('c', 'y')];
   expect([same, other].map((names) => names.some((name) => first.includes(name)))).toEqual([true, false]);
+});
+
+test.each([1, 2, 3])(
+  'a removal that fails after %i deletions does not block garbage collection',
+  async (deletions) => {
+    const store = datastore();
+    const removed = await backUp(store, ['one'], Math.floor(Date.now() / 1000));
+    await removed.addBlob('pct.conf', Buffer.from('hostname: a\n'));
+    await removed.finish();
+    allowedDeletions = deletions;
+    await expect(store.remove(removed.name)).rejects.toThrow(/403/);
+    allowedDeletions = Number.POSITIVE_INFINITY;
+    await store.put('.collect', Buffer.alloc(0));
+    expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [], discarded: [removed.name] });
+  },
+);
+
+test('the user can remove a recent unfinished backup of an earlier version, which blocks garbage collection', async () => {
+  const store = datastore();
+  const stale = await backUp(store, ['lost'], Math.floor(Date.now() / 1000));
+  expect(await store.info(stale.name)).toBeUndefined();
+  await store.delete(`${stale.name}/.alive`);
+  await store.put('.collect', Buffer.alloc(0));
+  expect(await store.collect()).toMatchObject({ waitsFor: [stale.name] });
+  expect(await store.list()).toEqual([]);
+  expect(await store.info(stale.name)).toMatchObject({ unreadable: 'it has no manifest' });
+  await store.remove(stale.name);
+  expect(await store.collect()).toEqual({ chunks: 1, bytes: expect.any(Number), waitsFor: [] });
 });

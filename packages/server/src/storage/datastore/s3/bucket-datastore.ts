@@ -20,7 +20,7 @@ import type {
   StoredBackup,
 } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
-import { heartbeatFile } from '../heartbeat.ts';
+import { expiredHeartbeat, heartbeatFile } from '../heartbeat.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -193,8 +193,11 @@ export class BucketDatastore implements Datastore {
     return found.filter((info) => info !== undefined).sort((a, b) => a.time - b.time);
   }
 
+  /** Also finds an unfinished backup without a heartbeat that is too recent to be listed, so that it can be removed. */
   async info(name: string): Promise<SnapshotInfo | undefined> {
     const files = (await this.listBackupFiles(`${name}/`)).get(name);
+    if (files && isUnfinished(files) && !files.has(heartbeatFile))
+      return withoutManifest(name, { hasHeartbeat: false, isProtected: false, modifiedMs: 0 });
     return files && this.readInfo(name, files, this.client);
   }
 
@@ -221,6 +224,8 @@ export class BucketDatastore implements Datastore {
   }
 
   async remove(name: string): Promise<void> {
+    // If the removal is interrupted, garbage collection completes it. A full bucket may refuse the write.
+    await this.put(`${name}/${heartbeatFile}`, expiredHeartbeat).catch(() => {});
     // Remove the manifest first, so that the remaining files do not count as a backup if the removal is
     // interrupted.
     await this.client.remove(`${this.options.prefix}${name}/${manifestFile}`);
@@ -282,9 +287,9 @@ export class BucketDatastore implements Datastore {
 
   private async removeAll(name: string, files: Iterable<string>): Promise<void> {
     // Remove the marker first, so that the backup cannot finish with some of its files gone.
-    const order = [...files].sort(
-      (a, b) => Number(b === startedMarkerFile) - Number(a === startedMarkerFile),
-    );
+    // The heartbeat goes last, because it allows garbage collection to discard whatever remains.
+    const rank = (file: string) => Number(file === heartbeatFile) - Number(file === startedMarkerFile);
+    const order = [...files].sort((a, b) => rank(a) - rank(b));
     for (const file of order) await this.client.remove(`${this.options.prefix}${name}/${file}`);
   }
 
