@@ -35,10 +35,11 @@ export class Fences {
     if (!fence) return `node '${from}' is not fenced`;
     if (!this.liveness.guarded(from).has(vmid))
       return `the guard of node '${from}' did not know of it, so it may still run there`;
-    const { by, time, revision, created } = fence;
+    const { by, time, created } = fence;
     const response = await this.transact({
       compare: [
-        unchanged(keys.fence(from), revision),
+        // Not the latest revision, which the takeover of the previous guest has just changed.
+        { key: encode(keys.fence(from)), target: 'CREATE', result: 'EQUAL', create_revision: `${created}` },
         { key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` },
         // A fence of the target would be older than the new epoch, so the guest could not leave that node.
         unchanged(keys.fence(to), 0),

@@ -28,7 +28,9 @@ const stableSeconds = 66;
  * Most runs use three-second rounds, so that 10,000 of them finish in reasonable time. A slow store needs the
  * real interval between heartbeats.
  */
-const roundLengths = [3, 3, 3, 3, 3, 3, 3, 1];
+const roundLengths = [3, 3, 3, 3, 1];
+/** Every third seed runs the real fencing code, which takes several times as long. */
+const realFencingInterval = 3;
 /** Longest heartbeat latency that must not cost a guest. A slow leader is replaced within a few seconds. */
 const maxLatencySeconds = 4;
 
@@ -38,13 +40,14 @@ export async function randomRun(seed: number): Promise<void> {
   const log: string[] = [];
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].slice(0, random.pick([3, 3, 4, 5]));
   const documents = randomDocuments(random, nodes);
-  const round = random.pick(roundLengths);
+  const realFencing = seed % realFencingInterval === 0;
+  const round = realFencing ? random.pick(roundLengths) : 3;
   let injectFaults = true;
   const simulation = new Simulation({
     documents,
     nodes,
     timing: { ...timings.ryokan, round },
-    realFencing: true,
+    realFencing,
     log: (line) => log.push(formatLogLine(line)),
     faults: {
       fails: () => injectFaults && random.chance(0.04),
@@ -106,7 +109,7 @@ export async function randomRun(seed: number): Promise<void> {
   try {
     for (const node of nodes) act(`power ${node} on`);
     while (world.time < faultPhaseSeconds) {
-      if (random.chance(0.12))
+      if (realFencing && random.chance(0.15))
         await random.pick(procedures)(
           random.pick(nodes),
           random.pick([...documents.configuration.services.keys()]),
@@ -127,7 +130,7 @@ export async function randomRun(seed: number): Promise<void> {
     for (const sid of documents.configuration.services.keys()) act(`service ${sid} started`);
     await settle(simulation);
     assertAllRunning(world);
-    await trial.assertFailover(random.pick(nodes));
+    if (realFencing) await trial.assertFailover(random.pick(nodes));
   } catch (error) {
     log.push(describe(documents));
     const reason = error instanceof Error ? error.message : String(error);

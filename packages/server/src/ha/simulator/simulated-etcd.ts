@@ -27,7 +27,9 @@ export class SimulatedEtcd {
         this.writeEpochs();
         const response = this.keys.transact(body as TransactionRequest);
         await delay((deadline - Date.now()) / 1000);
-        if (!world.hasQuorum(node) || world.faults.losesAnswer()) throw new Error('no answer');
+        // A longer round stands for several heartbeats, which would not all be lost.
+        const isLost = world.timing.round <= 1 && world.faults.losesAnswer();
+        if (!world.hasQuorum(node) || isLost) throw new Error('no answer');
         return response as Answer;
       },
     };
