@@ -99,11 +99,11 @@ export class Membership {
 
   /** Starts reconciling the etcd membership with cluster.json. */
   open(): void {
-    this.reconciler.open();
+    this.reconciler.loop.open();
   }
 
   close(): void {
-    this.reconciler.close();
+    this.reconciler.loop.close();
     this.quorumProbe?.client.close();
     this.quorumProbe = undefined;
   }
@@ -123,7 +123,7 @@ export class Membership {
       const { address1: _former, ...self } = now.nodes[node] ?? {};
       return 'id' in self ? setMember(now, node, { ...self, ...links }) : now;
     });
-    await this.reconciler.run();
+    await this.reconciler.loop.run();
   }
 
   /** Turns this node into a single-node cluster. Guests and running tasks are unaffected. */
@@ -176,7 +176,7 @@ export class Membership {
         : { nodes: { ...now.nodes, [name]: member } };
       return { ...now, ...added, lastId: Math.max(id, now.lastId ?? 0) };
     });
-    void this.reconciler.run();
+    void this.reconciler.loop.run();
     const voters = votersOf(members).flatMap((voter) => allMembers(members).get(voter) ?? []);
     return {
       cluster: members.name,
@@ -250,7 +250,7 @@ export class Membership {
     this.assertRemovable(name);
     await changeMembers(store, (now) => markLeaving(now, name, mode));
     for (const end = Date.now() + removalTimeoutMs; ; await sleep(200)) {
-      await this.reconciler.run();
+      await this.reconciler.loop.run();
       const members = this.requireMembers();
       const isGone = !allMembers(members).has(name);
       const behind = membersWithStaleTrust(store, members);
@@ -404,7 +404,7 @@ export class Membership {
     if (!this.requireMembers().nodes[node])
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
     this.reconciler.restored.announce(node, time);
-    await this.reconciler.run();
+    await this.reconciler.loop.run();
   }
 
   /** Checks for quorum with a linearizable read from etcd. quorum.ts caches the result. */

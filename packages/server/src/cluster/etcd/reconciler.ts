@@ -5,25 +5,21 @@
  */
 import { existsSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { NodeStore } from '../../config-store/config-store.ts';
-import { EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
+import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { ownConnection } from '../../config-store/etcd-connection.ts';
 import type { Logger } from '../../host/log.ts';
 import type { NodeSettings } from '../../host/node-settings.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
-import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { ownFeatures } from '../features.ts';
 import { wasRemoved } from '../former-member.ts';
 import { changeMembers, forgetMembers, setMember } from '../member-changes.ts';
 import {
   allMembers,
   clientUrls,
-  isNextVoter,
   type Member,
   type Members,
-  peerUrls,
   readMembers,
   votersOf,
 } from '../members-document.ts';
@@ -40,7 +36,6 @@ import {
   anyMemberUsesSharedCa,
   forgetTrust,
   membersWithStaleTrust,
-  RestartLock,
   reportTrust,
   sharedAuthorityKeyPath,
   sharedAuthorityPath,
@@ -49,26 +44,11 @@ import {
 import { RestoredCluster } from '../restored-cluster.ts';
 import { type EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
-
-/** Interval between periodic runs. */
-const reconcileIntervalMs = 5000;
-/** Interval for checking whether this node's etcd has exited, for example because the disk is full. */
-const exitCheckIntervalMs = 500;
-/** Maximum number of consecutive immediate restarts, so that a crash loop does not keep a CPU busy. */
-const maxQuickRestarts = 30;
-/** Uptime after which etcd counts as stable and the restart counter is reset. */
-const stableUptimeSeconds = 10;
-/**
- * Quick retries after a run that had to wait for another member. `time` is the delay in ms, and `most` is the
- * maximum number of retries.
- */
-const quickRetry = { time: 1000, most: 30 };
+import { ReconcileLoop } from './reconcile-loop.ts';
+import { type ReconcileContext, VoterChanges } from './voter-changes.ts';
 
 /** How long the node's address must be missing from the host before the node announces a new address. */
 const addressChangeDelayMs = 60_000;
-
-/** Maximum time that this node waits for its turn to become a voter. Nodes that joined earlier go first. */
-const voterWaitTimeoutMs = 60_000;
 
 export interface EtcdReconcilerOptions {
   readonly store: NodeStore;
@@ -77,97 +57,25 @@ export interface EtcdReconcilerOptions {
   readonly log: Logger;
 }
 
-interface ReconcileContext {
-  readonly members: Members;
-  /** This node's current state, which cluster.json may not reflect yet. */
-  readonly self: Member;
-}
-
 export class EtcdReconciler {
   readonly restored: RestoredCluster;
-  private readonly restartLock: RestartLock;
-  private timer: NodeJS.Timeout | undefined;
-  private exitCheckTimer: NodeJS.Timeout | undefined;
-  private restarts = 0;
-  private retryTimer: NodeJS.Timeout | undefined;
-  private currentRun: Promise<void> | undefined;
-  private isDue = false;
-  /** True if the last run left work to do. */
-  private isUnfinished = false;
-  /** Number of consecutive unfinished runs. */
-  private unfinished = 0;
+  readonly loop: ReconcileLoop;
+  private readonly voters: VoterChanges;
   /** When the node's address in cluster.json was first found missing on this host. */
   private missingSince: number | undefined;
-  /** When this node began waiting for earlier nodes to become voters. */
-  private waitsSince: number | undefined;
-  private stopWatch: (() => void) | undefined;
 
   constructor(
     private readonly parts: EtcdReconcilerOptions,
     private readonly etcd: EtcdProcess,
   ) {
-    this.restartLock = new RestartLock(parts.store, parts.settings.node);
+    this.loop = new ReconcileLoop(parts, etcd, () => this.runOnce());
+    this.voters = new VoterChanges(parts, etcd, this);
     this.restored = new RestoredCluster(parts, etcd, (endpoints) => this.waitForServing(endpoints));
-  }
-
-  open(): void {
-    const trigger = () => void this.run();
-    this.timer ??= setInterval(trigger, reconcileIntervalMs).unref();
-    this.exitCheckTimer ??= setInterval(() => {
-      if (this.etcd.age > stableUptimeSeconds) this.restarts = 0;
-      else if (!this.currentRun && this.etcd.hasEnded && this.restarts++ < maxQuickRestarts) trigger();
-    }, exitCheckIntervalMs).unref();
-    // The prefix covers cluster.json and the status documents that the other nodes publish next to it.
-    this.stopWatch ??= this.parts.store.watch('cluster', trigger);
-    trigger();
-  }
-
-  close(): void {
-    clearInterval(this.timer);
-    clearInterval(this.exitCheckTimer);
-    clearTimeout(this.retryTimer);
-    this.timer = undefined;
-    this.exitCheckTimer = undefined;
-    this.stopWatch?.();
-    this.stopWatch = undefined;
-  }
-
-  /**
-   * Triggers reconciliation. Runs never overlap. A trigger during a run schedules one more run. If a run
-   * fails, the next run retries its work.
-   */
-  run(): Promise<void> {
-    this.isDue = true;
-    this.currentRun ??= this.runWhileDue().finally(() => {
-      this.currentRun = undefined;
-      this.unfinished = this.isUnfinished ? this.unfinished + 1 : 0;
-      clearTimeout(this.retryTimer);
-      if (this.timer && this.isUnfinished && this.unfinished <= quickRetry.most)
-        this.retryTimer = setTimeout(() => void this.run(), quickRetry.time).unref();
-    });
-    return this.currentRun;
-  }
-
-  private async runWhileDue(): Promise<void> {
-    while (this.isDue) {
-      this.isDue = false;
-      this.isUnfinished = false;
-      await this.runOnce().catch((error: unknown) => {
-        this.isUnfinished = true;
-        if (!(error instanceof RyokanError) && !(error instanceof EtcdError))
-          recordUnexpected(error, 'the members of etcd');
-        else
-          this.parts.log.warn(
-            { reason: messageOf(error) },
-            'the members of etcd could not be brought up to date',
-          );
-      });
-    }
   }
 
   private async runOnce(): Promise<void> {
     const { store, paths, settings } = this.parts;
-    this.isDue ||= await this.restored.step();
+    this.loop.isDue ||= await this.restored.step();
     store.follow();
     const members = store.isClustered ? readMembers(store) : undefined;
     if (!members) return;
@@ -186,12 +94,7 @@ export class EtcdReconciler {
     const known = await this.knownMembers(round);
     if (!this.etcd.isRunning && this.etcd.hasData && (await this.hasChangedSince(members))) return;
     await this.announce(stored, self);
-    await this.withMembers(async (etcd) => {
-      // Change only one voter at a time. The next run sees the updated membership.
-      if (await this.removeOthers(etcd, known, round)) return;
-      await this.restartIfOutdated(etcd, known, round);
-      await this.reconcileVote(etcd, known, round);
-    });
+    await this.withMembers((etcd) => this.voters.reconcile(etcd, known, round));
     await this.connect(known, round);
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self))
       await reportTrust(store, settings.node, trusted, existsSync(clusterFiles(paths).next));
@@ -269,7 +172,7 @@ export class EtcdReconciler {
     // Compare versions instead of checking `isDue`. The commits above set `isDue` even if the membership is
     // unchanged.
     const hasChanged = readMembers(store)?.version !== version;
-    this.isDue ||= hasChanged;
+    this.loop.isDue ||= hasChanged;
     return hasChanged;
   }
 
@@ -280,127 +183,6 @@ export class EtcdReconciler {
     const now = { ...self, authority: readIdentity(paths).authority };
     if (JSON.stringify(now) !== JSON.stringify({ ...stored, authority: stored.authority }))
       await changeMembers(store, (members) => setMember(members, settings.node, now));
-  }
-
-  /**
-   * Removes an etcd member whose node has left or is leaving the cluster, provided that another voter exists.
-   * Returns true if it found such a member.
-   */
-  private async removeOthers(
-    etcd: EtcdMembers,
-    known: readonly EtcdMember[],
-    { members, self }: ReconcileContext,
-  ): Promise<boolean> {
-    const all = allMembers(members);
-    for (const etcdMember of known) {
-      const member = memberOf(etcdMember, all);
-      if (member && !member.leaving) continue;
-      if (!hasOtherVoter(etcdMember, known)) continue;
-      if (await this.expel(etcd, etcdMember, known)) this.isDue = true;
-      // Another member is restarting. Keep this node's etcd running, because its vote may be needed for
-      // quorum.
-      else await this.etcd.resume(this.parts.settings.node, self);
-      return true;
-    }
-    return false;
-  }
-
-  /**
-   * Removes a member from etcd. Returns false if the removal must wait because another member is restarting.
-   */
-  private async expel(etcd: EtcdMembers, member: EtcdMember, known: readonly EtcdMember[]): Promise<boolean> {
-    if (!(await this.restartLock.tryAcquire())) {
-      this.isUnfinished = true;
-      return false;
-    }
-    const others = otherVoters(member, known);
-    const [next] = others;
-    if (next) await etcd.transferLeadership(member.id, next.id);
-    // Send the request to the remaining members. A response from the departing member would not prove that
-    // the others have applied the removal. In a two-member cluster, a survivor that missed the removal would
-    // wait forever for the other vote (etcd-io/etcd, issue 10563).
-    const urls = others.flatMap(({ clientURLs }) => clientURLs);
-    await this.withMembers((remaining) => remaining.remove(member.id), urls);
-    await this.restartLock.release();
-    return true;
-  }
-
-  /**
-   * Restarts this node's member if its addresses or trusted CAs have changed. The other members keep serving
-   * in the meantime.
-   */
-  private async restartIfOutdated(
-    etcd: EtcdMembers,
-    known: readonly EtcdMember[],
-    { members, self }: ReconcileContext,
-  ): Promise<void> {
-    const { settings, log } = this.parts;
-    const isSettled = this.etcd.isUpToDate(self) || !(this.etcd.isRunning || this.etcd.hasData);
-    if (this.restartLock.isHeld && isSettled) await this.restartLock.release();
-    if (!this.etcd.isRunning || this.etcd.isUpToDate(self)) return;
-    const mine = known.find(({ name }) => name === settings.node);
-    const urls = peerUrls(self);
-    // etcd returns the URLs sorted.
-    const hasOtherPeerUrls = mine?.peerURLs.join() !== [...urls].sort().join();
-    if (mine && !mine.isLearner && hasOtherPeerUrls) await etcd.updatePeerUrls(mine.id, urls);
-    const others = known.filter((member) => member !== mine && !member.isLearner && member.name !== '');
-    const isAlone = others.length === 0 || self.leaving !== undefined;
-    if (!isAlone && !(await this.restartLock.tryAcquire())) return;
-    // This member is the only voter and its address is changing. Give the other nodes time to read the new
-    // address before etcd restarts.
-    if (mine && hasOtherPeerUrls && others.length === 0) await sleep(1000);
-    const next = others.find(({ name }) => allMembers(members).has(name));
-    if (mine && next) await etcd.transferLeadership(mine.id, next.id);
-    log.info('etcd starts again with other addresses or certificates');
-    await this.etcd.restart(settings.node, self);
-    await this.waitForServing(clientUrls(self));
-    await this.restartLock.release();
-  }
-
-  private async reconcileVote(
-    etcd: EtcdMembers,
-    known: readonly EtcdMember[],
-    { members, self }: ReconcileContext,
-  ): Promise<void> {
-    const { node } = this.parts.settings;
-    const mine = known.find((member) => memberOf(member, new Map([[node, self]])));
-    if (!votersOf(members).includes(node)) {
-      if (mine && !hasOtherVoter(mine, known)) return;
-      if (mine && !(await this.expel(etcd, mine, known))) return;
-      await this.etcd.discard();
-    } else if (mine) {
-      if (mine.name === '' && !this.etcd.isRunning && this.etcd.hasData) {
-        // The member has lost its replicated data or has data from an earlier membership. The next run adds
-        // it again from scratch.
-        await etcd.remove(mine.id);
-        await this.etcd.discard();
-        this.isDue = true;
-        return;
-      }
-      await this.etcd.resume(node, self, initialCluster(known, node, self));
-      if (!mine.isLearner) return;
-      this.isUnfinished = true;
-      if (mine.name !== '') await etcd.promote(mine.id);
-    } else {
-      this.isUnfinished = true;
-      if (known.some(({ isLearner }) => isLearner) || !this.isNext(known, members)) return;
-      const all = await etcd.add(peerUrls(self));
-      await this.etcd.discard();
-      await this.etcd.resume(node, self, initialCluster(all, node, self));
-    }
-  }
-
-  /**
-   * Returns whether it is this node's turn to become a voter. Nodes that joined earlier go first, unless they
-   * stay offline for too long.
-   */
-  private isNext(known: readonly EtcdMember[], members: Members): boolean {
-    this.waitsSince ??= performance.now();
-    const isNext =
-      isNextVoter(this.parts.settings.node, members, known) ||
-      performance.now() - this.waitsSince > voterWaitTimeoutMs;
-    if (isNext) this.waitsSince = undefined;
-    return isNext;
   }
 
   /** Points the store at the voting members, with this node's own member first. */
@@ -430,7 +212,7 @@ export class EtcdReconciler {
     const { next, cert } = clusterFiles(paths);
     if (existsSync(next)) {
       renameSync(next, cert);
-      this.isDue = true;
+      this.loop.isDue = true;
     } else if (store.get(sharedAuthorityPath) && !anyMemberUsesSharedCa(store))
       await store.commit(
         [],
@@ -475,34 +257,4 @@ export class EtcdReconciler {
       client.close();
     }
   }
-}
-
-/**
- * Returns the cluster.json entry for an etcd member. A member that has never started has no name, so it is
- * matched by peer URL.
- */
-function memberOf(etcdMember: EtcdMember, members: ReadonlyMap<string, Member>): Member | undefined {
-  if (etcdMember.name !== '') return members.get(etcdMember.name);
-  return [...members.values()].find((member) =>
-    peerUrls(member).some((url) => etcdMember.peerURLs.includes(url)),
-  );
-}
-
-const otherVoters = (member: EtcdMember, known: readonly EtcdMember[]): EtcdMember[] =>
-  known.filter((other) => other !== member && !other.isLearner && other.name !== '');
-
-const hasOtherVoter = (member: EtcdMember, known: readonly EtcdMember[]): boolean =>
-  otherVoters(member, known).length > 0;
-
-/**
- * Builds `--initial-cluster` for a new member. It lists all members and uses this node's name for its own
- * URLs.
- */
-function initialCluster(members: readonly EtcdMember[], node: string, self: Member): string {
-  const own = peerUrls(self);
-  return members
-    .flatMap(({ name, peerURLs }) =>
-      peerURLs.map((url) => `${own.includes(url) ? node : name || 'starting'}=${url}`),
-    )
-    .join(',');
 }
