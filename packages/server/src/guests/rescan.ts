@@ -19,7 +19,7 @@ import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import {
   assertGuestUnlocked,
-  claimPath,
+  claimedSince,
   guestPrefix,
   parseGuestPath,
   readGuest,
@@ -96,7 +96,7 @@ async function ownVolumes(
   volumes: readonly Volume[],
   { vmid, administers, task }: { vmid: number; administers: (storage: string) => boolean; task: TaskContext },
 ): Promise<Volume[]> {
-  const createdAt = (await store.history(claimPath(vmid), 1))[0]?.time;
+  const createdAt = await claimedSince(store, vmid);
   return volumes.filter((volume) => {
     const { volid, ctime } = volume;
     // `ctime` has a resolution of one second, so a volume created in the same second as the guest is treated

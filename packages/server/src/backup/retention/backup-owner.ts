@@ -1,7 +1,7 @@
 /** Decides whether a backup belongs to the guest that has its VMID now, or to an earlier one. */
 import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { claimPath, guestOwner } from '../../guests/core/guest-store.ts';
+import { claimedSince, guestOwner } from '../../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/manager.ts';
 import { readBackupIdentity } from './backup-identity.ts';
@@ -10,7 +10,6 @@ export type OwnedBackup = Pick<Volume, 'volid' | 'vmid' | 'ctime'> & { readonly 
 
 /** A backup's time is moved ahead of that of the previous backup, so it can be a little later than the truth. */
 const timeMarginMs = 60_000;
-const maxClaimChanges = 100;
 const maxCachedIdentities = 5000;
 
 /** Identities that have been read, because reading one from an archive starts a program. */
@@ -61,11 +60,8 @@ export class BackupOwners {
   private claimTime(vmid: number): Promise<number> {
     const time =
       this.claims.get(vmid) ??
-      this.services.store.history(claimPath(vmid), maxClaimChanges).then(
-        (changes) => {
-          const removal = changes.findIndex(({ text }) => text === null);
-          return (removal < 0 ? changes : changes.slice(0, removal)).at(-1)?.time ?? Date.now();
-        },
+      claimedSince(this.services.store, vmid).then(
+        (since) => since ?? Date.now(),
         () => Date.now(),
       );
     this.claims.set(vmid, time);

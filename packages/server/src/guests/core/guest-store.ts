@@ -120,6 +120,19 @@ export function requireGuestOwner(store: ConfigStore, vmid: number): { type: Gue
   });
 }
 
+/** Maximum number of changes of a VMID's claim that are searched for its creation. */
+const maxClaimChanges = 100;
+
+/**
+ * Returns the earliest time in ms since which the VMID is known to have been in use without a break. The
+ * latest change of the claim is not that time, because starts and migrations rewrite the claim.
+ */
+export async function claimedSince(store: ConfigStore, vmid: number): Promise<number | undefined> {
+  const changes = await store.history(claimPath(vmid), maxClaimChanges);
+  const removal = changes.findIndex(({ text }) => text === null);
+  return (removal < 0 ? changes : changes.slice(0, removal)).at(-1)?.time;
+}
+
 /** Every VMID in use in the cluster. */
 export function usedVmids(store: ConfigStore): Set<number> {
   return new Set(store.list('vmlist/').map((doc) => Number(doc.path.slice('vmlist/'.length))));
