@@ -357,7 +357,7 @@ export class Membership {
 
   /** Updates this node's entry in cluster.json now, instead of in the next round. */
   announce(): Promise<void> {
-    return this.reconciler.run();
+    return this.reconciler.loop.run();
   }
 
   /** Reissues this node's certificate. etcd reloads it for each new connection. */
