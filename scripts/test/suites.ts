@@ -84,7 +84,7 @@ const server = (...modules: string[]) => modules.map((name) => `packages/server/
 /** The unit and integration tests of each area. `cluster` also runs the suite of the same name. */
 export const areas: Readonly<Record<string, readonly string[]>> = {
   access: ['test/integration/access/', ...server('access')],
-  backup: ['test/integration/backup/', ...server('backup')],
+  backup: ['test/integration/backup/', 'packages/web/test/wizard-defaults.test.ts', ...server('backup')],
   browser: ['test/browser/', 'packages/web/'],
   clients: ['test/integration/clients/', 'packages/api/', 'packages/cli/'],
   cluster: ['test/integration/cluster/', ...server('cluster', 'config-store', 'ha')],
@@ -159,6 +159,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/integration/storage/import.test.ts': 77,
   'test/integration/access/second-factor.test.ts': 71,
   'test/integration/backup/failures.test.ts': 66,
+  'packages/web/test/wizard-defaults.test.ts': 65,
   'test/integration/network/firewall.test.ts': 64,
   'test/cluster/forced-leave.test.ts': 60,
 };

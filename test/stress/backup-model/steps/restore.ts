@@ -32,6 +32,8 @@ export const restore: Step = async (simulation) => {
   const present = model.guests.get(vmid);
   const before = present && (await stopped(simulation, present));
   const keepsReplaced = before !== undefined && random.chance(0.2);
+  const isOtherGuest = before !== undefined && before.uid !== backup.uid;
+  const allowsMismatch = isOtherGuest && random.chance(0.4);
   // A failed live restore leaves a VM that depends on its backup, which the model does not describe.
   const isLive = !before && type === 'qemu' && backup.storage !== 'archives' && random.chance(0.4);
   const replaced = Object.keys(backup.contents).flatMap((key) => before?.volids[key] ?? []);
@@ -43,14 +45,15 @@ export const restore: Step = async (simulation) => {
       storage: isLive ? 'files' : random.pick(volumeStorages),
       ...(before ? { force: 1 } : {}),
       ...(keepsReplaced ? { 'keep-replaced': 1 } : {}),
+      ...(allowsMismatch ? { 'allow-identity-mismatch': 1 } : {}),
       ...(isLive ? { 'live-restore': 1 } : {}),
     }),
     faults: isLive ? undefined : faultsFor(backup.storage),
     guest: {
       vmid,
-      uid: before?.uid === backup.uid ? undefined : 'any',
+      uid: before?.uid === backup.uid || allowsMismatch ? undefined : 'any',
       expected: (found) => restoredData(backup, before, found),
-      deletes: keepsReplaced ? [] : replaced,
+      deletes: keepsReplaced || (isOtherGuest && !allowsMismatch) ? [] : replaced,
     },
   });
   // The loss of an empty volume would go unnoticed.
