@@ -1,11 +1,10 @@
 /**
- * Sends seeded random file trees through GNU tar, pxar and file restore, and compares what comes out with the
+ * Sends seeded random file trees through pxar, tar with each compression, and file restore, and compares what comes out with the
  * original tree.
  *
  * @module-tag safety
  */
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,8 +14,10 @@ import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { decodeName, encodeName, parentOf } from '../../util/file-name.ts';
+import { CompressedFile, type Compression, compressionSuffixes } from '../compress.ts';
 import { sevenZip } from '../files/file-system.ts';
 import { folderArchive } from '../files/folder-archive.ts';
+import { contents, createTree } from '../files/tree-testbed.ts';
 import type { BackupSource } from '../restore/source.ts';
 import { tarOptions } from './archive-container.ts';
 import { containerFiles } from './container-files.ts';
@@ -40,77 +41,6 @@ const run = (program: string, args: readonly string[], cwd = folder, input: Buff
     maxBuffer: 256 * mib,
     env: { ...process.env, LC_ALL: 'C.UTF-8' },
   });
-
-/** Shift JIS (one with a backslash as its second byte), Latin-1, invalid and valid UTF-8, and tar's syntax. */
-const nameParts = [
-  ...[
-    '\x82\xa0',
-    '\x82\xa2',
-    '\x95\x5c',
-    '\xfc',
-    '\xed\xb2\x80',
-    '\xef\xbf\xbd',
-    '\xf0\x9f\x92\x80',
-    '\xe6\x97\xa5',
-  ],
-  ...['\n', ' ', ' -> ', '\\n', '*', '-', '=', '%', '%3D', 'a', 'x'.repeat(55)],
-].map((text) => Buffer.from(text, 'latin1'));
-
-/** Creates a tree that depends only on the seed. Returns the paths of its directories and regular files. */
-function createTree(root: string, seed: number) {
-  let calls = 0;
-  const bytes = (length: number) =>
-    createHash('shake128', { outputLength: length }).update(`${seed}/${calls++}`).digest();
-  const below = (limit: number) => bytes(6).readUIntBE(0, 6) % limit;
-  const pick = <T>(list: readonly T[]) => list[below(list.length)] as T;
-  const name = () => decodeName(Buffer.concat(Array.from({ length: 1 + below(4) }, () => pick(nameParts))));
-  const host = (path: string) => encodeName(`${root}/${path}`);
-  const folders = ['top'];
-  const files: string[] = [];
-  const octal = (text: string) =>
-    [...encodeName(text)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('');
-  let attributes = '';
-  fs.mkdirSync(host('top'), { recursive: true });
-  for (let count = 0; count < 50; count++) {
-    const path = `${pick(folders)}/${name()}`;
-    if (fs.lstatSync(host(path), { throwIfNoEntry: false })) continue;
-    const kind = files.length === 0 ? 'file' : pick(['file', 'file', 'folder', 'symlink', 'hardlink']);
-    if (kind === 'folder') fs.mkdirSync(host(path));
-    else if (kind === 'symlink') fs.symlinkSync(encodeName(`${name()}/${name()}`), host(path));
-    else if (kind === 'hardlink') fs.linkSync(host(pick(files)), host(path));
-    else fs.writeFileSync(host(path), bytes(pick([0, 1, 511, 512, 70_001])));
-    if (kind !== 'symlink') (kind === 'folder' ? folders : files).push(path);
-    if (kind === 'hardlink') continue;
-    fs.lchownSync(host(path), pick([0, 33, 3_000_000]), pick([0, 7]));
-    if (kind !== 'symlink') fs.chmodSync(host(path), below(0o10000));
-    const time = new Date(pick([-86_400_500, 0, 1000 * below(2 ** 31), below(2 ** 41)]));
-    fs.lutimesSync(host(path), time, time);
-    const namespace = pick(kind === 'symlink' ? ['trusted'] : ['user', 'trusted', 'security']);
-    if (below(2))
-      attributes += `# file: ${octal(path)}\n${namespace}.${octal(name())}=0x${bytes(1 + below(40)).toString('hex')}\n\n`;
-  }
-  // A hole, or a run of written zeros, which becomes a hole that starts at an arbitrary offset.
-  const [head, tail] = [bytes(mib + below(mib)), bytes(1 + below(5000))];
-  const sparse = fs.openSync(host('top/sparse'), 'w');
-  fs.writeSync(sparse, seed % 2 ? Buffer.concat([head, Buffer.alloc(9 * mib)]) : head);
-  fs.writeSync(sparse, tail, 0, tail.length, head.length + 9 * mib);
-  fs.closeSync(sparse);
-  run('setfattr', ['--no-dereference', '--restore=-'], root, Buffer.from(attributes));
-  run('mknod', ['whiteout', 'c', '0', '0'], root);
-  return { folders, files };
-}
-
-/** Returns the path and the hash of the content or link target of everything below `path`. */
-function contents(root: string, path: string): string[] {
-  const host = encodeName(`${root}/${path}`);
-  const stats = fs.lstatSync(host);
-  if (stats.isDirectory()) {
-    const names = fs.readdirSync(host, 'buffer').map(decodeName).sort();
-    return [path, ...names.flatMap((name) => contents(root, `${path}/${name}`))];
-  }
-  const data = stats.isSymbolicLink() ? fs.readlinkSync(host, 'buffer') : fs.readFileSync(host);
-  return [`${path} ${createHash('sha1').update(data).digest('hex')}`];
-}
 
 function describeTree(root: string) {
   const records = (output: Buffer, separator: string) => output.toString('latin1').split(separator).sort();
@@ -151,18 +81,38 @@ async function download(backup: BackupSource, place: string, format?: 'tar' | 'z
   return path;
 }
 
-test.each([1, 2, 3])(
-  'restores, lists and downloads the tree of seed %i unchanged',
-  async (seed) => {
-    const [root, tar, again] = [join(folder, 'tree'), join(folder, 'a.tar'), join(folder, 'again.tar')];
-    const { folders, files } = createTree(root, seed);
-    fs.writeFileSync(tar, run('tar', [...tarOptions, '.'], root));
-    const stored = await storeAsPxar(tar);
-    await fs.promises.writeFile(again, storedFiles(stored));
-    expect(describeTree(extractTar(again))).toEqual(describeTree(root));
+async function storeAsArchive(tar: Buffer, compression: Compression): Promise<string> {
+  const path = join(folder, `backup.tar${compressionSuffixes[compression]}`);
+  const output = await CompressedFile.create(path, { compression, threads: 1, ionice: 7 });
+  await output.write(tar);
+  await output.finish();
+  await output.close();
+  return path;
+}
 
-    run('tar', ['--format=gnu', '--sparse', '--zstd', '-cf', `${tar}.zst`, '.'], root);
-    const backup = [stored, tar, `${tar}.zst`][seed % 3] as BackupSource;
+test.each([
+  [1, 'none'],
+  [2, 'gzip'],
+  [3, 'pxar'],
+  [4, 'zstd'],
+  [5, 'lzo'],
+  [6, 'gnu'],
+] as const)(
+  'restores, lists and downloads the tree of seed %i unchanged (%s)',
+  async (seed, format) => {
+    const [root, tar] = [join(folder, 'tree'), join(folder, 'a.tar')];
+    const { folders, files } = createTree(root, seed);
+    let backup: BackupSource = tar;
+    // Archives of other programs may have the GNU format, which cannot hold all of the metadata.
+    if (format === 'gnu') run('tar', ['--format=gnu', '--sparse', '-cf', tar, '.'], root);
+    else {
+      fs.writeFileSync(tar, run('tar', [...tarOptions, '.'], root));
+      backup =
+        format === 'pxar' ? await storeAsPxar(tar) : await storeAsArchive(fs.readFileSync(tar), format);
+      if (typeof backup !== 'string') await fs.promises.writeFile(tar, storedFiles(backup));
+      expect(describeTree(extractTar(typeof backup === 'string' ? backup : tar))).toEqual(describeTree(root));
+    }
+
     for (const place of folders.slice(0, 4)) {
       const expected = fs.readdirSync(encodeName(`${root}/${place}`), 'buffer').map((bytes) => {
         const stats = fs.lstatSync(encodeName(`${root}/${place}/${decodeName(bytes)}`));
