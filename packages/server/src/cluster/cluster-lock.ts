@@ -34,12 +34,13 @@ interface Holder {
 
 /**
  * Runs `work` while holding the lock `name`, which excludes all other nodes and processes. Rejects with
- * 'locked' on timeout.
+ * 'locked' on timeout. A node that is cut off from the cluster loses the lock, so long work must call
+ * `assertHeld` before each destructive step.
  */
 export async function withClusterLock<T>(
   store: ConfigStore,
   name: string,
-  work: () => Promise<T>,
+  work: (assertHeld: () => void) => Promise<T>,
   { node, signal, timeout = 60_000, expiry = 60_000 }: ClusterLockOptions,
 ): Promise<T> {
   const path = pathOf(name);
@@ -47,18 +48,31 @@ export async function withClusterLock<T>(
   const me: Holder = { node, pid: process.pid, started, id: randomUUID(), renewed: 0 };
   let revision = await acquire(store, name, me, { signal, timeout, expiry });
   let renewed = 0;
+  let renewedAt = performance.now();
   let renewal = Promise.resolve();
   const timer = setInterval(() => {
     renewal = renewal
       .then(async () => {
         const text = JSON.stringify({ ...me, renewed: ++renewed });
+        const startedAt = performance.now();
         revision = await store.commit([{ path, revision }], [{ path, text }], { author: node });
+        renewedAt = startedAt;
       })
-      // Ignore a failed renewal. Without quorum, no other node can take the lock either.
+      // A failed renewal is repeated at the next interval.
       .catch(() => {});
   }, expiry / 4);
+  const assertHeld = () => {
+    // The rest of the expiry time is left for steps that are already under way.
+    if (performance.now() - renewedAt < expiry * 0.75) return;
+    throw new RyokanError(
+      'state',
+      msg(
+        'cluster.lockLost',
+      )`The lock '${name}' could not be renewed. Check this node's connection to the cluster`,
+    );
+  };
   try {
-    return await work();
+    return await work(assertHeld);
   } finally {
     clearInterval(timer);
     await renewal;

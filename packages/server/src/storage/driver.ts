@@ -352,8 +352,9 @@ export type StorageSecret = 'password' | 'keyring' | 'encryption-key' | 'master-
 export interface DriverHost {
   /**
    * Runs `work` while holding the cluster-wide lock `name`, which excludes other processes and other nodes.
+   * `assertHeld` throws if the lock may have been lost, for example because the node is cut off from the cluster.
    */
-  exclusive<T>(name: string, work: () => Promise<T>): Promise<T>;
+  exclusive<T>(name: string, work: (assertHeld?: () => void) => Promise<T>): Promise<T>;
   /**
    * Defers `StorageDriver.release` for the images of a guest until the current task ends. A driver with
    * `release` calls this before it prepares an image.

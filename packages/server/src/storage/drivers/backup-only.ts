@@ -77,7 +77,15 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
     queryClient: new S3Client(target, queryRetries),
     immutableDays: Number(properties['immutable-days'] ?? 0),
     // Nodes with an earlier version take only the lock of the storage.
-    exclusive: (work) => host.exclusive(`bucket-${storage}`, () => host.exclusive(`s3-${location}`, work)),
+    exclusive: (work) =>
+      host.exclusive(`bucket-${storage}`, (assertStorageHeld) =>
+        host.exclusive(`s3-${location}`, (assertLocationHeld) =>
+          work(() => {
+            assertStorageHeld?.();
+            assertLocationHeld?.();
+          }),
+        ),
+      ),
   });
   return createBackupOnlyDriver(storage, store);
 }

@@ -7,11 +7,13 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { withClusterLock } from '../../../cluster/cluster-lock.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createS3Driver } from '../../drivers/backup-only.ts';
 import { addChunk } from '../datastore.ts';
 import { DynamicIndex } from '../index-file.ts';
 import { verifyBackup } from '../verify.ts';
-import { BucketDatastore } from './bucket-datastore.ts';
+import { BucketDatastore, type BucketOptions } from './bucket-datastore.ts';
 import { S3Client } from './client.ts';
 
 const objects = new Map<string, Buffer>();
@@ -22,11 +24,13 @@ let failures: number[] = [];
 let fault: { match: string; status: number; body: string } | undefined;
 /** Number of DELETE requests that succeed before the others are refused. */
 let allowedDeletions = 0;
+let beforeChunkList: (() => Promise<void>) | undefined;
 
 beforeEach(async () => {
   objects.clear();
   allowedDeletions = Number.POSITIVE_INFINITY;
   fault = undefined;
+  beforeChunkList = undefined;
   server = createServer(async (request, response) => {
     const parts: Buffer[] = [];
     for await (const part of request) parts.push(part as Buffer);
@@ -37,6 +41,7 @@ beforeEach(async () => {
     if (request.method === 'DELETE' && allowedDeletions-- <= 0) return response.writeHead(403).end();
     const url = new URL(request.url ?? '', 'http://server');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
+    if (url.searchParams.get('prefix')?.endsWith('.chunks/')) await beforeChunkList?.();
     if (url.searchParams.get('list-type') === '2') return response.end(listResponse(url.searchParams));
     if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
     if (request.method === 'DELETE') objects.delete(key);
@@ -70,14 +75,17 @@ function listResponse(query: URLSearchParams): string {
   return `<ListBucketResult>${rows.join('')}<IsTruncated>${more}</IsTruncated><NextContinuationToken>${next}</NextContinuationToken></ListBucketResult>`;
 }
 
-function datastore(immutableDays = 0): BucketDatastore {
+function datastore(
+  immutableDays = 0,
+  exclusive: BucketOptions['exclusive'] = (work) => work(),
+): BucketDatastore {
   const { port } = server.address() as AddressInfo;
   const login = { accessKey: 'a', secretKey: 'b', region: 'us-east-1' };
   const client = new S3Client({ endpoint: `http://127.0.0.1:${port}`, bucket: 'bucket', ...login });
   return new BucketDatastore(client, 'bucket', {
     prefix: 'a & b/',
     immutableDays,
-    exclusive: (work) => work(),
+    exclusive,
   });
 }
 
@@ -283,4 +291,24 @@ test('the user can remove a recent unfinished backup of an earlier version, whic
   expect(await store.info(stale.name)).toMatchObject({ unreadable: 'it has no manifest' });
   await store.remove(stale.name);
   expect(await store.collect()).toEqual({ chunks: 1, bytes: expect.any(Number), waitsFor: [] });
+});
+
+test('garbage collection stops when its node is cut off and another node takes over the lock', async () => {
+  const locks = new MemoryStore();
+  const onNode = (node: string) =>
+    datastore(0, (work) => withClusterLock(locks, 'bucket', work, { node, expiry: 200 }));
+  const [cutOff, other] = [onNode('a'), onNode('b')];
+  const commit = locks.commit.bind(locks);
+  let name = '';
+  beforeChunkList = async () => {
+    locks.commit = (conditions, writes, options) =>
+      options?.author === 'a' ? Promise.reject(new Error('no quorum')) : commit(conditions, writes, options);
+    const backup = await backUp(other, ['new']);
+    await backup.finish();
+    name = backup.name;
+  };
+  await cutOff.put('.collect', Buffer.alloc(0));
+  const result = await cutOff.collect().catch((error: unknown) => error);
+  expect(await verify(other, name)).toEqual([]);
+  expect(result).toMatchObject({ message: expect.stringMatching(/could not be renewed/) });
 });

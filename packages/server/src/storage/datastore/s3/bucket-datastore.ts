@@ -51,7 +51,7 @@ export interface BucketOptions extends DatastoreKeys {
   /** Client with fewer retries, so that neither an outage nor one failing manifest stalls a listing for minutes. */
   readonly queryClient?: ObjectStore;
   /** Runs `work` under an exclusive lock. See `DriverHost`. */
-  exclusive<T>(work: () => Promise<T>): Promise<T>;
+  exclusive<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T>;
 }
 
 /** Marker file indicating that backups were removed since the last garbage collection. */
@@ -163,7 +163,7 @@ export class BucketDatastore implements Datastore {
   }
 
   collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
-    return this.options.exclusive(async () => {
+    return this.options.exclusive(async (assertHeld) => {
       if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
       const {
         client,
@@ -171,7 +171,7 @@ export class BucketDatastore implements Datastore {
       } = this;
       const backups = await this.listBackupFiles('');
       const discard = (name: string) => this.removeAll(name, backups.get(name)?.keys() ?? []);
-      const result = await collectBucketGarbage({ client, prefix, backups, discard }, signal);
+      const result = await collectBucketGarbage({ client, prefix, backups, discard, assertHeld }, signal);
       if (result.waitsFor.length === 0) await client.remove(prefix + gcNeededMarkerFile);
       return result;
     });

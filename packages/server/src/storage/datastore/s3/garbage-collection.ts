@@ -18,6 +18,8 @@ export interface CollectedBucket {
   readonly backups: BackupFiles;
   /** Removes the files of an unfinished backup and prevents it from finishing. */
   discard(name: string): Promise<void>;
+  /** Throws if the lock may have been lost. Other nodes can then start backups that are not in `backups`. */
+  readonly assertHeld?: (() => void) | undefined;
 }
 
 /** Removes no chunks while a backup is running. Rejects without removing any if an index cannot be read. */
@@ -33,6 +35,7 @@ export async function collectBucketGarbage(
     const activity = isUnfinished(files) ? await readActivity(client, name, files) : undefined;
     if (activity === 'running') waitsFor.push(name);
     else if (activity === 'abandoned') {
+      bucket.assertHeld?.();
       await bucket.discard(name);
       discarded.push(name);
     } else kept.push(...files.values());
@@ -53,6 +56,7 @@ export async function collectBucketGarbage(
       const { key, size } = page[number] as StoredObject;
       const digest = /\/([0-9a-f]{64})$/.exec(key)?.[1];
       if (digest === undefined || used.has(digest)) return;
+      bucket.assertHeld?.();
       await client.remove(key);
       result.chunks++;
       result.bytes += size;

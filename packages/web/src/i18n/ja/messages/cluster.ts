@@ -25,6 +25,7 @@ export const cluster = {
   'cluster.noGeneration': 'この etcd には Ryokan クラスタの設定がありません。',
   'cluster.locked':
     '「{0}」をロックできません。ノード「{1}」が変更中です。1 分ほど待ってから再試行してください。',
+  'cluster.lockLost': 'ロック「{0}」を更新できませんでした。このノードとクラスタの接続を確認してください。',
   'cluster.noSuchNode': 'ノード「{0}」は存在しません。',
   'cluster.nodeExists':
     'ノード「{0}」は、すでにクラスタにあります。以前のこのマシンの登録であれば、先に pvecm delnode {1} で削除してください。',
