@@ -1,5 +1,6 @@
 /** Implements `./ryokan test debian13`, which runs tests or a command on the programs of Debian 13. */
 import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { mkdir, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
@@ -10,6 +11,14 @@ import { testCacheDir } from '../../test/support/images/asset-cache.ts';
 import { bundle } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { selectTests } from './select-tests.ts';
+
+/**
+ * Returns true if this process runs under `./ryokan test debian13` and the test file starts a Debian 13 system
+ * itself. Building a second system would need a network.
+ */
+export const wouldNestDebian13 = (file: string): boolean =>
+  process.env.RYOKAN_IN_DEBIAN13 === '1' &&
+  readFileSync(inProject(file), 'utf8').includes('support/debian13/');
 
 export interface Debian13Request {
   /** Folders of this machine to mount at the same path. */
@@ -71,7 +80,7 @@ async function testEnvironment(): Promise<Record<string, string>> {
     if (errorCode(error) !== 'EEXIST') throw error;
   });
   const inherited = Object.entries(process.env).filter(([name]) => /^(RYOKAN_.*|TERM|CI)$/.test(name));
-  return { ...Object.fromEntries(inherited), RYOKAN_TEST_CACHE: cache };
+  return { ...Object.fromEntries(inherited), RYOKAN_TEST_CACHE: cache, RYOKAN_IN_DEBIAN13: '1' };
 }
 
 async function install(system: Debian13, packages: readonly string[]): Promise<void> {

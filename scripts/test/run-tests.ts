@@ -7,7 +7,7 @@ import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { build, bundle } from '../build/build.ts';
 import { ensurePackages, missingPackages, readPackageList } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
-import { runOnDebian13 } from './debian13.ts';
+import { runOnDebian13, wouldNestDebian13 } from './debian13.ts';
 import { runInForeground, runSuite } from './run-suite.ts';
 import { selectTests } from './select-tests.ts';
 import { type FinalResult, printTestSummary } from './test-results.ts';
@@ -29,7 +29,12 @@ export async function runTests(args: string[]): Promise<number> {
       continue;
     }
     if (needsRoot) await build();
-    results.push(...(await runSuite(run, options)));
+    const nested = run.files.filter(wouldNestDebian13);
+    const reason = 'it starts its own Debian 13 system; run it without debian13';
+    if (nested.length > 0)
+      results.push({ passed: [], failed: [], skipped: nested.map((file) => ({ name: file, reason })) });
+    const files = run.files.filter((file) => !nested.includes(file));
+    if (files.length > 0) results.push(...(await runSuite({ ...run, files }, options)));
   }
   return printTestSummary(results);
 }
