@@ -89,9 +89,11 @@ export const start: Step = async (simulation) => {
 };
 
 export const resize: Step = async (simulation) => {
-  const guest = pickGuest(simulation);
-  if (!guest) return;
-  const disk = simulation.random.pick(Object.keys(guest.volids));
+  const picked = pickGuest(simulation);
+  if (!picked) return;
+  const [disk, volid] = simulation.random.pick(Object.entries(picked.volids));
+  // Growing a mounted ext4 needs CAP_SYS_RESOURCE, which sandboxed test machines may lack.
+  const guest = picked.type === 'lxc' && volid.endsWith('.raw') ? await stopped(simulation, picked) : picked;
   const content = guest.contents[disk] as Content;
   const addedMib = 1 + simulation.random.below(3);
   const size = sizeOf(content) + addedMib * mib;
