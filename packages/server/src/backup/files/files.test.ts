@@ -209,6 +209,10 @@ Symbolic Link = motd
     { name: 'dangling', type: 'link', size: 0 },
     { name: 'a\nb', type: 'file', size: 5, time },
   ]);
+  expect(parseGrubListings('5 20260131102030 a\n???????????? 20260131102030 b c\n\n', 'a b c \n')).toEqual([
+    { name: 'a', type: 'file', size: 5, time },
+    { name: 'b c', type: 'link', size: 0, time },
+  ]);
   expect(parseGrubListings('\n', '\n')).toEqual([]);
   expect(parseGrubListings(listing.slice(0, -1), names)).toBeUndefined();
   vi.unstubAllEnvs();

@@ -52,8 +52,9 @@ export async function listByGrub(image: string, folder: string, signal: AbortSig
  * `grub-fstest ls` always exits with 0, but prints a final newline only if it has read the whole directory.
  *
  * `long` has entries such as `300000       20261224094006 name`. A directory has `DIR` instead of a size, and
- * a slash after its name. Symbolic links to files are listed as their targets, and all other links are left
- * out. `short` has all names in the same order, but only separates them with spaces.
+ * a slash after its name. Symbolic links to files are listed as their targets. GRUB 2.06 leaves out all
+ * other links, and GRUB 2.12 gives them question marks as their size.
+ * `short` has all names in the same order, but only separates them with spaces.
  */
 export function parseGrubListings(long: string, short: string): FoundFile[] | undefined {
   if (!/(?:^|\n)\n$/.test(long) || !/(?:^| )\n$/.test(short)) return undefined;
@@ -65,16 +66,17 @@ export function parseGrubListings(long: string, short: string): FoundFile[] | un
       found.push({ name, type: 'link', size: 0 });
   };
   // A name may contain newlines, so split only where the next entry starts.
-  for (const line of long === '\n' ? [] : long.slice(0, -2).split(/\n(?=(?:DIR|\d+) +\d{14} )/)) {
+  for (const line of long === '\n' ? [] : long.slice(0, -2).split(/\n(?=(?:DIR|\d+|\?+) +\d{14} )/)) {
     const [, size, year, month, day, hour, minute, second, name = '', slash] =
-      /^(DIR|\d+) +(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d) (.+?)(\/?)$/s.exec(line) ?? [];
+      /^(DIR|\d+|\?+) +(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d) (.+?)(\/?)$/s.exec(line) ?? [];
     const start = names.indexOf(` ${name}${slash} `, position);
     if (size === undefined || start < 0) return undefined;
     addLinksUpTo(start);
     position = start + ` ${name}${slash}`.length;
     const parts = [Number(month) - 1, day, hour, minute, second].map(Number) as [number, number, number];
     const time = Date.UTC(Number(year), ...parts) / 1000;
-    found.push({ name, type: slash ? 'folder' : 'file', size: Number(size) || 0, time });
+    const type = slash ? 'folder' : size.startsWith('?') ? 'link' : 'file';
+    found.push({ name, type, size: Number(size) || 0, time });
   }
   addLinksUpTo(names.length);
   // A corrupt or malicious file system can contain arbitrary names.
