@@ -69,6 +69,8 @@ if [ -z "$cgroup" ]; then
   # An unprivileged container may only mount proc if an instance exists that has nothing mounted over it.
   mkdir -m 700 dev/.containers dev/.containers/proc
   mount -t proc proc dev/.containers/proc
+  # Cover its parent, so that no path leads to a writable /proc/sys. The kernel still counts the mount.
+  mount -t tmpfs -o ro,size=4k tmpfs dev/.containers
 else
   echo 0 >"$cgroup/cgroup.procs"
   mount -o remount,bind,ro sys
