@@ -65,7 +65,7 @@ export interface QuorumWatchOptions {
 export class QuorumWatch {
   private timer: NodeJS.Timeout | undefined;
   private closed = false;
-  private lastGood = Date.now();
+  private lastGood = performance.now();
   private first: Promise<void> | undefined;
   /** Result of the last check, or undefined before the first one. */
   private good: boolean | undefined;
@@ -98,8 +98,9 @@ export class QuorumWatch {
 
   /** Waits up to `timeoutMs` for quorum and returns whether it was reached. */
   async waitForQuorum(timeoutMs: number): Promise<boolean> {
-    const end = Date.now() + timeoutMs;
-    while (!(await this.hasQuorum()) && !this.closed && Date.now() < end) await sleep(pollIntervalMs / 2);
+    const end = performance.now() + timeoutMs;
+    while (!(await this.hasQuorum()) && !this.closed && performance.now() < end)
+      await sleep(pollIntervalMs / 2);
     return this.hadQuorum;
   }
 
@@ -108,7 +109,7 @@ export class QuorumWatch {
       this.good = !this.parts.membership.members || (await this.parts.membership.hasQuorum());
       if (this.closed) return;
       if (this.good) this.regain();
-      else if (Date.now() - this.lastGood > electionGraceMs) this.lose();
+      else if (performance.now() - this.lastGood > electionGraceMs) this.lose();
     } catch (error) {
       recordUnexpected(error, 'the watch on the quorum');
     }
@@ -116,7 +117,7 @@ export class QuorumWatch {
   }
 
   private regain(): void {
-    this.lastGood = Date.now();
+    this.lastGood = performance.now();
     if (!this.lost) return;
     this.lost = false;
     this.removeMarker();

@@ -11,6 +11,7 @@ function agentOf(
     running: boolean;
     backedUp?: boolean;
     now?: number;
+    date?: number;
     obstacle?: string | undefined;
   },
   otherServices: object = {},
@@ -21,7 +22,7 @@ function agentOf(
   const env: Partial<Record<keyof AgentEnv, unknown>> = {
     node: 'pve1',
     now: () => facts.now ?? 0,
-    date: () => 0,
+    date: () => facts.date ?? 0,
     log: () => {},
     managerStatus: () => ({
       revision: 1,
@@ -104,4 +105,13 @@ test('no longer reports a guest as started once it has stopped, and waits for it
   await agent.round();
   expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results: {} }));
   expect(begin).not.toHaveBeenCalled();
+});
+
+test('keeps writing its status after the clock has been set back', async () => {
+  const facts = { guarded: true, running: true, date: 3600 };
+  const { agent, writeAgentStatus } = agentOf(facts);
+  await agent.round();
+  facts.date = 10;
+  await agent.round();
+  expect(writeAgentStatus).toHaveBeenCalledTimes(2);
 });

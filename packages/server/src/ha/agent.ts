@@ -354,7 +354,8 @@ export class Agent {
       ...(env.readiness ? { readiness: env.readiness() } : {}),
       ...(env.ending() === 'cluster' ? { cluster_shutdown: 1 } : {}),
     };
-    const isOld = !written || status.timestamp - written.timestamp >= statusIntervalSeconds;
+    // The clock may have been set back. Other nodes take a silent agent for dead.
+    const isOld = !written || Math.abs(status.timestamp - written.timestamp) >= statusIntervalSeconds;
     const textOfStatus = (value: AgentStatus) => JSON.stringify({ ...value, timestamp: 0 });
     if (!isOld && textOfStatus(status) === textOfStatus(written)) return;
     if (await env.writeAgentStatus(status)) this.written = status;

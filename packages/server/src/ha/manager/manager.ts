@@ -113,6 +113,6 @@ const newMemory = (): ManagerMemory => ({
 });
 
 function isSame(before: ManagerStatus, after: ManagerStatus): boolean {
-  if (after.timestamp - before.timestamp >= statusIntervalSeconds) return false;
+  if (Math.abs(after.timestamp - before.timestamp) >= statusIntervalSeconds) return false;
   return JSON.stringify({ ...before, timestamp: 0 }) === JSON.stringify({ ...after, timestamp: 0 });
 }

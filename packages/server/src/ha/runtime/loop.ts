@@ -43,20 +43,20 @@ export class HaLoop {
    * returns true. Call this once `env.ending()` reports a daemon restart or node shutdown.
    */
   async waitForDone(timeoutMs: number, isFutile: () => boolean): Promise<boolean> {
-    const end = Date.now() + timeoutMs;
-    while (!this.agent.isDone() && !isFutile() && Date.now() < end) await sleep(roundIntervalMs / 4);
+    const end = performance.now() + timeoutMs;
+    while (!this.agent.isDone() && !isFutile() && performance.now() < end) await sleep(roundIntervalMs / 4);
     return this.agent.isDone();
   }
 
   private async run(): Promise<void> {
     while (!this.closed) {
-      const begin = Date.now();
+      const begin = performance.now();
       this.wakeUp = new AbortController();
       // A failure in the manager must not block the agent, and vice versa.
       await this.manager.round().catch((error: unknown) => recordUnexpected(error, 'the HA manager'));
       await this.agent.round().catch((error: unknown) => recordUnexpected(error, 'the HA agent'));
       await sleep(minIntervalMs, undefined, { ref: false });
-      const rest = Math.max(0, roundIntervalMs - (Date.now() - begin));
+      const rest = Math.max(0, roundIntervalMs - (performance.now() - begin));
       await sleep(rest, undefined, { ref: false, signal: this.wakeUp.signal }).catch(() => {});
     }
   }
