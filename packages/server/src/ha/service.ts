@@ -80,7 +80,12 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       const hasNoQuorum = () => quorumLoss(services.paths) !== undefined;
       // In a cluster shutdown, the caller stops the HA guests, so waiting for them here would be futile.
       const isFutile = () => hasNoQuorum() || (env.ending() === 'cluster' && env.runsServices());
-      return (await rounds.waitForDone(timeoutMs, isFutile)) ? env.endProtection() : hasNoQuorum();
+      if (await rounds.waitForDone(timeoutMs, isFutile)) return env.endProtection();
+      if (!hasNoQuorum()) return false;
+      // An armed watchdog would reset the machine while it powers off. Without quorum, the guard can end as
+      // soon as it has stopped the HA guests, which takes seconds.
+      const isWatchdogArmed = (env.protection.guard?.phase ?? 'waiting') !== 'waiting';
+      return !isWatchdogArmed || env.endProtection();
     },
     async close() {
       unwatchStates();
