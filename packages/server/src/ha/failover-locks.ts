@@ -32,6 +32,9 @@ export function withoutStaleLock(file: GuestConfigFile): GuestConfigFile {
  */
 export function permanentLockReason({ vmid, node, driver, config }: Guest): Text | undefined {
   const { lock } = config.properties;
+  // The guard does not unmount anything, so a node that is only cut off would keep writing to the volumes.
+  if (lock === 'mounted')
+    return msg('ha.isMounted')`its volumes are mounted on node '${node}'. Run 'pct unmount ${vmid}' there`;
   if (!lock || lock === 'suspended' || removableLocks.has(lock)) return undefined;
   const command = `${driver.type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
   return msg(

@@ -60,6 +60,7 @@ describe('preflight', () => {
     ['lock: suspended\nvmstate: own:100/vm-100-state-suspend.raw\n', 'its disk vmstate'],
     ['lock: rollback\n', "'qm unlock 100'"],
     ['lock: create\n', 'it is locked (create)'],
+    ['lock: mounted\n', "'pct unmount 100'"],
   ])('refuses to recover a guest with %j', async (config, reason) => {
     expect(await reasonFor(config)).toContain(reason);
   });
