@@ -164,7 +164,8 @@ export class ManagerRound {
       const { maintenance_node } = status;
       if (mode === 'ignore' && maintenance_node) this.maintenanceNodes[sid] = maintenance_node;
       if (mode === 'ignore') services.remove(sid, 'HA is disarmed');
-      else if (status.state !== 'freeze')
+      // Thawing would restart a service in the error state.
+      else if (status.state !== 'freeze' && status.state !== 'error')
         services.change(sid, 'freeze', {
           running: status.state === 'started' ? 1 : status.running,
           maintenance_node,

@@ -7,14 +7,14 @@ import { Simulation } from '../simulator/simulation.ts';
 import { timings } from '../simulator/timing.ts';
 
 /** Starts a cluster of three nodes in which vm:100 runs on node3. */
-async function cluster(rules = '') {
+async function cluster(rules = '', realFencing = false) {
   const files: Record<string, string> = {
     service_config: '{"vm:100": {"node": "node3", "state": "started"}}',
     cmdlist: '[]',
     rules_config: rules,
   };
   const { documents, nodes } = readScenario((name) => files[name]);
-  const simulation = new Simulation({ documents, nodes, timing: timings.ryokan, log: () => {} });
+  const simulation = new Simulation({ documents, nodes, timing: timings.ryokan, realFencing, log: () => {} });
   const run = async (seconds: number, ...commands: string[]) => {
     for (const command of commands) execute(simulation, command);
     await simulation.runUntil(simulation.world.time + seconds);
@@ -65,4 +65,27 @@ it('supports manual-migrate only while HA ignores the guest', async () => {
   await run(5, 'crm node1 disarm-ha ignore');
   await run(5, 'service vm:100 manual-migrate node1');
   expect(await run(10, 'crm node1 arm-ha')).toBe('started node1 [node1]');
+});
+
+it('recovers the guest of a node that failed just before a disarm, once HA is armed again', async () => {
+  const { run } = await cluster('', true);
+  await run(1, 'power node3 off');
+  expect(await run(30, 'crm node1 disarm-ha freeze')).toBe('freeze node3 []');
+  expect(await run(30, 'crm node1 arm-ha')).toBe('started node1 [node1]');
+});
+
+it('does not recover the guest of a node that was cut off while HA was disarmed', async () => {
+  const { run } = await cluster('', true);
+  await run(10, 'crm node1 disarm-ha freeze');
+  await run(10, 'network node3 off');
+  expect(await run(60, 'crm node1 arm-ha')).toBe('freeze node3 [node3]');
+});
+
+it('keeps a service in the error state across a disarm', async () => {
+  const { run } = await cluster();
+  await run(10, 'service vm:100 stopped');
+  const failed = await run(60, 'service vm:100 fail start 4', 'service vm:100 started');
+  expect(failed).toMatch(/^error /);
+  await run(10, 'crm node1 disarm-ha freeze');
+  expect(await run(20, 'crm node1 arm-ha')).toBe(failed);
 });

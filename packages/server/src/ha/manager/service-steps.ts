@@ -124,17 +124,21 @@ export class ServiceSteps {
 
   private thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes } = this.view;
-    if (this.hasMissedColdStart(status.node))
+    if (this.hasFailedWhileFrozen(status.node))
       return this.change(sid, config.state === 'started' ? 'fence' : 'stopped', inPlaceDetails(status));
     if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
     this.change(sid, resumedState(config, status), inPlaceDetails(status));
   }
 
-  /** Returns whether the node went down with the whole cluster and has not come back with the others. */
-  private hasMissedColdStart(node: string): boolean {
+  /**
+   * Returns whether the node failed before a disarm had ended its guard, or went down with the whole cluster
+   * and has not come back with the others. Services wait for a node that has announced a restart.
+   */
+  private hasFailedWhileFrozen(node: string): boolean {
     const { env, nodes, options } = this.view;
-    if (!env.agentStatus(node)?.cluster_shutdown || nodes.available.length === 0) return false;
-    return nodes.isLost(node, options.coldStartTime) && env.isFenced(node);
+    if (!env.isFenced(node) || nodes.available.length === 0) return false;
+    if (env.agentStatus(node)?.cluster_shutdown) return nodes.isLost(node, options.coldStartTime);
+    return nodes.isLost(node) && nodes.agentMode(node) !== 'restart';
   }
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
