@@ -259,7 +259,9 @@ async function unpackTree(
     // Otherwise tar stops at the first empty blocks, which damage can produce, before the checksum has been verified.
     if (isBackup) args.push('--ignore-zeros');
     // Archives from Proxmox VE name the users and groups in ACLs as the host knows them, such as `www-data`.
-    const read = isBackup ? { '/etc/passwd': '/etc/passwd', '/etc/group': '/etc/group' } : {};
+    const read: Record<string, string> = isBackup
+      ? { '/etc/passwd': '/etc/passwd', '/etc/group': '/etc/group' }
+      : {};
     await withLinePipe(names, (stdout) =>
       runInRoot({ root, ids, memory, read, allAttributes: options.isBackup }, '/usr/bin/tar', args, {
         stdin: file,
