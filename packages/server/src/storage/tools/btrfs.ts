@@ -7,6 +7,7 @@ import { lstat, readdir, realpath, rename, rm, statfs } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../host/files.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { callOnThreadPool, nativeLibrary } from '../../host/native/ffi.ts';
 import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
@@ -27,9 +28,11 @@ export async function isBtrfs(path: string): Promise<boolean> {
   return (await statfs(path)).type === fileSystemType;
 }
 
-/** Returns true if `path` exists and is a subvolume. Does not follow symlinks. */
+/** Returns true if `path` exists and is a subvolume. Does not follow symlinks. Rejects if it cannot be read. */
 export async function isSubvolume(path: string): Promise<boolean> {
-  const stats = await lstat(path).catch(() => undefined);
+  const stats = await lstat(path).catch((error: unknown) => {
+    if (!['ENOENT', 'ENOTDIR'].includes(errorCode(error))) throw error;
+  });
   return stats?.isDirectory() === true && stats.ino === subvolumeInode && (await isBtrfs(path));
 }
 
