@@ -12,8 +12,8 @@ export interface FileFault {
   readonly effect: 'EIO' | 'ENOSPC' | 'kill';
   /** Number of operations that succeed first. For ENOSPC, only those that need space count. */
   readonly after: number;
-  /** Later operations on the same path fail too. */
-  readonly persists: boolean;
+  /** If the path is below this directory, later operations on it fail too. */
+  readonly persistsBelow: string | undefined;
 }
 
 const planPath = process.env.RYOKAN_TEST_FILE_FAULT ?? '';
@@ -35,7 +35,7 @@ function injectFault(name: string, path: string, needsSpace: boolean): void {
   if (state.count++ === plan.after) {
     state.failedPath = path;
     fs.writeFileSync(`${planPath}.fired`, `${name} ${path}`);
-  } else if (!plan.persists || path !== state.failedPath) return;
+  } else if (path !== state.failedPath || !plan.persistsBelow || !path.startsWith(plan.persistsBelow)) return;
   if (plan.effect === 'kill') process.kill(process.pid, 'SIGKILL');
   throw Object.assign(new Error(`${plan.effect}: injected, ${name} '${path}'`), { code: plan.effect, path });
 }

@@ -77,12 +77,16 @@ export class FaultInjector {
   private async failFileOperation(effect: FileFault['effect'], after: number, persists: boolean) {
     const { planPath } = this.worker;
     await rm(`${planPath}.fired`, { force: true });
-    const plan: FileFault = { id: ++this.plans, effect, after, persists };
+    // A lasting error on a volume would also fail the undo steps, which rightly leaves the guest locked.
+    const persistsBelow = persists ? this.backupMount : undefined;
+    const plan: FileFault = { id: ++this.plans, effect, after, persistsBelow };
     await writeFile(planPath, JSON.stringify(plan));
     return async () => {
       await rm(planPath);
       const operation = await readFile(`${planPath}.fired`, 'utf8').catch(() => undefined);
-      return operation && `${persists ? 'from' : 'at'} ${operation}`;
+      return (
+        operation && `${persistsBelow && operation.includes(persistsBelow) ? 'from' : 'at'} ${operation}`
+      );
     };
   }
 

@@ -81,19 +81,20 @@ export class GuestChecker {
   private async readGuests(): Promise<Map<number, Guest>> {
     const guests = new Map<number, Guest>();
     for (const type of ['qemu', 'lxc'] as const) {
-      const listed = await this.client.get<{ vmid: number; status: string }[]>(type);
-      for (const { vmid, status } of listed) guests.set(vmid, await this.readGuest(type, vmid, status));
+      const listed = await this.client.get<{ vmid: number }[]>(type);
+      for (const { vmid } of listed) guests.set(vmid, await this.readGuest(type, vmid));
     }
     return guests;
   }
 
   /** The contents of snapshots are not read. They are checked by rolling back. */
-  private async readGuest(type: GuestType, vmid: number, status: string): Promise<Guest> {
+  private async readGuest(type: GuestType, vmid: number): Promise<Guest> {
     const path = `${type}/${vmid}`;
     const [config, listed, { pid }] = await Promise.all([
       this.client.get<Record<string, string>>(`${path}/config`),
       this.client.get<{ name: string }[]>(`${path}/snapshot`),
-      status === 'stopped' ? { pid: undefined } : this.client.get<{ pid?: number }>(`${path}/status/current`),
+      // The status in the list of guests can lag behind.
+      this.client.get<{ pid?: number }>(`${path}/status/current`),
     ]);
     const keys = [...diskKeys, ...Object.keys(mountPaths)].filter((key) => key in config);
     const volids = Object.fromEntries(keys.map((key) => [key, config[key]?.split(',')[0] ?? '']));
