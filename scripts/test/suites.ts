@@ -147,6 +147,7 @@ export const quickBudgetSeconds = 660;
 export const slowFiles: Readonly<Record<string, number>> = {
   'test/browser/pages.test.ts': 341,
   'test/integration/vm/e2e-rest.test.ts': 203,
+  'test/integration/node/debian-package.test.ts': 200,
   'test/stress/soak/soak.test.ts': 155,
   'test/cluster/faults.test.ts': 97,
   'test/integration/cluster/rolling-upgrade.test.ts': 96,

@@ -62,15 +62,18 @@ while [ $# -gt 0 ]; do
   shift 2
 done
 
+# A sandbox or an unprivileged container may only mount proc and sysfs if a writable instance exists that has nothing
+# mounted over it.
+mkdir -m 700 dev/.containers dev/.containers/proc dev/.containers/sys
+mount -t proc proc dev/.containers/proc
+mount -t sysfs sysfs dev/.containers/sys
+# Cover their parent, so that no path leads to a writable /proc/sys. The kernel still counts the mounts.
+mount -t tmpfs -o ro,size=4k tmpfs dev/.containers
+
 if [ -z "$cgroup" ]; then
   device 660 loop-control c 10 237
   for number in $(seq 0 63); do device 660 "loop$number" b 7 "$number"; done
   mount --rbind /sys/fs/cgroup sys/fs/cgroup
-  # An unprivileged container may only mount proc if an instance exists that has nothing mounted over it.
-  mkdir -m 700 dev/.containers dev/.containers/proc
-  mount -t proc proc dev/.containers/proc
-  # Cover its parent, so that no path leads to a writable /proc/sys. The kernel still counts the mount.
-  mount -t tmpfs -o ro,size=4k tmpfs dev/.containers
 else
   echo 0 >"$cgroup/cgroup.procs"
   mount -o remount,bind,ro sys

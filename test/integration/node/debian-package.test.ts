@@ -1,0 +1,222 @@
+/**
+ * Follows the Debian package through its life on Debian 13 with systemd. Each test continues where the previous
+ * one ended.
+ *
+ * @module-tag safety
+ */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { clientCommands } from '@ryokan/admin/client-commands.ts';
+import { productVersion } from '@ryokan/api/version.ts';
+import { afterAll, afterEach, test as anywhere, beforeAll, beforeEach, expect } from 'vitest';
+import { Debian13 } from '../../support/debian13/system.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
+import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { buildNextVersion, buildPackages } from '../../support/package/debian-packages.ts';
+import {
+  guestStatus,
+  installPackages,
+  printJournal,
+  pvesh,
+  serialLogArguments,
+  tinyGuestHistory,
+  waitForBoots,
+} from '../../support/package/installed-node.ts';
+import { containerWizardOptions, vmWizardOptions } from '../../support/package/wizard-defaults.ts';
+
+/** `./ryokan test debian13` sets this variable. Its system cannot download build tools or boot a second system. */
+const test = anywhere.skipIf(process.env.RYOKAN_TEST_PREBUILT !== undefined);
+
+const node = '/nodes/debian13';
+let packages = '';
+let system: Debian13;
+
+beforeAll(async () => {
+  packages = await buildPackages();
+  system = await Debian13.start({ root: 'node', systemd: true, mounts: { '/packages': packages } });
+  await system.copyIn((await buildTinyGuest(testCacheDir())).iso, '/root/tiny.iso');
+  await writeBusyboxTemplate(join(packages, 'busybox.tar.gz'));
+}, 3_600_000);
+
+let hasFailed = false;
+
+// After a failure, the later steps would only wait for their timeouts.
+beforeEach(({ skip }) => skip(hasFailed, 'an earlier step has failed'));
+
+afterEach(async ({ task }) => {
+  if (task.result?.state !== 'fail') return;
+  hasFailed = true;
+  await printJournal(system);
+});
+
+afterAll(async () => {
+  await system?.stop();
+  if (packages) await rm(packages, { recursive: true });
+});
+
+const guestStatuses = () => Promise.all(['qemu/100', 'lxc/101'].map((guest) => guestStatus(system, guest)));
+
+/** Returns how often the container has shut down cleanly. */
+const containerShutdowns = async () => Number(await system.shell('cat /srv/container/shutdowns | wc -l'));
+
+async function waitForGuests(boots: number): Promise<void> {
+  await waitForBoots(system, boots);
+  await waitFor(async () => (await guestStatus(system, 'lxc/101')).status === 'running', {
+    timeout: 120,
+    every: 1000,
+    what: 'the container',
+  });
+}
+
+test('the installation ends with a running node and prints its address', async () => {
+  await system.shell('rm /usr/bin/gcc');
+  const output = await system.shell(installPackages);
+  expect(output).toMatch(/^URL: https:\/\/\S+:8006/m);
+  expect(output).toContain('Password: in the file /var/lib/ryokan/initial-admin-password');
+  expect(await system.shell('systemctl is-active ryokan ryokan-guests')).toBe('active\nactive');
+  expect(await system.shell('ryokan --version')).toBe(`ryokan ${productVersion}`);
+  expect(await pvesh(system, 'get', `${node}/version`)).toMatchObject({
+    product: `Ryokan ${productVersion}`,
+  });
+  const files = clientCommands.flatMap(({ name, folder }) => [
+    `${folder}/${name}`,
+    `/usr/share/man/man8/${name}.8.gz`,
+    `/usr/share/bash-completion/completions/${name}`,
+  ]);
+  await system.run(['stat', '--dereference', ...files]);
+});
+
+test('the service creates no new node while its data folder is missing, and starts when it appears', async () => {
+  await system.shell('systemctl stop ryokan; mkdir /srv/late; mount --bind /srv/late /var/lib/ryokan');
+  await expect(system.shell('systemctl start ryokan')).rejects.toThrow();
+  expect(await system.shell('ls -A /srv/late')).toBe('');
+  await system.shell('umount /var/lib/ryokan');
+  const state = () => system.shell('systemctl is-active ryokan', { okCodes: [0, 3] });
+  await expect.poll(state, { timeout: 120_000, interval: 500 }).toBe('active');
+});
+
+test('install-service applies its options and replaces a node that up has started', async () => {
+  await system.shell('ryokan down; ryokan up --detach');
+  const output = await system.shell('ryokan install-service --with-nat-bridge --port 8007');
+  expect(output).toMatch(/^URL: +https:\/\/\S+:8007/m);
+  expect(await system.shell('systemctl show --property NRestarts --value ryokan')).toBe('0');
+  expect(await system.shell('ip -brief address show vmbr0')).toContain('10.77.0.1/24');
+});
+
+test("runs a VM and a container with the wizards' defaults", async () => {
+  await system.shell(`
+    pvesm upload local /root/tiny.iso
+    pvesm upload local /packages/busybox.tar.gz --content vztmpl
+    mkdir /root/tree; echo hello >/root/tree/letter.txt; head -c 8M /dev/urandom >/root/tree/noise
+    mke2fs -q -t ext4 -d /root/tree /var/tmp/disk.raw 32M`);
+  const vm = await vmWizardOptions({ iso: 'local:iso/tiny.iso', onboot: true });
+  const disk = ['--scsi1', 'local:0,import-from=/var/tmp/disk.raw'];
+  await system.run([
+    '/usr/sbin/qm',
+    'create',
+    '100',
+    ...vm,
+    ...disk,
+    '--args',
+    await serialLogArguments(system),
+  ]);
+
+  await system.shell('install --directory --owner=100000 --group=100000 /srv/container');
+  const container = await containerWizardOptions('/srv/container', { onboot: true, start: false });
+  await system.run(['/usr/sbin/pct', 'create', '101', 'local:vztmpl/busybox.tar.gz', ...container]);
+  // pct create leaves a host folder as it is.
+  await system.shell(`
+    cd /srv/container; tar -xf /packages/busybox.tar.gz
+    echo "trap 'echo clean >>/shutdowns; exit 0' PWR TERM" >etc/rc.local
+    chown -hR 100000:100000 .; chmod 755 .
+    cd /; pct start 101 || { cat /var/lib/ryokan/log/lxc/101.log >&2; exit 1; }`);
+  await waitForGuests(1);
+});
+
+test('an upgrade interrupts neither the guests nor a running backup', async () => {
+  await buildNextVersion(packages);
+  await system.shell('pvesm add dir store --path /srv/store --content backup --deduplicate 1');
+  const before = await guestStatuses();
+  const daemonPid = () => system.shell('systemctl show --property MainPID --value ryokan');
+  const oldDaemon = await daemonPid();
+  // The hook script holds the backup until the upgrade is over.
+  const hook = `#!/bin/sh
+    [ "$1" = backup-start ] || exit 0
+    touch /run/backup-started; until [ -e /run/upgraded ]; do sleep 0.2; done`;
+  await system.run(['tee', '/var/lib/ryokan/storage/snippets/hook.sh'], { input: hook });
+  await system.shell(`
+    chmod 755 /var/lib/ryokan/storage/snippets/hook.sh
+    systemd-run --quiet vzdump 100 --storage store --script local:snippets/hook.sh
+    timeout 120 sh -c 'until [ -e /run/backup-started ]; do sleep 0.2; done' || { journalctl -n 20 >&2; exit 1; }`);
+
+  await system.shell('dpkg --install /packages/next.deb; touch /run/upgraded');
+
+  expect(await daemonPid()).not.toBe(oldDaemon);
+  const finished = async () =>
+    (await pvesh<Array<{ status?: string }>>(system, 'get', `${node}/tasks`, '--typefilter', 'vzdump'))[0]
+      ?.status;
+  expect(await waitFor(finished, { timeout: 180, every: 1000, what: 'the backup' })).toBe('OK');
+  expect(await guestStatuses()).toMatchObject(before.map(({ pid }) => ({ status: 'running', pid })));
+});
+
+test('restores a file from the backup', async () => {
+  const [backup] = await pvesh<Array<{ volid: string }>>(system, 'get', `${node}/storage/store/content`);
+  const restore = `${node}/storage/store/file-restore`;
+  const volume = String(backup?.volid);
+  let entry = { filepath: '/', text: '', leaf: false };
+  while (!entry.leaf) {
+    const options = ['--volume', volume, '--filepath', entry.filepath];
+    const entries = await pvesh<Array<typeof entry>>(system, 'get', `${restore}/list`, ...options);
+    const next = entries.find(({ text }) => /scsi1|letter/.test(text)) ?? entries[0];
+    if (!next) throw new Error(`${entry.text} is listed as empty`);
+    entry = next;
+  }
+  const token = await pvesh<{ value: string }>(
+    system,
+    'create',
+    '/access/users/root@pam/token/test',
+    '--privsep',
+    '0',
+  );
+  const url = `https://127.0.0.1:8007/api2/json${restore}/download?${new URLSearchParams({ volume, filepath: entry.filepath })}`;
+  const download =
+    'fetch(process.argv[1], { headers: { Authorization: process.argv[2] } }).then((r) => r.text()).then(console.log)';
+  const { stdout } = await system.run(
+    ['node', '-e', download, url, `PVEAPIToken=root@pam!test=${token.value}`],
+    {
+      env: { NODE_EXTRA_CA_CERTS: '/var/lib/ryokan/pki/ca.pem' },
+    },
+  );
+  expect(stdout.trim()).toBe('hello');
+});
+
+test('a reboot shuts the guests down cleanly and starts them again', async () => {
+  await system.reboot();
+  await waitForGuests(2);
+  expect(await tinyGuestHistory(system)).toEqual({ boots: 2, shutdowns: 1 });
+  expect(await containerShutdowns()).toBe(1);
+});
+
+test('a reboot shuts the guests down cleanly while the node is stopped', async () => {
+  await system.shell('systemctl stop ryokan');
+  await system.reboot();
+  await waitForGuests(3);
+  expect(await tinyGuestHistory(system)).toEqual({ boots: 3, shutdowns: 2 });
+  expect(await containerShutdowns()).toBe(2);
+});
+
+test('removal shuts the guests down even if the node cannot start, and purge keeps their disks', async () => {
+  const disks = () => system.shell('ls /var/lib/ryokan/storage/images/* /srv/container');
+  const before = await disks();
+  await system.shell(`
+    systemctl stop ryokan
+    cd /var/lib/ryokan; cp node.json /root; echo damaged >node.json
+    apt-get purge -y ryokan ryokan-commands ryokan-archive-keyring
+    cp /root/node.json .`);
+  expect(await tinyGuestHistory(system)).toEqual({ boots: 3, shutdowns: 3 });
+  expect(await containerShutdowns()).toBe(3);
+  expect(await disks()).toBe(before);
+  await system.shell('test ! -e /usr/lib/ryokan; test ! -e /usr/sbin/qm; test ! -e /var/lib/ryokan-builds');
+});

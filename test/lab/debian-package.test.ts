@@ -1,0 +1,96 @@
+/** Installs the Debian package on a minimal system, and over a checkout of release cf882228. */
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ensurePackages } from '../../scripts/build/debian.ts';
+import { withDebian13 } from '../support/debian13/system.ts';
+import { testCacheDir } from '../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import { oldRelease, releaseCommits } from '../support/node/old-release.ts';
+import { buildPackages } from '../support/package/debian-packages.ts';
+import {
+  installPackages,
+  serialLogArguments,
+  tinyGuestHistory,
+  waitForBoots,
+} from '../support/package/installed-node.ts';
+
+let packages = '';
+
+beforeAll(async () => {
+  packages = await buildPackages();
+}, 900_000);
+afterAll(() => rm(packages, { recursive: true, force: true }));
+
+test('lintian reports no errors or warnings', async () => {
+  await ensurePackages(['lintian']);
+  const cwd = join(packages, 'repository');
+  const names = (await readdir(cwd)).filter((name) => name.endsWith('.deb'));
+  expect((await run('lintian', names, { cwd, okCodes: [0, 2] })).stdout).toBe('');
+}, 900_000);
+
+test('installs from the signed repository on a minimal system, without build tools or unused services', async () => {
+  await withDebian13(
+    { root: 'minimal', systemd: true, mounts: { '/packages': packages } },
+    async (system) => {
+      const source = [
+        'Types: deb',
+        'URIs: file:/packages/repository',
+        'Suites: trixie',
+        'Components: main',
+        'Signed-By: /packages/repository/ryokan-archive-keyring.gpg',
+      ];
+      await system.run(['tee', '/etc/apt/sources.list.d/ryokan.sources'], {
+        input: `${source.join('\n')}\n`,
+      });
+      const install = 'apt-get install -y --no-remove --no-install-recommends ryokan ryokan-commands';
+      await system.shell(`apt-get update --error-on=any; ${install} --download-only`, { hostNetwork: true });
+      // The system has no network from here on.
+      expect(await system.shell(install)).toMatch(/^URL: https:/m);
+      expect(await system.shell('command -v gcc npm || true')).toBe('');
+      const running = await system.shell(
+        'systemctl list-units --type=service --state=active,activating --plain',
+      );
+      expect(running).toContain('ryokan.service');
+      expect(running).not.toMatch(/etcd|lxc-net|lxc-monitord|ulogd|dnsmasq|rsync/);
+
+      await system.copyIn(
+        (await buildTinyGuest(testCacheDir())).iso,
+        '/var/lib/ryokan/storage/template/iso/tiny.iso',
+      );
+      const options = ['--memory', '128', '--cdrom', 'local:iso/tiny.iso', '--start', '1'];
+      await system.run(['qm', 'create', '100', ...options, '--args', await serialLogArguments(system)]);
+      await waitForBoots(system, 1);
+    },
+  );
+}, 1_800_000);
+
+test('takes over the service of a checkout of cf882228 with a running VM', async () => {
+  const mounts = { '/packages': packages };
+  await withDebian13({ root: 'node', systemd: true, mounts }, async (system) => {
+    await system.copyIn(await oldRelease(testCacheDir(), releaseCommits.format2), '/opt/old');
+    await system.copyIn((await buildTinyGuest(testCacheDir())).iso, '/root/tiny.iso');
+    await system.shell(`
+      chmod 755 /opt/old
+      /opt/old/ryokan install-service --data /srv/node --port 8007
+      ln -s /opt/old/bin/qm /usr/local/bin/qm
+      systemctl start ryokan
+      timeout 200 sh -c 'until [ -e /srv/node/run/ready ]; do sleep 0.5; done' || { journalctl -u ryokan >&2; exit 1; }
+      /opt/old/ryokan pvesm upload local /root/tiny.iso --data /srv/node`);
+    const options = ['--memory', '128', '--cdrom', 'local:iso/tiny.iso', '--start', '1', '--onboot', '1'];
+    const serial = ['--args', await serialLogArguments(system)];
+    await system.run(['qm', 'create', '100', ...options, ...serial, '--data', '/srv/node']);
+    await waitForBoots(system, 1);
+
+    expect(await system.shell(installPackages)).toMatch(/^URL: https:\S+:8007/m);
+    expect(await system.shell('command -v qm; ls /var/lib/ryokan 2>/dev/null || true')).toBe('/usr/sbin/qm');
+    expect(await system.shell('qm status 100 --data /srv/node')).toBe('status: running');
+    expect(await tinyGuestHistory(system)).toEqual({ boots: 1, shutdowns: 0 });
+
+    await system.shell('rm -r /opt/old');
+    await system.reboot();
+    await waitForBoots(system, 2);
+    expect(await tinyGuestHistory(system)).toEqual({ boots: 2, shutdowns: 1 });
+  });
+}, 1_800_000);
