@@ -2,6 +2,7 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
 import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import type { BackupServices } from '../services.ts';
@@ -56,9 +57,12 @@ export function assertStoragesExist({ storage }: BackupServices, storageIds: rea
   });
 }
 
-/** Throws unless a restore may replace the guest that has this VMID. */
+/**
+ * Throws unless a restore may replace the guest that has this VMID. The task must check again once it holds the guest
+ * lock, because the task that held it before may have started the guest.
+ */
 export function assertReplaceable(
-  services: BackupServices,
+  services: GuestServices,
   type: GuestType,
   vmid: number,
   owner: { readonly type: GuestType; readonly node: string },

@@ -8,15 +8,17 @@ import { withUidOf } from '../../guests/core/identity.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { strategyFor } from '../strategies.ts';
+import { assertReplaceable } from './preflight.ts';
 import { type BackupSource, noConfig } from './source.ts';
 
 /** Restores the config and leaves the disks unchanged. The guest must be stopped. */
 export async function restoreConfig(
   services: GuestServices,
-  { vmid, driver }: LockedGuest,
+  { vmid, node, driver }: LockedGuest,
   source: BackupSource,
   task: TaskContext,
 ): Promise<void> {
+  assertReplaceable(services, driver.type, vmid, { type: driver.type, node });
   const { restorer, files } = strategyFor(source);
   // The checksum of a container archive is at its end, and only a listing reads that far.
   if (typeof source === 'string')

@@ -6,7 +6,13 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { makeTemplate } from '../../guests/core/copy/template.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { type GuestType, readGuest, writeGuest } from '../../guests/core/guest-store.ts';
+import {
+  type GuestType,
+  lockOf,
+  readGuest,
+  requireGuestOwner,
+  writeGuest,
+} from '../../guests/core/guest-store.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { identityOf, isSameGuest, withRestoredIdentity } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
@@ -15,7 +21,7 @@ import { RateLimit } from '../../util/rate-limit.ts';
 import { backupState, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions } from '../strategy.ts';
-import { configToRestore, targetStorages } from './preflight.ts';
+import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { keepOldVolumes, removeOldSnapshots, removeOldVolumes } from './replaced-guest.ts';
 import { volumesIn } from './replaced-volumes.ts';
 import { withBackup } from './source.ts';
@@ -92,9 +98,11 @@ export function withRestoreOptions(
     const storages = targetStorages(type, properties, options);
     const limit = new RateLimit(limitFor(storages));
     if (options.changes.hookscript !== undefined) await approveScript(services, options.changes.hookscript);
-    await guestLock(services, type, vmid, task, () =>
-      work({ ...options, source, limit, identity: identityOf(properties) }),
-    );
+    await guestLock(services, type, vmid, task, () => {
+      if (lockOf(services, vmid) !== 'create')
+        assertReplaceable(services, type, vmid, requireGuestOwner(services.store, vmid));
+      return work({ ...options, source, limit, identity: identityOf(properties) });
+    });
   });
 }
 
