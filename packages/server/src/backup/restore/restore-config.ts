@@ -26,14 +26,18 @@ export async function restoreConfig(
   const text = await restorer.readConfig(source, task.signal);
   if (text === undefined) throw noConfig();
   const backup = restorer.parseConfig(text);
-  // These options describe the disks too: the owner of their files, and whether they are base volumes.
+  // These options describe the disks too: the owner of their files, whether they are base volumes, and their snapshot.
   const isDisk = (key: string) =>
-    driver.config.isVolumeKey(key) || [...driver.config.unusedKeys, 'unprivileged', 'template'].includes(key);
+    driver.config.isVolumeKey(key) ||
+    [...driver.config.unusedKeys, 'unprivileged', 'template', 'parent'].includes(key);
   const only = (properties: ConfigProperties, disks: boolean) =>
     Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
   await updateGuestConfigFile(services, vmid, task.user, (file) => ({
     ...file,
-    properties: withUidOf(file.properties, { ...only(backup, false), ...only(file.properties, true) }),
+    properties: withUidOf(
+      file.properties,
+      withIdmapOf(file.properties, { ...only(backup, false), ...only(file.properties, true) }),
+    ),
     pending: { ...file.pending, properties: only(file.pending.properties, true), delete: {} },
   }));
   task.log(
@@ -41,4 +45,14 @@ export async function restoreConfig(
       'backup.configRestored',
     )`${driver.label} ${vmid} has the configuration of its backup; its disks are as they were`,
   );
+}
+
+/** Raw `lxc.idmap` lines decide who owns the files on the disks, and whether the container is privileged. */
+function withIdmapOf(current: ConfigProperties, { lxc, ...properties }: ConfigProperties): ConfigProperties {
+  const isIdmap = (line: string) => /^lxc\.idmap\b/i.test(line);
+  const lines = [
+    ...(lxc?.split('\n') ?? []).filter((line) => !isIdmap(line)),
+    ...(current.lxc?.split('\n') ?? []).filter(isIdmap),
+  ];
+  return lines.length === 0 ? properties : { ...properties, lxc: lines.join('\n') };
 }
