@@ -15,6 +15,7 @@ import {
   salvageConfigFile,
   serializeConfigFile,
 } from './config/config-file.ts';
+import { cancelDiskExpiry } from './disk-expiry.ts';
 
 export type GuestType = 'qemu' | 'lxc';
 
@@ -250,7 +251,10 @@ async function commitGuests(
   try {
     return await store.commit(
       changes.map(({ guest: { path, revision } }) => ({ path, revision })),
-      changes.map(({ guest: { path }, text }) => ({ path, text })),
+      changes.flatMap(({ guest: { path, vmid }, text }) => [
+        { path, text },
+        ...cancelDiskExpiry(store, backupStatePath(vmid), text),
+      ]),
       { author },
     );
   } catch (error) {

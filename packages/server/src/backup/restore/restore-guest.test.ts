@@ -1,0 +1,75 @@
+/** @module-tag safety */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
+import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
+import { withLockedGuest } from '../../guests/guest.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { backupState, updateBackupState } from '../guest-state.ts';
+import { restoreConfig } from './restore-config.ts';
+import { withRestoreOptions } from './restore-guest.ts';
+import { withBackup } from './source.ts';
+
+let bed: Testbed;
+let archive: string;
+const task = { log() {}, user: 'root@pam', signal: new AbortController().signal } as unknown as TaskContext;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const { datastore } = await bed.services.storage.driver('local');
+  const backup = await datastore?.begin({ type: 'ct', vmid: 100, time: 1000 });
+  await backup?.addBlob('pct.conf', Buffer.from('hostname: saved\nunprivileged: 1\n'));
+  await backup?.finish();
+  archive = `local:backup/${backup?.name}`;
+});
+afterEach(() => bed.cleanup());
+
+const register = (text: string) => registerGuest(bed.services.store, 'lxc', 'pve1', 100, text, 'test');
+const properties = () => readGuest(bed.services.store, 'lxc', 'pve1', 100).file.properties;
+
+function restoreAll(): Promise<void> {
+  const request = { type: 'lxc', vmid: 100, archive, storage: undefined, unique: false } as const;
+  const options = { ...request, changes: {}, limitFor: () => undefined };
+  return withRestoreOptions(bed.services, options, task, async () => {});
+}
+
+const restoreOnlyConfig = () =>
+  withBackup(bed.services.storage, archive, (source) =>
+    withLockedGuest(bed.services, 100, task, (guest) => restoreConfig(bed.services, guest, source, task)),
+  );
+
+test.each(['protection: 1', 'template: 1', 'lock: mounted'])(
+  'does not replace a guest that got "%s" while the restore waited for its lock',
+  async (line) => {
+    await register(`${line}\n`);
+    await expect(restoreAll()).rejects.toThrow(/unable to restore|is locked/);
+    await expect(restoreOnlyConfig()).rejects.toThrow(/unable to restore|is locked/);
+  },
+);
+
+test('restores into a VMID that is reserved for it', async () => {
+  await register('lock: create\n');
+  await restoreAll();
+});
+
+test('keeps the parent snapshot and the ID map of the disks when it restores a config', async () => {
+  await register(
+    'parent: one\nlxc.idmap: u 0 200000 65536\nlxc.idmap: g 0 200000 65536\n\n[one]\nsnaptime: 1\n',
+  );
+  const before = properties();
+  await restoreOnlyConfig();
+  expect(properties()).toEqual({ ...before, hostname: 'saved' });
+});
+
+test('does not let a later disk with the name of a replaced disk expire', async () => {
+  const { store } = bed.services;
+  const [removed, untouched] = ['local:100/vm-100-disk-0.raw', 'local:100/vm-100-disk-1.raw'];
+  await register(`unused0: ${removed}\nunused1: ${untouched}\n`);
+  await updateBackupState(store, 100, {
+    replaced: [removed, untouched].map((volume) => ({ volume, until: 1 })),
+  });
+  const { config } = guestDrivers.lxc;
+  await updateGuestConfigFile(bed.services, 100, 'test', (file) => dropVolume(config, file, removed));
+  expect(backupState(store, 100).replaced).toEqual([{ volume: untouched, until: 1 }]);
+});
