@@ -75,10 +75,16 @@ export async function copyBackups(
   task: TaskContext,
 ): Promise<void> {
   const { storage } = services;
-  const node = otherNodeOf(services, request.to);
-  if (node) return sendBackups(services, request, node, task);
   const { datastore } = await storage.driver(request.from);
   if (!datastore) throw notCopyable(request.to);
+  if (!datastore.isTarget)
+    task.warn(
+      msg(
+        'backup.archivesNotCopied',
+      )`storage '${request.from}' stores new backups as archives, which are not copied. Set 'deduplicate' on that storage`,
+    );
+  const node = otherNodeOf(services, request.to);
+  if (node) return sendBackups(services, request, node, task);
   await copyFrom(
     services,
     {

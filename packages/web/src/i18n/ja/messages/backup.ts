@@ -161,6 +161,8 @@ export const backup = {
   'backup.nodeFetches': 'ノード「{0}」がバックアップを取得しています: {1}',
   'backup.nodeNotCopied': 'ノードの設定をバックアップできませんでした: {0}',
   'backup.notBackup': '「{0}」はバックアップではありません。',
+  'backup.archivesNotCopied':
+    'ストレージ「{0}」は新しいバックアップをアーカイブとして保存しますが、アーカイブはコピーされません。このストレージで「deduplicate」を有効にしてください。',
   'backup.notCopied': 'バックアップはコピーされませんでした: {0}',
   'backup.notCopyable':
     'バックアップのコピーには、重複排除されたバックアップを保存する 2 つのストレージが必要です。「{0}」で「deduplicate」を有効にするか、種類が pbs のストレージを選択してください。',
