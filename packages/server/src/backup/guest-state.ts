@@ -25,6 +25,8 @@ export interface BootTestRecord extends BackupRecord {
 export interface BackupState {
   readonly backup?: BackupRecord;
   readonly test?: BootTestRecord;
+  /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
+  readonly testEnd?: number;
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */

@@ -4,20 +4,21 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { claimGuest } from '../../guests/core/guest-store.ts';
+import { claimGuest, guestOwner } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { updateBackupState } from '../guest-state.ts';
+import { type BootTestRecord, updateBackupState } from '../guest-state.ts';
 import { commitTemporaryGuest, dropGuest } from '../restore/temporary-guest.ts';
+import { BackupOwners } from '../retention/backup-owner.ts';
 import type { BackupServices } from '../services.ts';
 import { strategyFor } from '../strategies.ts';
 import type { BootTestOptions, RestoreOptions } from '../strategy.ts';
 
 /**
- * Runs a boot test and records the result, unless the task was aborted. Rejects if the guest does not boot in
- * time.
+ * Runs a boot test and records the result for the backup's guest, unless that guest is gone or the task was aborted.
+ * Rejects if the guest does not boot in time.
  */
 export async function bootTest(
   services: BackupServices,
@@ -27,13 +28,19 @@ export async function bootTest(
   const { store } = services;
   const { vmid, volume } = options;
   const fact = { time: Math.floor(Date.now() / 1000), volume };
+  const hasGuest =
+    guestOwner(store, vmid) !== undefined &&
+    !(await new BackupOwners(services, task.signal).isOfEarlierGuest(await services.storage.info(volume)));
+  const record = async (test: BootTestRecord) => {
+    if (hasGuest) await updateBackupState(store, vmid, { test, testEnd: Math.ceil(Date.now() / 1000) });
+  };
   try {
     const seconds = await testGuest(services, options, task);
     task.log(msg('backup.upAfter')`the guest was up after ${seconds} seconds`);
-    await updateBackupState(store, vmid, { test: { ...fact, seconds } });
+    await record({ ...fact, seconds });
   } catch (error) {
     const failure = withTexts({ problem: textOf(error) });
-    if (!task.signal.aborted) await updateBackupState(store, vmid, { test: { ...fact, ...failure } });
+    if (!task.signal.aborted) await record({ ...fact, ...failure });
     throw error;
   }
 }

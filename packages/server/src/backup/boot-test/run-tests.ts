@@ -11,6 +11,7 @@ import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, hasFailed } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
 import { readBackupIdentity } from '../retention/backup-identity.ts';
+import { BackupOwners, type OwnedBackup } from '../retention/backup-owner.ts';
 import type { BackupGuest } from '../run.ts';
 import type { BackupServices } from '../services.ts';
 import { strategyFor } from '../strategies.ts';
@@ -68,7 +69,7 @@ export async function testNewest(
       .sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0))
       .at(-1);
     // A selected guest that has no backup counts as a failed test.
-    if (!last || (await isOfOtherGuest(services, vmid, last.volid, task)))
+    if (!last || (await isOfOtherGuest(services, vmid, last, task)))
       newest.push({ vmid, duration: 0, test: 'no backup' });
     else newest.push({ vmid, duration: 0, volid: last.volid, size: last.size });
   }
@@ -97,12 +98,14 @@ export async function testNewest(
 async function isOfOtherGuest(
   { storage, store }: BackupServices,
   vmid: number,
-  volid: string,
+  backup: OwnedBackup,
   task: TaskContext,
 ): Promise<boolean> {
-  const saved = await readBackupIdentity(storage, volid, task.signal).catch(() => undefined);
+  const saved = await readBackupIdentity(storage, backup.volid, task.signal).catch(() => undefined);
   const current = currentIdentity(store, vmid);
-  return saved?.uid !== undefined && current?.uid !== undefined && saved.uid !== current.uid;
+  if (!saved || !current) return false;
+  if (saved.uid !== undefined && current.uid !== undefined) return saved.uid !== current.uid;
+  return new BackupOwners({ storage, store }, task.signal).isOfEarlierGuest(backup);
 }
 
 export function assertTestsPassed(results: readonly GuestResult[]): void {

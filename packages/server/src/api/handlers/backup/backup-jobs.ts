@@ -1,7 +1,7 @@
 /** Handlers for backup jobs, the recovery key, and the reports on which guests are backed up. */
 
 import { randomUUID } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import {
   backupJob,
   backupJobCreate,
@@ -24,6 +24,7 @@ import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { coverageGaps, coveredDisks, findingsOf } from '../../../backup/coverage.ts';
+import { backupState } from '../../../backup/guest-state.ts';
 import { selectionIn, selectionOf } from '../../../backup/job-selection.ts';
 import { createBackupJob, type JobSettings, jobSectionType, updateBackupJob } from '../../../backup/jobs.ts';
 import { createRecoveryKey, knownKey } from '../../../backup/node-config/node-copy.ts';
@@ -103,8 +104,15 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       })),
     };
   });
-  table.on(backupScreenshot, async ({ vmid }) => {
-    const picture = await readFile(screenshotPath(paths.root, vmid)).catch(() => undefined);
+  table.on(backupScreenshot, async ({ vmid }, call) => {
+    const path = screenshotPath(paths.root, vmid);
+    // The file is named after the VMID, so it may show an earlier guest, which permissions on the VMID do not cover.
+    if (!call.can('/vms', ['VM.Backup'])) {
+      const { test, testEnd = Number.POSITIVE_INFINITY } = backupState(store, vmid);
+      const taken = ((await stat(path).catch(() => undefined))?.mtimeMs ?? 0) / 1000;
+      if (!test || taken < test.time || taken > testEnd) return {};
+    }
+    const picture = await readFile(path).catch(() => undefined);
     return picture ? { screenshot: picture.toString('base64') } : {};
   });
   const coverage = async (call: Call) => {

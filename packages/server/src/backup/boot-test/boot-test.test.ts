@@ -1,0 +1,88 @@
+/** Tests that a guest does not inherit the boot tests of an earlier guest with its VMID. */
+import { mkdir, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { backupScreenshot } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { DaemonServices } from '../../api/daemon-services.ts';
+import { type Call, HandlerTable } from '../../api/handler-table.ts';
+import { backupJobHandlers } from '../../api/handlers/backup/backup-jobs.ts';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { backupState, updateBackupState } from '../guest-state.ts';
+import { withBackup } from '../restore/source.ts';
+import { screenshotPath } from '../vm/boot-tester.ts';
+import { bootTest } from './boot-test.ts';
+import { testNewest } from './run-tests.ts';
+
+let bed: Testbed;
+let volume: string;
+const ignore = () => {};
+const { signal } = new AbortController();
+const task = {
+  log: ignore,
+  warn: ignore,
+  undo: ignore,
+  progress: ignore,
+  rollBack: ignore,
+  user: 'root@pam',
+  signal,
+} as unknown as TaskContext;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const { datastore } = await bed.services.storage.driver('local');
+  const backup = await datastore?.begin({ type: 'ct', vmid: 100, time: 1000 });
+  await backup?.addBlob('pct.conf', Buffer.from('hostname: old\n'));
+  await backup?.finish();
+  volume = `local:backup/${backup?.name}`;
+});
+afterEach(() => bed.cleanup());
+
+const register = (text: string) => registerGuest(bed.services.store, 'lxc', 'pve1', 100, text, 'test');
+
+test('a test-only job does not test a backup without a uid of an earlier guest', async () => {
+  await register('hostname: new\nmeta: ctime=5,uid=aaa\n');
+  const results = await testNewest(bed.services, 'all', 'local', [{ type: 'lxc', vmid: 100 }], task);
+  expect(results).toMatchObject([{ test: 'no backup' }]);
+});
+
+test.each([
+  ['the same guest', 'hostname: old\n', true],
+  ['a later guest', 'hostname: new\n', false],
+  ['no guest', undefined, false],
+])('records the result only for the guest of the backup: the VMID has %s', async (_, config, isRecorded) => {
+  if (config) await register(config);
+  const markers = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { volume, vmid: 100, storage: undefined, timeout: 1, ...markers };
+  // The backup has no root file system, so the test fails before anything is started.
+  await expect(
+    withBackup(bed.services.storage, volume, (source) =>
+      bootTest(bed.services, { ...options, source }, task),
+    ),
+  ).rejects.toThrow();
+  expect(backupState(bed.services.store, 100).test !== undefined).toBe(isRecorded);
+});
+
+test("shows a limited user only the screenshot of the guest's own boot test", async () => {
+  const path = screenshotPath(bed.services.paths.root, 100);
+  await mkdir(dirname(path));
+  await writeFile(path, 'screen');
+  const table = new HandlerTable();
+  backupJobHandlers(table, bed.services as DaemonServices);
+  const entry = table.get(backupScreenshot.id);
+  if (entry?.kind !== 'call') throw new Error('no handler');
+  const get = (isAdmin: boolean) => entry.handle({ vmid: 100 }, { can: () => isAdmin } as unknown as Call);
+  const record = (from: number, to: number) => {
+    const now = Math.floor(Date.now() / 1000);
+    return updateBackupState(bed.services.store, 100, { test: { time: now + from }, testEnd: now + to });
+  };
+  expect(await get(true)).toHaveProperty('screenshot');
+  expect(await get(false)).toEqual({});
+  await record(-60, 60);
+  expect(await get(false)).toHaveProperty('screenshot');
+  await record(-120, -60);
+  expect(await get(false)).toEqual({});
+  await record(60, 120);
+  expect(await get(false)).toEqual({});
+});
