@@ -1,19 +1,26 @@
 /** @module-tag safety */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { backupState, updateBackupState } from '../guest-state.ts';
+import { backupState, liveRestoreArchives, updateBackupState } from '../guest-state.ts';
+import { backupStrategies } from '../strategies.ts';
 import { restoreConfig } from './restore-config.ts';
-import { withRestoreOptions } from './restore-guest.ts';
+import { commitRestore, withRestoreOptions } from './restore-guest.ts';
 import { withBackup } from './source.ts';
 
 let bed: Testbed;
 let archive: string;
-const task = { log() {}, user: 'root@pam', signal: new AbortController().signal } as unknown as TaskContext;
+const task = {
+  log() {},
+  keep() {},
+  user: 'root@pam',
+  signal: new AbortController().signal,
+} as unknown as TaskContext;
 
 beforeEach(async () => {
   bed = await Testbed.make();
@@ -72,4 +79,14 @@ test('does not let a later disk with the name of a replaced disk expire', async 
   const { config } = guestDrivers.lxc;
   await updateGuestConfigFile(bed.services, 100, 'test', (file) => dropVolume(config, file, removed));
   expect(backupState(store, 100).replaced).toEqual([{ volume: untouched, until: 1 }]);
+});
+
+test('keeps the backup of an unfinished live restore as long as a forced restore keeps its disks', async () => {
+  const { store } = bed.services;
+  const overlay = 'local:100/vm-100-disk-0.qcow2';
+  await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${overlay}\n`, 'test');
+  await updateBackupState(store, 100, { liveRestore: { archive, digest: '', volumes: [overlay] } });
+  const restored = { config: newConfigFile({}), backedUp: {}, readFirewall: async () => undefined };
+  await commitRestore(bed.services, backupStrategies.qemu, 100, restored, {}, task);
+  expect(liveRestoreArchives(store)).toEqual([archive]);
 });

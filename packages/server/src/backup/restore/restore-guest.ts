@@ -148,7 +148,16 @@ export async function commitRestore(
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.
   task.keep();
-  if (backupState(store, vmid).liveRestore) await updateBackupState(store, vmid, { liveRestore: undefined });
+  const { liveRestore } = backupState(store, vmid);
+  if (liveRestore) {
+    // The disks of an unfinished live restore that are kept as unused disks still depend on their backup.
+    const volumes = liveRestore.volumes.filter((volid) =>
+      strategy.driver.config.referencesVolume(kept, volid),
+    );
+    await updateBackupState(store, vmid, {
+      liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
+    });
+  }
   await removeOldVolumes(services, old, task);
   if (!isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }
