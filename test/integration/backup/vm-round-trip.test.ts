@@ -81,3 +81,23 @@ test.each([
       expect((await download(path)).equals(await readFile(encodeName(`${root}/${path}`))), path).toBe(true);
   },
 );
+
+test('has written all data to the images when a live restore reports success', async () => {
+  const [vmid, restored] = [110, 210];
+  const disks = { scsi0: 'local:0.01,format=raw', virtio0: 'local:0.01,format=raw,iothread=1' };
+  await admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, ...disks });
+  const pathsOf = async (id: number) => {
+    const config = await admin.get<Record<string, string>>(`${node.path}/qemu/${id}/config`);
+    return Object.keys(disks).map((key) =>
+      join(node.dataDir, 'storage/images', config[key]?.split(/[:,]/)[1] ?? ''),
+    );
+  };
+  for (const path of await pathsOf(vmid)) await run('qemu-io', ['-f', 'raw', '-c', 'write -P 7 0 5M', path]);
+  await admin.run('POST', `${node.path}/vzdump`, { vmid, storage: 'store' });
+  const [{ volid }] = await admin.get<[{ volid: string }]>(`${node.path}/storage/store/content`, { vmid });
+  await admin.run('POST', `${node.path}/qemu`, { vmid: restored, archive: volid, 'live-restore': 1 });
+  // Unlike a stop, a crash does not flush QEMU's caches.
+  process.kill(Number(await node.guestPid(restored)), 'SIGKILL');
+  for (const path of await pathsOf(restored))
+    await run('qemu-io', ['-r', '-U', '-c', 'read -P 7 0 5M', path]);
+});

@@ -181,6 +181,9 @@ async function runFromBackup(
   });
 }
 
+/** A flush can take a long time on slow storage. */
+const flushTimeoutMs = 600_000;
+
 async function streamDisks(
   services: GuestServices,
   vmid: number,
@@ -201,5 +204,15 @@ async function streamDisks(
     const mustWait = mustWaitFor(services.storage, storagesOf(disks));
     await waitForBlockJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
     for (const { job } of jobs) await qmp.execute('job-dismiss', { id: job });
+    // The job removes the backing file from the image, but leaves the tables that map the copied clusters in QEMU's
+    // cache. Until they are flushed, a crash would turn the restored data into zeros. QMP has no flush command.
+    for (const { key } of disks) {
+      const { name } = await imageNode(qmp, key);
+      await qmp.execute(
+        'human-monitor-command',
+        { 'command-line': `qemu-io ${name} flush` },
+        { timeout: flushTimeoutMs },
+      );
+    }
   });
 }
