@@ -5,6 +5,7 @@ import { MemoryStore } from '../config-store/memory-store.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { newConfigFile } from '../guests/core/config/config-file.ts';
 import { claimPath, guestOwner, guestPath, readGuest, registerGuest } from '../guests/core/guest-store.ts';
+import { replicationState, statePath } from '../replication/jobs.ts';
 import { takeOver } from './handover.ts';
 
 const lost = () => new RyokanError('unavailable', msg('cluster.lostQuorum')`no answer`);
@@ -67,4 +68,30 @@ test('stops retrying when the task is aborted', async () => {
   await expect(takeOverOnTarget(losingResponses(store, 9, false), store, stopped)).rejects.toThrow(
     'no answer',
   );
+});
+
+test.each([
+  ['keeps', 'disk-1', 'disk-0', 1],
+  ['withdraws', 'disk-0', 'disk-1', 0],
+])('%s the replica on a third node if the disks become %s and %s', async (_verb, first, second, lastSync) => {
+  const store = new MemoryStore();
+  const volid = (name: string) => `local:100/vm-100-${name}.raw`;
+  const text = `lock: migrate\nscsi0: ${volid('disk-1')}\nscsi1: ${volid('disk-0')}\n`;
+  await registerGuest(store, 'qemu', 'pve1', 100, text, 'test');
+  const state = { lastSync: 1, lastTry: 1, volumes: [volid('disk-1'), volid('disk-0')] };
+  await store.commit(
+    [],
+    [
+      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve3\n\tsource pve1\n' },
+      { path: statePath('100-0'), text: JSON.stringify(state) },
+    ],
+  );
+  await takeOver(
+    { store, settings: { node: 'pve2', port: 8006, controlGroup: 'ryokan' } },
+    'qemu',
+    readGuest(store, 'qemu', 'pve1', 100),
+    newConfigFile({ scsi0: volid(first), scsi1: volid(second) }),
+    'test',
+  );
+  expect(replicationState(store, '100-0')).toMatchObject({ lastSync, lastTry: lastSync });
 });

@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../config-store/digest.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
@@ -21,6 +22,9 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../guests/core/guest-store.ts';
+import { guestDrivers } from '../guests/drivers.ts';
+import { changeReplicationState } from '../replication/job-state.ts';
+import { replicationJobs } from '../replication/jobs.ts';
 
 /** Sets the `migrate` lock, which blocks other operations on the guest. */
 export const lockForMigration = (
@@ -76,6 +80,7 @@ export async function takeOver(
   staysLocked = false,
 ): Promise<void> {
   const { vmid } = from;
+  await invalidateRenamedReplicas(store, type, from, file);
   const path = guestPath(type, settings.node, vmid);
   const text = serializeConfigFile(staysLocked ? file : withoutConfigLock(file), type);
   const conditions = [
@@ -104,6 +109,33 @@ export async function takeOver(
       if (!isUnknown || !signal || signal.aborted) throw error;
       await sleep(retryDelayMs);
     }
+  }
+}
+
+/**
+ * A copied disk gets the first free name on this node, which on another node may be the replica of a different disk.
+ * A failover would then attach the wrong data, so that replica no longer counts and its job runs at once.
+ */
+async function invalidateRenamedReplicas(
+  store: ConfigStore,
+  type: GuestType,
+  from: StoredGuest,
+  file: GuestConfigFile,
+): Promise<void> {
+  const disksOf = ({ properties }: GuestConfigFile) =>
+    guestDrivers[type].config
+      .disksOf(properties)
+      .map(({ key, volid }) => ({ key, volid: withoutBase(volid) }));
+  for (const job of replicationJobs(store).filter(({ vmid }) => vmid === from.vmid)) {
+    const before = disksOf(from.file);
+    const renamed = disksOf(file).filter(
+      ({ key, volid }) => !before.some((old) => old.key === key && old.volid === volid),
+    );
+    await changeReplicationState(store, job, (state) =>
+      renamed.some(({ volid }) => state.volumes.includes(volid))
+        ? { ...state, lastSync: 0, lastTry: 0 }
+        : undefined,
+    );
   }
 }
 
