@@ -17,8 +17,8 @@ import {
 const lockTimeoutMs = 60_000;
 
 export function migrationUndos(undos: UndoTable, services: GuestServices): void {
-  undos.onLocal(recoverMigrationSourceUndo, (args) =>
-    services.locks.with(`qemu-${args.vmid}`, () => recoverMigrationSource(services, args), {
+  undos.onLocal(recoverMigrationSourceUndo, (args, context) =>
+    services.locks.with(`qemu-${args.vmid}`, () => recoverMigrationSource(services, args, context), {
       timeout: lockTimeoutMs,
     }),
   );

@@ -1,5 +1,6 @@
 /** Ends the source QEMU after a migration, and recovers from interrupted migrations. */
 import { rm } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { handleGuestExit } from '../../guests/core/on-exit.ts';
@@ -10,7 +11,7 @@ import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecyc
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { activateDisks, endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
-import type { UndoArgs } from '../../tasks/undo.ts';
+import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
 import { removeCredentials, removeMigrationKey } from './channel.ts';
 
 /** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
@@ -41,7 +42,11 @@ export async function killSourceQemu(services: GuestServices, vmid: number, log:
  * Removing the lock in a transaction prevents the target from taking over. If the target has already taken
  * over, the local QEMU is killed. Idempotent.
  */
-export async function recoverMigrationSource(services: GuestServices, args: UndoArgs): Promise<void> {
+export async function recoverMigrationSource(
+  services: GuestServices,
+  args: UndoArgs,
+  context?: Pick<UndoContext, 'catchUp'>,
+): Promise<void> {
   const vmid = Number(args.vmid);
   const { store, settings, log } = services;
   const isOurs = () => guestOwner(store, vmid)?.node === settings.node;
@@ -50,10 +55,9 @@ export async function recoverMigrationSource(services: GuestServices, args: Undo
   // the guest before removing the lock.
   const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
   if (early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
-  if (isOurs()) {
-    await updateGuestConfigFile(services, vmid, 'undo', (file) =>
-      file.properties.lock === 'migrate' ? withoutConfigLock(file) : file,
-    );
+  // An outdated config may still lack the lock, which would then stay forever.
+  if (isOurs()) await context?.catchUp();
+  if (await reclaim(services, vmid)) {
     if (running && !early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
   } else if (running) {
     await killSourceQemu(services, vmid, {
@@ -62,6 +66,21 @@ export async function recoverMigrationSource(services: GuestServices, args: Undo
     });
   }
   removeMigrationKey(services.paths, vmid);
+}
+
+/** Removes the `migrate` lock. Returns false if the guest is on another node, which may have won the race just now. */
+async function reclaim(services: GuestServices, vmid: number): Promise<boolean> {
+  while (guestOwner(services.store, vmid)?.node === services.settings.node) {
+    try {
+      await updateGuestConfigFile(services, vmid, 'undo', (file) =>
+        file.properties.lock === 'migrate' ? withoutConfigLock(file) : file,
+      );
+      return true;
+    } catch (error) {
+      if (!(error instanceof RyokanError && error.code === 'conflict')) throw error;
+    }
+  }
+  return false;
 }
 
 const isUnfinished = async (qmp: QmpClient): Promise<boolean> =>
