@@ -65,6 +65,8 @@ export async function receiveContainer(migration: IncomingMigration, offer: Cont
   const copied = replica?.volumes ?? [];
   const file = await withLocalVolumeIds(services, lxcDriver, withPlaced(origin.file, trees), copied);
   if (replication !== undefined) await markReplicaTaken(services.paths, replication);
+  // The takeover leaves the config locked, and this node may fail before it learns the outcome.
+  if (restart) task.undo(finishContainerUndo, { vmid });
   await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
   task.keep();
   try {
