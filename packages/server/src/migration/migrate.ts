@@ -11,6 +11,7 @@ import { assertGuestUnlocked, type GuestType, requireGuestOwner } from '../guest
 import { handOver } from '../guests/core/ownership.ts';
 import { type LockedGuest, loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
+import { completePendingFailover } from '../replication/run.ts';
 import { replicaLock } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
@@ -58,6 +59,7 @@ export async function migrateGuest(
 ): Promise<void> {
   const { type, vmid, target } = request;
   const strategy = migrationStrategies[type];
+  await completePendingFailover(services, vmid, task);
   const current = loadLocalGuest(services, type, vmid);
   const replica = await planReplica(services, strategy, current, target);
   const rateLimit = limitFor(involvedStorages(services, current, request.storages));

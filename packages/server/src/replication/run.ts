@@ -101,6 +101,20 @@ export async function syncReplica(
 }
 
 /**
+ * Completes a failover of the guest to this node, unless the scheduler has done so. A migration needs this first.
+ * Otherwise it would copy disks that lack their last increment, and leave two jobs with this node as their target.
+ */
+export async function completePendingFailover(
+  services: GuestServices,
+  vmid: number,
+  task: TaskContext,
+): Promise<void> {
+  for (const job of replicationJobs(services.store))
+    if (job.vmid === vmid && job.target === services.settings.node && !job.removal)
+      await completeFailover(services, job, task);
+}
+
+/**
  * Completes a failover by adopting the local replica as the guest. The job is then reversed to replicate to
  * the guest's former node.
  */

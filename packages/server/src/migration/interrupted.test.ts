@@ -1,0 +1,97 @@
+/**
+ * A migration that meets a fault, or follows one, leaves one owner, no lock and a consistent copy.
+ *
+ * @module-tag safety
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import * as members from '../cluster/members-document.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
+import { handOver } from '../guests/core/ownership.ts';
+import * as treeTransfer from '../guests/lxc/copy/tree-transfer.ts';
+import * as power from '../guests/qemu/lifecycle/power.ts';
+import * as qemuProcess from '../guests/qemu/lifecycle/process.ts';
+import { createLogger } from '../host/log.ts';
+import { dataPaths } from '../host/paths.ts';
+import { requireReplicationJob } from '../replication/jobs.ts';
+import * as promote from '../replication/target/promote.ts';
+import * as nodeStream from '../storage/streams/node-stream.ts';
+import { UndoTable } from '../tasks/undo.ts';
+import * as endpoint from '../transfer/endpoint.ts';
+import * as handover from './handover.ts';
+import { receiveContainer } from './lxc/receive.ts';
+import { migrateGuest } from './migrate.ts';
+import { migrationStrategies } from './strategies.ts';
+import { finishContainerUndo, recoverMigrationSourceUndo } from './undo-names.ts';
+import { migrationUndos } from './undos.ts';
+
+const task = { signal: new AbortController().signal, user: 'test', undo() {}, log() {}, warn() {} };
+let services: GuestServices;
+
+beforeEach(async () => {
+  services = {
+    paths: dataPaths(await mkdtemp(join(tmpdir(), 'ryokan-migration-'))),
+    store: new MemoryStore(),
+    settings: { node: 'pve1' },
+    log: createLogger('test', 'silent'),
+    locks: { with: (_name: string, work: () => Promise<void>) => work(), holder() {} },
+  } as never;
+  const nodes = { pve2: {}, pve3: {} };
+  vi.spyOn(members, 'readMembers').mockReturnValue({ nodes } as never);
+  vi.spyOn(members, 'addressesOf').mockReturnValue([]);
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  return rm(services.paths.root, { recursive: true });
+});
+
+test('kills the paused source QEMU if the takeover wins against the undo', async () => {
+  const { store } = services;
+  await registerGuest(store, 'qemu', 'pve1', 100, 'lock: migrate\n', 'test');
+  vi.spyOn(qemuProcess, 'vmProcess').mockReturnValue({} as never);
+  const kill = vi.spyOn(qemuProcess, 'signalProcess').mockImplementation((() => {}) as never);
+  vi.spyOn(qemuProcess, 'waitForExit').mockResolvedValue(false);
+  vi.spyOn(power, 'endProcess').mockResolvedValue(undefined as never);
+  vi.spyOn(power, 'withQmp').mockResolvedValue(false);
+  const commit = store.commit.bind(store);
+  vi.spyOn(store, 'commit').mockImplementationOnce(async (...change) => {
+    await handOver(store, { type: 'qemu', vmid: 100, from: 'pve1', to: 'pve2' }, 'test');
+    return commit(...change);
+  });
+  const undos = new UndoTable();
+  migrationUndos(undos, services);
+  await undos.run({ name: recoverMigrationSourceUndo, args: { vmid: 100, paused: 0 } });
+  expect(kill).toHaveBeenCalledOnce();
+});
+
+test('records the undo that unlocks a container before taking it over', async () => {
+  await registerGuest(services.store, 'lxc', 'pve2', 100, 'lock: migrate\n', 'test');
+  vi.spyOn(endpoint, 'migrationAddress').mockReturnValue('127.0.0.1');
+  vi.spyOn(nodeStream, 'listenForNode').mockResolvedValue({ server: { close() {} } } as never);
+  vi.spyOn(treeTransfer, 'withTreeReceiver').mockResolvedValue(undefined);
+  vi.spyOn(handover, 'takeOver').mockRejectedValue(new Error('outcome unknown'));
+  const undo = vi.fn();
+  const origin = readGuest(services.store, 'lxc', 'pve2', 100);
+  const offer = { source: 'pve2', digest: origin.digest, volumes: [], restart: true };
+  await expect(
+    receiveContainer({ services, vmid: 100, origin, task: { ...task, undo } as never }, offer),
+  ).rejects.toThrow('outcome unknown');
+  expect(undo).toHaveBeenCalledWith(finishContainerUndo, { vmid: 100 });
+});
+
+test('promotes the replica and reverses its job before a recovered guest migrates on', async () => {
+  const { store } = services;
+  await registerGuest(store, 'qemu', 'pve1', 100, 'memory: 64\n', 'test');
+  await store.commit([], [{ path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve1\n\tsource pve2\n' }]);
+  const promoted = vi.spyOn(promote, 'promoteReplica').mockResolvedValue();
+  vi.spyOn(migrationStrategies.qemu, 'needsReplicationSeed').mockResolvedValue(false);
+  const send = vi.spyOn(migrationStrategies.qemu, 'send').mockResolvedValue();
+  const request = { type: 'qemu', vmid: 100, target: 'pve3' } as never;
+  await migrateGuest(services, request, () => undefined, task as never);
+  expect(promoted).toHaveBeenCalledBefore(send);
+  expect(requireReplicationJob(store, '100-0').target).toBe('pve2');
+});
