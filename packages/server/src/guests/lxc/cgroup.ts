@@ -179,14 +179,16 @@ const sumOf = (text: string | undefined, pattern: RegExp): number =>
   [...(text ?? '').matchAll(pattern)].reduce((sum, match) => sum + Number(match[1]), 0);
 
 /**
- * Returns all mounted hierarchies, including those without a controller, because LXC creates cgroups in all
- * of them.
+ * Returns the directories in which LXC may have created cgroups. It uses every mounted hierarchy, including those
+ * without a controller, and starts from the cgroup of PID 1, which is not the root if the node itself is confined.
  */
 function hierarchies(): string[] {
+  const ofInit = (readTextIfPresent('/proc/1/cgroup') ?? '').match(/(?<=:)\/.*$/gm) ?? [];
+  const bases = [...new Set(['/', ...ofInit])];
   return (readTextIfPresent('/proc/self/mountinfo') ?? '')
     .split('\n')
     .filter((line) => / - cgroup2? /.test(line))
-    .map((line) => line.split(' ')[4] ?? '');
+    .flatMap((line) => bases.map((base) => join(line.split(' ')[4] ?? '', base)));
 }
 
 /** Removes a cgroup and its children. Returns false if it still contains a process. */
