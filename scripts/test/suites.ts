@@ -31,7 +31,9 @@ export const suites: readonly Suite[] = [
       'test/stress/',
       'packages/web/test/',
       // The other cluster tests take minutes each.
-      ...['failover', 'faults', 'forced-leave', 'history'].map((name) => `test/cluster/${name}.test.ts`),
+      ...['failover', 'faults', 'forced-leave', 'history', 'invariants'].map(
+        (name) => `test/cluster/${name}.test.ts`,
+      ),
     ],
     needsRoot: true,
   },
@@ -40,7 +42,11 @@ export const suites: readonly Suite[] = [
     name: 'cluster',
     include: ['test/cluster/'],
     needsRoot: true,
-    env: overridable({ RYOKAN_CLUSTER_SECONDS: '600', RYOKAN_FAILOVERS: '20' }),
+    env: overridable({
+      RYOKAN_CLUSTER_SECONDS: '600',
+      RYOKAN_INVARIANT_SECONDS: '7200',
+      RYOKAN_FAILOVERS: '20',
+    }),
   },
   {
     name: 'fuzz',
@@ -148,6 +154,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/browser/pages.test.ts': 341,
   'test/integration/vm/e2e-rest.test.ts': 203,
   'test/integration/node/debian-package.test.ts': 200,
+  'test/cluster/invariants.test.ts': 200,
   'test/stress/soak/soak.test.ts': 155,
   'test/cluster/faults.test.ts': 97,
   'test/integration/cluster/rolling-upgrade.test.ts': 96,

@@ -25,8 +25,8 @@ while :; do
 done
 `;
 
-/** Writes the template as a tar.gz to `path`. */
-export async function writeBusyboxTemplate(path: string): Promise<void> {
+/** Writes the template as a tar.gz to `path`. `rcLocal` is a script that runs at every start. */
+export async function writeBusyboxTemplate(path: string, rcLocal?: string): Promise<void> {
   const root = await mkdtemp('/tmp/ryokan-busybox-');
   try {
     for (const folder of ['bin', 'sbin', 'dev', 'proc', 'sys', 'tmp', 'run', 'root', 'etc']) {
@@ -38,6 +38,7 @@ export async function writeBusyboxTemplate(path: string): Promise<void> {
     await chmod(join(root, 'sbin/init'), 0o755);
     await writeFile(join(root, 'etc/passwd'), 'root:x:0:0:root:/root:/bin/sh\n');
     await writeFile(join(root, 'etc/group'), 'root:x:0:\n');
+    if (rcLocal !== undefined) await writeFile(join(root, 'etc/rc.local'), rcLocal);
     await run('tar', ['-C', root, '--owner=0', '--group=0', '-czf', path, '.']);
   } finally {
     await rm(root, { recursive: true, force: true });

@@ -103,6 +103,19 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
   });
 }
 
+/** Puts the config of ifupdown2 into `folder`/etc and its commands into `folder`/bin. */
+export async function provideIfupdown2(folder: string, interfaces: string): Promise<void> {
+  const program = await packageFiles(['ifupdown2']);
+  await cp(join(program, 'etc/network'), join(folder, 'etc/network'), { recursive: true });
+  const settings = join(folder, 'etc/network/ifupdown2/ifupdown2.conf');
+  const text = await readFile(settings, 'utf8');
+  await writeFile(settings, text.replace(/^state_dir=.*/m, 'state_dir=/run/network/'));
+  await writeFile(join(folder, 'etc/network/interfaces'), interfaces);
+  await mkdir(join(folder, 'bin'));
+  for (const name of ['ifup', 'ifdown', 'ifreload', 'ifquery'])
+    await symlink(join(program, 'usr/share/ifupdown2/__main__.py'), join(folder, 'bin', name));
+}
+
 /**
  * Confirms the network change that is on trial. Like the Web UI, retries until the request uses a connection
  * that was opened after the change.
@@ -148,16 +161,8 @@ export class NetworkMachine {
   static async create(plan: NetworkPlan = onePort): Promise<NetworkMachine> {
     const folder = await mkdtemp('/tmp/rynm-');
     await chmod(folder, 0o711);
-    const program = await packageFiles(['ifupdown2']);
     await run('cp', ['-a', '/etc', folder]);
-    await cp(join(program, 'etc/network'), join(folder, 'etc/network'), { recursive: true });
-    const settings = join(folder, 'etc/network/ifupdown2/ifupdown2.conf');
-    const text = await readFile(settings, 'utf8');
-    await writeFile(settings, text.replace(/^state_dir=.*/m, 'state_dir=/run/network/'));
-    await writeFile(join(folder, 'etc/network/interfaces'), plan.interfaces);
-    await mkdir(join(folder, 'bin'));
-    for (const name of ['ifup', 'ifdown', 'ifreload', 'ifquery'])
-      await symlink(join(program, 'usr/share/ifupdown2/__main__.py'), join(folder, 'bin', name));
+    await provideIfupdown2(folder, plan.interfaces);
     if (plan.packages) {
       const more = await packageFiles(plan.packages);
       await symlink(join(more, 'usr'), join(folder, 'usr'));

@@ -3,6 +3,7 @@
 # Record N is stored in sector N of the boot disk. It has four 32-bit fields: 'RREC', N, a boot ID, and the sum of the first three.
 # After each completed write, the guest reports N and the boot ID on port 0xe9, so that the test knows which records must survive.
 # At boot, it finds the last valid record by binary search and continues with the next one.
+# It powers off when the ACPI power button is pressed.
 #
 # Assembled by record-guest.ts.
 
@@ -10,6 +11,11 @@
         .set    BUFFER,  0x8000
         .set    PACKET,  0x7e00         # disk address packet for the extended BIOS disk functions
         .set    MAGIC,   0x43455252     # 'RREC'
+        .set    PM1_STS, 0x600          # ACPI registers, at the ports where SeaBIOS puts them
+        .set    PM1_EN,  0x602
+        .set    PM1_CNT, 0x604
+        .set    PWRBTN,  0x100
+        .set    SLP_EN,  0x2000
 
         .text
         .code16
@@ -24,6 +30,9 @@ begin:
         movw    $ORIGIN, %sp
         sti
         movb    %dl, drive - _start + ORIGIN
+        movw    $PM1_EN, %dx
+        movw    $PWRBTN, %ax
+        outw    %ax, %dx
         rdtsc
         xorl    %edx, %eax
         movl    %eax, boot - _start + ORIGIN
@@ -64,7 +73,15 @@ write:  movw    $0x4300, %ax
         cld
         rep outsb
         hlt
-        jmp     record
+        movw    $PM1_STS, %dx
+        inw     %dx, %ax
+        testw   $PWRBTN, %ax
+        jz      record
+        movw    $PM1_CNT, %dx
+        movw    $SLP_EN, %ax
+        outw    %ax, %dx
+halt:   hlt
+        jmp     halt
 
 # Returns the sum of the first three fields in EAX.
 sum:    movl    BUFFER, %eax

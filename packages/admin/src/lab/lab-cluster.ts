@@ -62,19 +62,25 @@ export class LabNode {
 
   /** Starts the machine, its network and the daemon. Resolves when the node is ready. */
   async start(): Promise<void> {
+    await this.switchOn();
+    await this.machine.run(installedPath('ryokan'), this.upArguments, 600_000);
+  }
+
+  /** Starts the machine and its network, but not the daemon. */
+  async switchOn(): Promise<void> {
     await this.machine.switchOn();
     await this.plugIn();
     await this.startRelay();
     await this.startWatchdog();
-    const settings = [
+  }
+
+  /** The arguments of `ryokan` that start the daemon on this machine. */
+  get upArguments(): string[] {
+    return [
+      ...['up', '--detach', '--data', this.data],
       ...['--node', this.name, '--listen', '0.0.0.0', '--port', String(apiPort)],
       ...['--watchdog', watchdogOf(this.folder, this.name)],
     ];
-    await this.machine.run(
-      installedPath('ryokan'),
-      ['up', '--detach', '--data', this.data, ...settings],
-      600_000,
-    );
   }
 
   async cutPower(): Promise<void> {
