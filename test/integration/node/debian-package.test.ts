@@ -1,17 +1,16 @@
 /**
  * Follows the Debian package through its life on Debian 13 with systemd. Each test continues where the previous
- * one ended.
+ * one ended. Containers need the memory controller of cgroup v2, which this system may lack, so
+ * test/lab/debian-machine.test.ts covers them under systemd.
  *
  * @module-tag safety
  */
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { clientCommands } from '@ryokan/admin/client-commands.ts';
 import { productVersion } from '@ryokan/api/version.ts';
 import { afterAll, afterEach, test as anywhere, beforeAll, beforeEach, expect } from 'vitest';
 import { Debian13 } from '../../support/debian13/system.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
-import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { buildNextVersion, buildPackages } from '../../support/package/debian-packages.ts';
@@ -24,7 +23,7 @@ import {
   tinyGuestHistory,
   waitForBoots,
 } from '../../support/package/installed-node.ts';
-import { containerWizardOptions, vmWizardOptions } from '../../support/package/wizard-defaults.ts';
+import { vmWizardOptions } from '../../support/package/wizard-defaults.ts';
 
 /** `./ryokan test debian13` sets this variable. Its system cannot download build tools or boot a second system. */
 const test = anywhere.skipIf(process.env.RYOKAN_TEST_PREBUILT !== undefined);
@@ -37,7 +36,6 @@ beforeAll(async () => {
   packages = await buildPackages();
   system = await Debian13.start({ root: 'node', systemd: true, mounts: { '/packages': packages } });
   await system.copyIn((await buildTinyGuest(testCacheDir())).iso, '/root/tiny.iso');
-  await writeBusyboxTemplate(join(packages, 'busybox.tar.gz'));
 }, 3_600_000);
 
 let hasFailed = false;
@@ -55,20 +53,6 @@ afterAll(async () => {
   await system?.stop();
   if (packages) await rm(packages, { recursive: true });
 });
-
-const guestStatuses = () => Promise.all(['qemu/100', 'lxc/101'].map((guest) => guestStatus(system, guest)));
-
-/** Returns how often the container has shut down cleanly. */
-const containerShutdowns = async () => Number(await system.shell('cat /srv/container/shutdowns | wc -l'));
-
-async function waitForGuests(boots: number): Promise<void> {
-  await waitForBoots(system, boots);
-  await waitFor(async () => (await guestStatus(system, 'lxc/101')).status === 'running', {
-    timeout: 120,
-    every: 1000,
-    what: 'the container',
-  });
-}
 
 test('the installation ends with a running node and prints its address', async () => {
   await system.shell('rm /usr/bin/gcc');
@@ -105,10 +89,9 @@ test('install-service applies its options and replaces a node that up has starte
   expect(await system.shell('ip -brief address show vmbr0')).toContain('10.77.0.1/24');
 });
 
-test("runs a VM and a container with the wizards' defaults", async () => {
+test("runs a VM with the wizard's defaults", async () => {
   await system.shell(`
     pvesm upload local /root/tiny.iso
-    pvesm upload local /packages/busybox.tar.gz --content vztmpl
     mkdir /root/tree; echo hello >/root/tree/letter.txt; head -c 8M /dev/urandom >/root/tree/noise
     mke2fs -q -t ext4 -d /root/tree /var/tmp/disk.raw 32M`);
   const vm = await vmWizardOptions({ iso: 'local:iso/tiny.iso', onboot: true });
@@ -122,23 +105,13 @@ test("runs a VM and a container with the wizards' defaults", async () => {
     '--args',
     await serialLogArguments(system),
   ]);
-
-  await system.shell('install --directory --owner=100000 --group=100000 /srv/container');
-  const container = await containerWizardOptions('/srv/container', { onboot: true, start: false });
-  await system.run(['/usr/sbin/pct', 'create', '101', 'local:vztmpl/busybox.tar.gz', ...container]);
-  // pct create leaves a host folder as it is.
-  await system.shell(`
-    cd /srv/container; tar -xf /packages/busybox.tar.gz
-    echo "trap 'echo clean >>/shutdowns; exit 0' PWR TERM" >etc/rc.local
-    chown -hR 100000:100000 .; chmod 755 .
-    cd /; pct start 101 || { cat /var/lib/ryokan/log/lxc/101.log >&2; exit 1; }`);
-  await waitForGuests(1);
+  await waitForBoots(system, 1);
 });
 
 test('an upgrade interrupts neither the guests nor a running backup', async () => {
   await buildNextVersion(packages);
   await system.shell('pvesm add dir store --path /srv/store --content backup --deduplicate 1');
-  const before = await guestStatuses();
+  const { pid } = await guestStatus(system, 'qemu/100');
   const daemonPid = () => system.shell('systemctl show --property MainPID --value ryokan');
   const oldDaemon = await daemonPid();
   // The hook script holds the backup until the upgrade is over.
@@ -158,7 +131,7 @@ test('an upgrade interrupts neither the guests nor a running backup', async () =
     (await pvesh<Array<{ status?: string }>>(system, 'get', `${node}/tasks`, '--typefilter', 'vzdump'))[0]
       ?.status;
   expect(await waitFor(finished, { timeout: 180, every: 1000, what: 'the backup' })).toBe('OK');
-  expect(await guestStatuses()).toMatchObject(before.map(({ pid }) => ({ status: 'running', pid })));
+  expect(await guestStatus(system, 'qemu/100')).toMatchObject({ status: 'running', pid });
 });
 
 test('restores a file from the backup', async () => {
@@ -194,21 +167,19 @@ test('restores a file from the backup', async () => {
 
 test('a reboot shuts the guests down cleanly and starts them again', async () => {
   await system.reboot();
-  await waitForGuests(2);
+  await waitForBoots(system, 2);
   expect(await tinyGuestHistory(system)).toEqual({ boots: 2, shutdowns: 1 });
-  expect(await containerShutdowns()).toBe(1);
 });
 
 test('a reboot shuts the guests down cleanly while the node is stopped', async () => {
   await system.shell('systemctl stop ryokan');
   await system.reboot();
-  await waitForGuests(3);
+  await waitForBoots(system, 3);
   expect(await tinyGuestHistory(system)).toEqual({ boots: 3, shutdowns: 2 });
-  expect(await containerShutdowns()).toBe(2);
 });
 
 test('removal shuts the guests down even if the node cannot start, and purge keeps their disks', async () => {
-  const disks = () => system.shell('ls /var/lib/ryokan/storage/images/* /srv/container');
+  const disks = () => system.shell('ls /var/lib/ryokan/storage/images/*');
   const before = await disks();
   await system.shell(`
     systemctl stop ryokan
@@ -216,7 +187,6 @@ test('removal shuts the guests down even if the node cannot start, and purge kee
     apt-get purge -y ryokan ryokan-commands ryokan-archive-keyring
     cp /root/node.json .`);
   expect(await tinyGuestHistory(system)).toEqual({ boots: 3, shutdowns: 3 });
-  expect(await containerShutdowns()).toBe(3);
   expect(await disks()).toBe(before);
   await system.shell('test ! -e /usr/lib/ryokan; test ! -e /usr/sbin/qm; test ! -e /var/lib/ryokan-builds');
 });
