@@ -5,6 +5,7 @@ import { commandOf } from './command.ts';
 import { printHaAdvice } from './commands/ha-advice.ts';
 import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
+import { warnOfUnknownNodes } from './commands/unknown-nodes.ts';
 import { exitCode, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import { type Presenter, presenterOf } from './output/presenters.ts';
@@ -27,6 +28,7 @@ export async function runMethod(
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
   const { data } = await session.api.call(method.verb, path, rest);
+  await warnOfUnknownNodes(session, method, rest);
   if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
   if (method.command?.startsWith('ha-manager ')) assertMoveNotBlocked(data);
   return showResponse(session, method, data, presenterOf(method.command ?? ''), params);
