@@ -5,6 +5,7 @@ import { outcomes } from '../simulator/play.ts';
 import { readScenario } from '../simulator/scenario.ts';
 import { Simulation } from '../simulator/simulation.ts';
 import { timings } from '../simulator/timing.ts';
+import { moveGuest } from '../simulator/world.ts';
 
 /** Starts a cluster of three nodes in which vm:100 runs on node3. */
 async function cluster(rules = '', realFencing = false) {
@@ -88,4 +89,23 @@ it('keeps a service in the error state across a disarm', async () => {
   expect(failed).toMatch(/^error /);
   await run(10, 'crm node1 disarm-ha freeze');
   expect(await run(20, 'crm node1 arm-ha')).toBe(failed);
+});
+
+it('recovers a guest that was handed to a node just after that node was fenced', async () => {
+  const { simulation, run } = await cluster('', true);
+  const { world } = simulation;
+  await run(30, 'power node2 off');
+  world.stop('vm:100', 'node3');
+  const moved = moveGuest(world.documents, 'vm:100', 'node3', 'node2');
+  if (!moved?.managerStatus) throw new Error('the guest did not move');
+  const { value, revision } = moved.managerStatus;
+  const unstarted_epoch = moved.epochs['vm:100'] ?? 0;
+  const service_status = {
+    'vm:100': { state: 'started' as const, node: 'node2', uid: 'x', unstarted_epoch },
+  };
+  world.documents = {
+    ...moved,
+    managerStatus: { value: { ...value, service_status }, revision: revision + 1 },
+  };
+  expect(await run(10)).toBe('started node1 [node1]');
 });

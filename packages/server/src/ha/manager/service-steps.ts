@@ -107,7 +107,8 @@ export class ServiceSteps {
     const { nodes } = this.view;
     const { node, state } = status;
     if (!needsNode.has(state) || nodes.isOnline(node)) return false;
-    if (nodes.isLost(node)) this.change(sid, 'fence', inPlaceDetails(status));
+    const { unstarted_epoch } = status;
+    if (nodes.isLost(node)) this.change(sid, 'fence', { ...inPlaceDetails(status), unstarted_epoch });
     return true;
   }
 
@@ -305,7 +306,7 @@ export class ServiceSteps {
     if (!env.isFenced(status.node)) return;
     this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
     this.fenced.set(sid, status.node);
-    this.change(sid, 'recovery', persistentDetails(status));
+    this.change(sid, 'recovery', { ...persistentDetails(status), unstarted_epoch: status.unstarted_epoch });
   }
 
   /** Reassigns the services of fenced nodes to other nodes. */
@@ -350,7 +351,10 @@ export class ServiceSteps {
     to: string,
   ): Promise<boolean> {
     const { env } = this.view;
-    if (!(await env.takeOver({ sid, from: status.node, to, epoch: env.epoch(sid) }))) return false;
+    const move = { sid, from: status.node, to, epoch: env.epoch(sid) };
+    // A fence does not cover a guest that arrived after it, but a guest that never started there needs none.
+    const isUnstarted = status.unstarted_epoch === move.epoch;
+    if (!(await env.takeOver(move)) && !(isUnstarted && (await env.reassign(move)))) return false;
     this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${to}'`);
     this.change(sid, targetState(config), {
       ...persistentDetails(status),
