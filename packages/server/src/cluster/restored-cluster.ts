@@ -77,7 +77,8 @@ export class RestoredCluster {
       const initialCluster = peerUrls(self).map((url) => `${node}=${url}`);
       await this.etcd.start({ node, member: self, initialCluster: initialCluster.join(','), isNew: true });
       await this.waitForServing(clientUrls(self));
-      const restored = { node, time: Date.now() };
+      // The other nodes follow only a later restore, and the previous one was timed by another clock.
+      const restored = { node, time: Math.max(Date.now(), (members.restored?.time ?? 0) + 1) };
       const text = membersText({ ...members, version: members.version + 1, restored });
       await store.commit([], [{ path: membersPath, text }]);
       await store.createCluster(ownConnection(paths, clientUrls(self)));

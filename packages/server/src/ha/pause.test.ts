@@ -1,8 +1,9 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { dataPaths } from '../host/paths.ts';
 import { armHa, disarmHa } from './pause.ts';
 
 let root: string;
@@ -26,7 +27,7 @@ test('disarms HA for a network trial and rearms it only once', async () => {
   await status({});
   // Simulate the HA manager processing the command.
   store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const host = { paths: { root }, settings: { node: 'pve1' }, store };
+  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
   await disarmHa(host, signal);
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
   await armHa(host);
@@ -37,10 +38,9 @@ test('disarms HA for a network trial and rearms it only once', async () => {
 test.each([
   ['HA is not in use', undefined],
   ['a user has disarmed it', { disarm: { mode: 'ignore', state: 'disarmed' } }],
-  ['no manager acts', { timestamp: 1 }],
 ])('sends no HA commands when %s', async (_when, more) => {
   if (more) await status(more);
-  const host = { paths: { root }, settings: { node: 'pve1' }, store };
+  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
   await disarmHa(host, signal);
   await armHa(host);
   expect(store.get('ha/crm_commands')).toBeUndefined();
@@ -50,8 +50,8 @@ test.each([
 test('keeps HA disarmed until the last of two overlapping trials has ended', async () => {
   await status({});
   store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const first = { paths: { root }, settings: { node: 'pve1' }, store };
-  const second = { paths: { root: join(root, 'pve2') }, settings: { node: 'pve2' }, store };
+  const first = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
+  const second = { paths: dataPaths(join(root, 'pve2')), settings: { node: 'pve2' }, store };
   mkdirSync(second.paths.root);
   await disarmHa(first, signal);
   await disarmHa(second, signal);
@@ -59,4 +59,20 @@ test('keeps HA disarmed until the last of two overlapping trials has ended', asy
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
   await armHa(second);
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
+});
+
+test('disarms HA even if the clock of the manager is far behind', async () => {
+  await status({ timestamp: 1 });
+  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
+  await disarmHa({ paths: dataPaths(root), settings: { node: 'pve1' }, store }, signal);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
+});
+
+test('lets a node without quorum repair its network', async () => {
+  await status({});
+  const paths = dataPaths(root);
+  mkdirSync(paths.run, { recursive: true });
+  writeFileSync(join(paths.run, 'no-quorum'), JSON.stringify({ time: Date.now(), missing: [] }));
+  await disarmHa({ paths, settings: { node: 'pve1' }, store }, AbortSignal.abort());
+  expect(store.get('ha/crm_commands')).toBeUndefined();
 });

@@ -9,15 +9,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
+import { quorumLoss } from '../cluster/quorum.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
+import type { DataPaths } from '../host/paths.ts';
 import { activeTrial } from '../network/host/trial/trial.ts';
 import { haPaths } from './configuration.ts';
 import { type CrmCommand, formatCrmCommand, parseCrmCommand } from './manager/crm-commands.ts';
 import type { ManagerStatus } from './status.ts';
 
 interface PauseHost {
-  readonly paths: { readonly root: string };
+  readonly paths: DataPaths;
   readonly settings: { readonly node: string };
   readonly store: ConfigStore;
 }
@@ -27,8 +29,6 @@ interface PauseHost {
  * recovered.
  */
 const disarmTimeoutSeconds = 60;
-/** Age in seconds after which the manager status is considered stale. */
-const maxStatusAgeSeconds = 120;
 /** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
 const checkIntervalMs = 10_000;
 
@@ -38,9 +38,6 @@ const statusOf = (store: ConfigStore): ManagerStatus | undefined => {
   const text = store.get(haPaths.managerStatus)?.text;
   return text === undefined ? undefined : (JSON.parse(text) as ManagerStatus);
 };
-
-/** Lists the nodes whose trials keep HA disarmed, one per line. */
-const holdersPath = 'ha/network-trials';
 
 const linesOf = (store: ConfigStore, path: string): string[] =>
   (store.get(path)?.text ?? '').split('\n').filter(Boolean);
@@ -61,7 +58,9 @@ function willBeDisarmed(store: ConfigStore): boolean {
 function otherHolders({ store, settings }: PauseHost): string[] {
   const nodes = readMembers(store)?.nodes ?? {};
   if (!willBeDisarmed(store)) return [];
-  return linesOf(store, holdersPath).filter((node) => node !== settings.node && Object.hasOwn(nodes, node));
+  return linesOf(store, haPaths.networkTrials).filter(
+    (node) => node !== settings.node && Object.hasOwn(nodes, node),
+  );
 }
 
 /**
@@ -71,7 +70,7 @@ function otherHolders({ store, settings }: PauseHost): string[] {
 async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
   const { store, settings } = host;
   for (;;) {
-    const conditions = [holdersPath, haPaths.commands].map((path) => ({
+    const conditions = [haPaths.networkTrials, haPaths.commands].map((path) => ({
       path,
       revision: store.get(path)?.revision ?? 0,
     }));
@@ -80,7 +79,7 @@ async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
     const command: CrmCommand = isHolder ? { kind: 'disarm', mode: 'freeze' } : { kind: 'arm' };
     const queue = `${store.get(haPaths.commands)?.text ?? ''}${formatCrmCommand(command)}\n`;
     const writes = [
-      { path: holdersPath, text: holders.length === 0 ? null : `${holders.join('\n')}\n` },
+      { path: haPaths.networkTrials, text: holders.length === 0 ? null : `${holders.join('\n')}\n` },
       ...(others.length === 0 ? [{ path: haPaths.commands, text: queue }] : []),
     ];
     try {
@@ -99,8 +98,8 @@ async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
 export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<void> {
   const { store } = host;
   const status = readMembers(store) && statusOf(store);
-  // Without an active manager there is nothing to disarm.
-  if (!status || Date.now() / 1000 - status.timestamp > maxStatusAgeSeconds) return;
+  // A node without quorum cannot reach the manager, and the change may be what repairs its network.
+  if (!status || quorumLoss(host.paths)) return;
   // If a user disarmed HA, rearming is up to that user.
   if (!willBeDisarmed(store) || otherHolders(host).length > 0) {
     writeFileSync(marker(host), '');

@@ -22,7 +22,7 @@ local: 100-1
 	target pve3
 	disable 1
 `;
-const state = { ...noState, lastSync: Date.now() / 1000 - 60, lastTry: 1_800_000_000, volumes: ['local:a'] };
+const state = { ...noState, lastSync: Date.now() / 1000 - 60, lastTry: 1_710_000_000, volumes: ['local:a'] };
 const docs: Record<string, string> = {
   'replication.cfg': text,
   'replication-state/100-0.json': JSON.stringify(state),
@@ -81,4 +81,9 @@ it('reverses a job only once when both nodes try to reverse it', async () => {
   await reverseJob(memory, job);
   expect(replicationJobs(memory)[0]).toMatchObject({ target: 'pve1', source: 'pve2' });
   expect(replicationState(memory, '100-0')).toMatchObject({ ...copy, formerNode: 'pve1' });
+});
+
+it('runs a job at once if its last run was recorded by a clock that is ahead', () => {
+  const job = { schedule: '*/15', isDisabled: false } as never;
+  expect(nextSync(job, { ...noState, lastTry: Date.now() / 1000 + 86_400 })).toBe(0);
 });

@@ -85,6 +85,7 @@ export const isFirstRun = ({ volumes, formerNode }: ReplicationState): boolean =
 export const noState: ReplicationState = { lastSync: 0, lastTry: 0, duration: 0, failures: 0, volumes: [] };
 
 const defaultSchedule = '*/15';
+const maxClockDifferenceMs = 60_000;
 /** Backoff before retrying a failed run, by number of consecutive failures. */
 const retryDelaysMinutes = [5, 10, 15, 30];
 
@@ -193,6 +194,8 @@ export function nextSync(job: ReplicationJob, state: ReplicationState): number |
   if (job.isDisabled) return undefined;
   if (state.lastTry === 0) return 0;
   const last = state.lastTry * 1000;
+  // The clock was set back, or that of the guest's former node was ahead. Waiting for it would let the replica age.
+  if (last > Date.now() + maxClockDifferenceMs) return 0;
   if (state.failures > 0)
     return (
       last + (retryDelaysMinutes[Math.min(state.failures, retryDelaysMinutes.length) - 1] as number) * 60_000

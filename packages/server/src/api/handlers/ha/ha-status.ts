@@ -127,8 +127,15 @@ async function statusRows(services: DaemonServices): Promise<StatusRow[]> {
   ];
 }
 
+/** Returns whether the node still refreshes its HA status. The timestamp is from that node's clock. */
+function isReporting({ env }: DaemonServices['ha'], node: string, timestamp: number): boolean {
+  // Without quorum, this node cannot observe the others.
+  if (!env.hasQuorum()) return env.date() - timestamp < staleAfterSeconds;
+  return env.nodes().some(({ name, online, isAgentDown }) => name === node && online && !isAgentDown);
+}
+
 function masterRow({ ha }: DaemonServices, { master_node: node, timestamp }: ManagerStatus): StatusRow {
-  const isActive = ha.env.date() - timestamp < staleAfterSeconds;
+  const isActive = isReporting(ha, node, timestamp);
   return {
     id: 'master',
     type: 'master',
@@ -158,7 +165,7 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
   const { env } = ha;
   return env.nodes().map(({ name }): StatusRow => {
     const agent = env.agentStatus(name);
-    const isAlive = agent !== undefined && env.date() - agent.timestamp < staleAfterSeconds;
+    const isAlive = agent !== undefined && isReporting(ha, name, agent.timestamp);
     const modes = {
       active: 'active',
       restart: 'restarting',
