@@ -5,9 +5,10 @@ const steadyStates: ReadonlySet<ServiceState> = new Set(['started', 'stopped', '
 
 /**
  * Drops the services that had an order pending when the backup was taken. The manager adds them again, in the
- * state that their guests are in now.
+ * state that their guests are in now. Also drops a disarm, because whoever requested it has finished since and
+ * will not arm HA again.
  */
-export function withoutPendingOrders(status: ManagerStatus): ManagerStatus {
+export function withoutPendingOrders({ disarm: _disarm, ...status }: ManagerStatus): ManagerStatus {
   const steady = Object.entries(status.service_status).filter(
     ([, { state, cmd }]) => !cmd && steadyStates.has(state),
   );

@@ -43,3 +43,25 @@ test('drops the HA orders that were pending at the time of the backup', async ()
   expect(store.get('ha/manager_status')?.text).toBe('{"service_status":{"vm:101":{"state":"started"}}}\n');
   expect(store.get('ha/crm_commands')).toBeUndefined();
 });
+
+test('arms HA if it was disarmed at the time of the backup', async () => {
+  const disarm = { mode: 'freeze', state: 'disarmed' };
+  await write('ha/manager_status', JSON.stringify({ service_status: {}, disarm }));
+  await write('ha/network-trials', 'pve2\n');
+  await applyViews({ store, log }, []);
+  expect(store.get('ha/manager_status')?.text).toBe('{"service_status":{}}\n');
+  expect(store.get('ha/network-trials')).toBeUndefined();
+});
+
+test.each([
+  ['backup', undefined, false],
+  ['backup', 'backup', true],
+  ['rollback', undefined, true],
+  ['mounted', undefined, true],
+])('restored lock %s, present lock %s: keeps it: %s', async (restored, lock, isKept) => {
+  const path = 'nodes/pve1/qemu-server/100.conf';
+  await write(path, `lock: ${restored}\nmemory: 32\n`);
+  const guest = { vmid: 100, type: 'qemu' as const, node: 'pve1', ...(lock ? { lock } : {}) };
+  await applyViews({ store, log }, [{ node: 'pve2', isCurrent: true, guests: [guest] }]);
+  expect(store.get(path)?.text.includes('lock:')).toBe(isKept);
+});

@@ -12,11 +12,12 @@ import { requestNode } from '../cluster/rpc/node-request.ts';
 import { isForCluster, replacedByRestore } from '../config-store/backup-files.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { type GuestType, guestOwner, usedVmids } from '../guests/core/guest-store.ts';
+import { type GuestType, guestOwner, readGuest, usedVmids, writeGuest } from '../guests/core/guest-store.ts';
 import { epochOf } from '../guests/core/ha-start.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { isGuestRunning } from '../guests/drivers.ts';
 import { haPaths } from '../ha/configuration.ts';
+import { withoutStaleLock } from '../ha/failover-locks.ts';
 import { withoutPendingOrders } from '../ha/restored-status.ts';
 import type { ManagerStatus } from '../ha/status.ts';
 import type { Logger } from '../host/log.ts';
@@ -39,6 +40,7 @@ interface GuestRow {
   readonly type: GuestType;
   readonly node: string;
   readonly status?: string;
+  readonly lock?: string;
 }
 
 /** What one node knows about the guests of the cluster. */
@@ -73,7 +75,7 @@ export async function correctRestoredOwners(paths: DataPaths, node: string, log:
 
 /**
  * Gives each guest to the node that runs it, or else to its owner in the first current view. Also drops the HA
- * orders that were pending at the time of the backup.
+ * orders that were pending at the time of the backup, and the locks of tasks that have ended since.
  */
 export async function applyViews(
   { store, log }: Pick<RestoreHost, 'store' | 'log'>,
@@ -92,6 +94,31 @@ export async function applyViews(
     log.info({ vmid, node: row.node }, 'a guest has moved since the backup and stays on its present node');
   }
   await dropPendingOrders(store);
+  await removeStaleLocks({ store, log }, views);
+}
+
+/** Removes the locks that a failover would remove, unless a node reports that the guest is still locked. */
+async function removeStaleLocks(
+  { store, log }: Pick<RestoreHost, 'store' | 'log'>,
+  views: readonly NodeView[],
+): Promise<void> {
+  const stillLocked = views.flatMap(({ node, isCurrent, guests }) =>
+    guests.filter((guest) => guest.lock && (isCurrent || guest.node === node)),
+  );
+  for (const vmid of usedVmids(store)) {
+    const owner = guestOwner(store, vmid);
+    if (!owner || stillLocked.some((guest) => guest.vmid === vmid)) continue;
+    try {
+      const guest = readGuest(store, owner.type, owner.node, vmid);
+      const file = withoutStaleLock(guest.file);
+      // A mount outlives its task, so only `pct unmount` may remove its lock.
+      if (file !== guest.file && guest.file.properties.lock !== 'mounted')
+        await writeGuest(store, guest, file, author);
+    } catch (error) {
+      // One damaged guest config must not stop the restore.
+      log.warn({ vmid, reason: messageOf(error) }, 'a restored guest could not be checked for a stale lock');
+    }
+  }
 }
 
 /**
@@ -177,6 +204,7 @@ async function dropPendingOrders(store: ConfigStore): Promise<void> {
   const writes = [
     { path: haPaths.managerStatus, text: `${JSON.stringify(next)}\n` },
     { path: haPaths.commands, text: null },
+    { path: haPaths.networkTrials, text: null },
   ];
   await store.commit([], writes, { author });
 }
