@@ -73,6 +73,12 @@ export function planJoin(parts: PlanParts): JoinPlan {
       );
   if (own.get('firewall/cluster.fw'))
     notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
+  if (parseSections(own.get('ha/resources.cfg')?.text ?? '').length > 0)
+    notes.push(
+      msg(
+        'join.haResources',
+      )`HA resources are not transferred. After the join, add the guests again with 'ha-manager add'`,
+    );
   return { renames, blockers, conflicts, notes };
 }
 

@@ -1,6 +1,7 @@
 /** The tasks that create and leave a cluster. See join-task.ts for joining. */
 import { msg } from '@ryokan/api/text.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
+import { haPaths, readConfiguration, vmidOf } from '../../ha/configuration.ts';
 import { purgeResource } from '../../ha/documents.ts';
 import { keptReplicaNotices, replicatedGuests } from '../../replication/target/after-leave.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -37,10 +38,16 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   // If the other nodes are lost, the replicas on this node are the last copies of their guests. Keep the
   // configs of those guests, because recovery needs them.
   const recoverable = force ? replicatedGuests(services) : new Set<number>();
+  const managed = [
+    ...readConfiguration(
+      { resources: services.store.get(haPaths.resources)?.text },
+      () => undefined,
+    ).services.keys(),
+  ].map(vmidOf);
   const backup = await membership.leave(force, recoverable);
-  // Remove these guests from HA. A standalone node cannot fence the lost node, so HA would block them from
-  // starting forever.
-  for (const vmid of recoverable)
+  // Remove the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and
+  // a recoverable guest could never start, because a standalone node cannot fence the lost node.
+  for (const vmid of managed)
     if (guestOwner(services.store, vmid)?.node !== settings.node)
       await purgeResource(services.store, vmid, task.user);
   task.log(

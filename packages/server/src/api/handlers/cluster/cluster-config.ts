@@ -37,6 +37,7 @@ import {
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { admit, previewForApplicant } from '../../../node/join/admission.ts';
+import { removeWithGuests } from '../../../node/join/departed-guests.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -132,7 +133,9 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     async ({ node, 'with-guests': withGuests }) => {
       // Do not wait for offline nodes. They learn of the removal when they come back.
       const offline = peers.offline();
-      await membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
+      const remove = () =>
+        membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
+      await (withGuests ? removeWithGuests(store, node, remove) : remove());
       await renewSharedKeys(services.store);
       return null;
     },
