@@ -13,6 +13,8 @@ import { note, Problem, parseOptions } from '../terminal.ts';
 
 /** How long HA may take to move its guests off this node. */
 const haTimeoutMs = 15 * 60_000;
+/** How long HA may take to release this node once its guests have stopped. */
+const guardTimeoutMs = 60_000;
 /** How long the daemon may take to start, and then to answer a request. */
 const daemonTimeoutSeconds = 60;
 /** The time that guests get without the daemon, which knows their own timeouts. It is the default of those. */
@@ -74,20 +76,23 @@ async function shutDownThroughDaemon(paths: DataPaths, { kind, timeoutSeconds }:
   await client(paths, ['pveversion'], daemonTimeoutSeconds * 1000);
   // A guest can neither migrate nor shut down during a backup.
   await client(paths, ['vzdump', '--stop', '1']).catch(report);
-  await leaveHa(paths, kind).catch(report);
+  const hasLeftHa = await leaveHa(paths, kind, haTimeoutMs).catch(report);
+  if (hasLeftHa === false) note('high availability still needs this node; its guests are shut down now');
   const guests = runningVmids(paths);
   if (guests.length > 0) note(`shutting down guests: ${guests.join(' ')}`);
   const timeout = timeoutSeconds === undefined ? [] : ['--timeout', String(timeoutSeconds)];
   await client(paths, ['pvenode', 'stopall', ...timeout]);
+  // The guard can end now that the guests have stopped. Its watchdog would reset the machine while it powers off.
+  if (!hasLeftHa) await leaveHa(paths, kind, guardTimeoutMs);
 }
 
-/** Waits until HA no longer needs this node. Gives up on timeout. */
-async function leaveHa(paths: DataPaths, kind: Shutdown['kind']): Promise<void> {
-  for (const end = Date.now() + haTimeoutMs; Date.now() < end; ) {
+/** Waits until HA no longer needs this node. Returns false on timeout. */
+async function leaveHa(paths: DataPaths, kind: Shutdown['kind'], timeoutMs: number): Promise<boolean> {
+  for (const end = Date.now() + timeoutMs; Date.now() < end; ) {
     const { stdout } = await client(paths, ['pvenode', 'leave-ha', kind, '--output-format', 'json']);
-    if ((JSON.parse(stdout) as { done: number }).done === 1) return;
+    if ((JSON.parse(stdout) as { done: number }).done === 1) return true;
   }
-  note('high availability still needs this node; its guests are shut down now');
+  return false;
 }
 
 async function shutDownDirectly(paths: DataPaths, timeoutSeconds: number): Promise<void> {

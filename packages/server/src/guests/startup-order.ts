@@ -81,6 +81,8 @@ export interface BulkStop {
   /** Shutdown timeout in seconds for guests that do not configure their own. */
   readonly timeout: number;
   readonly forceStop: boolean;
+  /** Guests that HA would start again. They are skipped with a warning. */
+  readonly keptByHa: ReadonlySet<number>;
 }
 
 /** Shuts guests down in reverse startup order. Guests with the same order are shut down concurrently. */
@@ -98,6 +100,15 @@ export async function stopInOrder(
   for (const group of groups.values()) {
     const stop = async ({ vmid, type, down }: OrderedGuest): Promise<void> => {
       const { label } = guestDrivers[type];
+      if (options.keptByHa.has(vmid)) {
+        const command = `${type === 'lxc' ? 'pct' : 'qm'} shutdown ${vmid}`;
+        done++;
+        return task.warn(
+          msg(
+            'guest.keptByHa',
+          )`${label} ${vmid} was not shut down, because HA would start it again. Use '${command}'`,
+        );
+      }
       try {
         const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
         await withLockedGuest(services, { type, vmid }, task, (guest) => guest.shutdown(limits));

@@ -98,6 +98,7 @@ export class Agent {
     const status = this.env.managerStatus()?.value;
     if (ending === undefined)
       return status?.node_request?.[this.env.node]?.maintenance ? 'maintenance' : 'active';
+    if (ending === 'failover') return 'shutdown';
     if (ending === 'daemon' || ending === 'cluster' || policy === 'freeze') return 'restart';
     if (policy === 'migrate') return 'maintenance';
     return policy === 'conditional' && ending === 'reboot' ? 'restart' : 'shutdown';

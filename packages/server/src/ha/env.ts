@@ -204,8 +204,9 @@ export interface AgentEnv extends CommonEnv {
  * - reboot, poweroff: The node shuts down. It waits for the agent's `isDone()` before stopping its other
  *   guests.
  * - cluster: All nodes shut down. The services are frozen, and the node stops them with its other guests.
+ * - failover: The node shuts down and has given up migrating its guests. It stops them for other nodes to start.
  */
-export type Ending = 'daemon' | 'reboot' | 'poweroff' | 'cluster';
+export type Ending = 'daemon' | 'reboot' | 'poweroff' | 'cluster' | 'failover';
 
 export type Work = { readonly id: string; readonly sid: Sid; readonly epoch: number } & (
   | { readonly kind: 'start'; readonly timeout: number }

@@ -6,6 +6,7 @@
 import { quorumLoss } from '../cluster/quorum.ts';
 import { vmidOf } from './configuration.ts';
 import type { Ending, NodeLiveness } from './env.ts';
+import { setShuttingDown } from './kept-running.ts';
 import type { Load } from './placement/load.ts';
 import { ClusterEnv } from './runtime/cluster-env.ts';
 import { HaLoop } from './runtime/loop.ts';
@@ -21,7 +22,7 @@ export interface HighAvailability {
    * Prepares for a host shutdown or reboot. Resolves to true once HA no longer needs this node, or to false
    * after `timeoutMs`. Pass undefined as `ending` if the shutdown was canceled.
    */
-  leave(ending: Exclude<Ending, 'daemon'> | undefined, timeoutMs: number): Promise<boolean>;
+  leave(ending: Exclude<Ending, 'daemon' | 'failover'> | undefined, timeoutMs: number): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -34,18 +35,33 @@ export interface HaSources {
   readonly hasQuorum: () => boolean;
 }
 
-/** Returns the ending that the agent acts on. 'daemon' freezes the services, whatever the shutdown policy. */
-function effectiveEnding(env: ClusterEnv, requested: Ending): Ending {
+/** Time after the start of a shutdown by which the manager has ordered every migration that is possible. */
+const migrationOrderSeconds = 30;
+/** Time limit for all migrations. It is just below the time for which `ryokan shutdown-guests` waits for HA. */
+const migrationLimitSeconds = 14 * 60;
+
+/**
+ * Returns the ending that the agent acts on, `elapsedSeconds` after the start of the shutdown. 'daemon' freezes
+ * the services, whatever the shutdown policy.
+ */
+function effectiveEnding(env: ClusterEnv, requested: Ending, elapsedSeconds: number): Ending {
   if (requested === 'cluster') return requested;
   // A cluster shutdown ends by powering off the machine, which announces the shutdown once more.
   if (env.ending() === 'cluster') return env.runsServices() ? 'daemon' : 'cluster';
+  if (env.configuration().shutdownPolicy !== 'migrate') return requested;
+  if (env.ending() === 'failover') return 'failover';
   const requests = env.managerStatus()?.value.node_request ?? {};
   const takesGuests = ({ name, online }: NodeLiveness) =>
     online && name !== env.node && !requests[name]?.maintenance && env.agentStatus(name)?.mode === 'active';
   // If all other nodes are down or going down, the guests would wait for a migration that never comes.
-  return env.configuration().shutdownPolicy === 'migrate' && !env.nodes().some(takesGuests)
-    ? 'daemon'
-    : requested;
+  if (!env.nodes().some(takesGuests)) return 'daemon';
+  const own = Object.values(env.managerStatus()?.value.service_status ?? {}).filter(
+    ({ node }) => node === env.node,
+  );
+  const isMoving = own.some(({ target }) => target !== undefined);
+  const isWaiting = isMoving || own.some(({ state }) => state === 'started' || state === 'request_start');
+  const limit = isMoving ? migrationLimitSeconds : migrationOrderSeconds;
+  return isWaiting && elapsedSeconds >= limit ? 'failover' : requested;
 }
 
 export function createHighAvailability(services: HaRuntimeServices, sources: HaSources): HighAvailability {
@@ -58,6 +74,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
   });
   const rounds = new HaLoop(env);
   let unwatchStates = () => {};
+  let leavingSince: number | undefined;
   const publishStates = () => {
     const manager = env.managerStatus()?.value;
     const all = [...env.configuration().services.values()];
@@ -67,6 +84,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
     env,
     rounds,
     async open() {
+      setShuttingDown(services.paths, false);
       await concludeWatchdogTest(services);
       env.open();
       rounds.open();
@@ -74,7 +92,10 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       unwatchStates = services.store.watch('ha/', publishStates);
     },
     async leave(ending, timeoutMs) {
-      env.prepareEnd(ending && effectiveEnding(env, ending));
+      const now = env.now();
+      leavingSince = ending && (leavingSince ?? now);
+      env.prepareEnd(ending && effectiveEnding(env, ending, now - (leavingSince ?? now)));
+      setShuttingDown(services.paths, ending !== undefined);
       if (ending === undefined || !env.managerStatus()) return true;
       // Without quorum, HA can neither move a guest nor confirm anything.
       const hasNoQuorum = () => quorumLoss(services.paths) !== undefined;

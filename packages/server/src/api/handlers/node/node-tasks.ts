@@ -13,6 +13,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
+import { guestsKeptRunning } from '../../../ha/kept-running.ts';
 import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
 import { trialSeconds } from '../../../network/host/trial/state.ts';
@@ -46,7 +47,8 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     check: (params, call) => authorizePowerControl(call, vmids(params.vms)),
     run: (params, task) => {
       const { timeout = 180, 'force-stop': forceStop = true } = params;
-      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop }, task);
+      const keptByHa = guestsKeptRunning(services);
+      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop, keptByHa }, task);
     },
   });
   table.onTask(nodeRecoverGuests, {

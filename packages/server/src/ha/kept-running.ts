@@ -1,0 +1,34 @@
+/** Tells worker processes which guests HA would start again if they were shut down without it. */
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { quorumLoss } from '../cluster/quorum.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import type { DataPaths } from '../host/paths.ts';
+import { haPaths, readConfiguration, vmidOf } from './configuration.ts';
+import type { ManagerStatus } from './status.ts';
+
+const shutdownMarker = (paths: DataPaths): string => join(paths.run, 'ha-shutdown');
+
+/** Records whether the node is shutting down. The agent's status shows that only later, and only with quorum. */
+export function setShuttingDown(paths: DataPaths, isShuttingDown: boolean): void {
+  if (isShuttingDown) writeFileSync(shutdownMarker(paths), '');
+  else rmSync(shutdownMarker(paths), { force: true });
+}
+
+export function guestsKeptRunning({
+  store,
+  paths,
+}: {
+  readonly store: ConfigStore;
+  readonly paths: DataPaths;
+}): Set<number> {
+  const text = store.get(haPaths.managerStatus)?.text;
+  if (text === undefined || existsSync(shutdownMarker(paths)) || quorumLoss(paths)) return new Set();
+  const { disarm, service_status } = JSON.parse(text) as ManagerStatus;
+  if (disarm) return new Set();
+  const { services } = readConfiguration({ resources: store.get(haPaths.resources)?.text }, () => undefined);
+  const kept = [...services.values()].filter(
+    ({ sid, state }) => state === 'started' && service_status[sid]?.state !== 'error',
+  );
+  return new Set(kept.map(({ sid }) => vmidOf(sid)));
+}
