@@ -14,7 +14,6 @@ test.each([
     'vmlist/200': 'lxc pve1\n',
     'ha/resources.cfg': 'vm: 100\n\nct: 200\n',
     'ha/rules.cfg': 'node-affinity: web\n\tresources vm:100,ct:200\n\tnodes pve1\n',
-    'replication.cfg': 'local: 100-0\n\ttarget pve1\n\nlocal: 200-0\n\ttarget pve2\n',
     'user.cfg': 'user:ann@pve:1:0:::::\npool:web::100,200::\nacl:1:/vms/100:ann@pve:PVEVMAdmin:\n',
   };
   await store.commit(
@@ -22,7 +21,7 @@ test.each([
     Object.entries(documents).map(([path, text]) => ({ path, text })),
   );
   await removeWithGuests(store, 'pve2', () => forgetMembers(store, ['pve2']));
-  for (const path of ['ha/resources.cfg', 'ha/rules.cfg', 'replication.cfg', 'user.cfg']) {
+  for (const path of ['ha/resources.cfg', 'ha/rules.cfg', 'user.cfg']) {
     expect(store.get(path)?.text.includes('100'), path).toBe(isKept);
     expect(store.get(path)?.text).toContain('200');
   }

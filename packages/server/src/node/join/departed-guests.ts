@@ -4,11 +4,13 @@ import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, usedVmids } from '../../guests/core/guest-store.ts';
 import { purgeResource } from '../../ha/documents.ts';
-import { deleteReplicationJob, replicationJobs } from '../../replication/jobs.ts';
 
 const author = 'leave';
 
-/** Runs `removeNode`, and then removes the settings of the node's guests. Replicas stay on their storages. */
+/**
+ * Runs `removeNode`, and then removes the settings of the node's guests. Replication jobs stay, because their
+ * target nodes end them once they have set the replicas aside.
+ */
 export async function removeWithGuests(
   store: ConfigStore,
   node: string,
@@ -30,6 +32,4 @@ export async function removeWithGuests(
 async function forgetSettings(store: ConfigStore, vmid: number): Promise<void> {
   await purgeResource(store, vmid, author);
   await forgetGuest(store, vmid, author);
-  for (const job of replicationJobs(store))
-    if (job.vmid === vmid) await deleteReplicationJob(store, job.id, author);
 }
