@@ -289,7 +289,10 @@ export class Membership {
     const members = this.requireMembers();
     const { [settings.node]: _self, ...others } = members.nodes;
     const backup = await backUp(this.parts.paths, 'leave');
-    const isMember = Object.keys(others).length > 0 && !force && !(await wasRemoved(this.parts, others));
+    const asksOthers = Object.keys(others).length > 0 && !force;
+    const isMember = asksOthers && !(await wasRemoved(this.parts, others));
+    // The cluster may have recovered the HA guests of a removed node. HA would start them here a second time.
+    const dropsHa = !isMember && (asksOthers || store.removed !== undefined);
     if (isMember) {
       const before = store.removed;
       // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
@@ -302,7 +305,11 @@ export class Membership {
         throw error;
       }
     }
-    await store.leave((path) => isOwn(path, store, settings.node) || recoverable.has(guestOfDocument(path)));
+    await store.leave((path) =>
+      path.startsWith('ha/')
+        ? !dropsHa
+        : isOwn(path, store, settings.node) || recoverable.has(guestOfDocument(path)),
+    );
     await this.discardClusterState();
     return backup;
   }
