@@ -16,7 +16,8 @@ import { faultKinds } from './faults/injector.ts';
 import { Simulation } from './simulation.ts';
 import { actionKinds, chooseStep } from './steps/choose.ts';
 
-const seed = Number(process.env.RYOKAN_SEED ?? Math.floor(Date.now() / 86_400_000));
+/** The short run guards against regressions, so it always takes the same steps. Long runs explore. */
+const seed = Number(process.env.RYOKAN_SEED ?? (process.env.RYOKAN_MODEL_SECONDS ? Date.now() % 1e6 : 20812));
 const seconds = Number(process.env.RYOKAN_MODEL_SECONDS ?? 60);
 /** A run of this length is expected to cover every kind of step and fault. */
 const longRunSeconds = 900;
