@@ -14,6 +14,8 @@ export interface GuestChange {
   readonly uid?: 'new' | 'any';
   /** Volumes that the action deletes if it takes effect. All others must stay on their storage. */
   readonly deletes?: readonly string[];
+  /** A volume that is not listed as unused afterwards belongs to the guest's snapshots, if it has any. */
+  readonly leavesToSnapshots?: boolean;
   /** Detached volumes may be attached again. */
   readonly reattaches?: boolean;
 }

@@ -63,9 +63,11 @@ export class GuestChecker {
     for (const volid of attached)
       if (detached.delete(volid) && !applied?.reattaches)
         problems.push(`the detached volume ${volid} was reused for guest ${vmid}`);
+    const isInSnapshot = (volid: string) =>
+      applied?.leavesToSnapshots && found?.snapshots.size && !Object.values(found.config).includes(volid);
     if (before) {
       for (const [key, volid] of Object.entries(before.volids))
-        if (!attached.includes(volid))
+        if (!attached.includes(volid) && !isInSnapshot(volid))
           detached.set(volid, { type: before.type, content: before.contents[key] as Content });
     }
     for (const volid of applied?.deletes ?? []) detached.delete(volid);

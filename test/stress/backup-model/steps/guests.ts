@@ -122,7 +122,7 @@ export const move: Step = async (simulation) => {
     kind: 'move',
     ...apiCall(simulation, 'POST', path, { ...source, storage, delete: deletes.length }),
     faults: taskFaults,
-    guest: { vmid: guest.vmid, expected: () => guest, deletes },
+    guest: { vmid: guest.vmid, expected: () => guest, deletes, leavesToSnapshots: true },
   });
 };
 
