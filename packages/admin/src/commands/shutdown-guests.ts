@@ -3,6 +3,7 @@
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { endGuard } from '@ryokan/server/cluster/fencing/guard.ts';
 import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
@@ -34,10 +35,15 @@ const report = (error: unknown) => note(messageOf(error));
 
 export async function shutdownGuests(args: string[]): Promise<number> {
   const paths = pathsOf(parseOptions(args, { data: { type: 'string' } }).values.data);
-  if (!runningDaemon(paths) && runningVmids(paths).length === 0) return 0;
-  await shutDownAllGuests(paths, { kind: await detectShutdownKind() });
+  if (runningDaemon(paths) || runningVmids(paths).length > 0)
+    await shutDownAllGuests(paths, { kind: await detectShutdownKind() });
   const left = runningVmids(paths);
   if (left.length > 0) throw new Problem(`these guests did not shut down: ${left.join(' ')}`);
+  // A working daemon has stopped the guard by now. Otherwise its watchdog would reset the machine while it powers off.
+  if (!(await endGuard(paths, 'fenced')))
+    throw new Problem(
+      'the HA guard did not stop, so the watchdog may reset this machine during the shutdown',
+    );
   return 0;
 }
 

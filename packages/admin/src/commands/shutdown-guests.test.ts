@@ -1,0 +1,31 @@
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { guardSocket, isGuardRunning } from '@ryokan/server/cluster/fencing/guard.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { claimPidFile } from '@ryokan/server/host/process/pidfile.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { shutdownGuests } from './shutdown-guests.ts';
+
+test('stops the HA guard, and with it the watchdog, when the daemon is not running', async () => {
+  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-shutdown-')));
+  mkdirSync(paths.run);
+  const requests: string[] = [];
+  const guard = createServer((socket) =>
+    socket.once('data', (request) => {
+      requests.push(String(request));
+      socket.end('ended\n');
+    }),
+  );
+  onTestFinished(() => {
+    guard.close();
+    rmSync(paths.root, { recursive: true });
+  });
+  await new Promise<void>((resolve) => guard.listen(guardSocket(paths), resolve));
+  claimPidFile(join(paths.run, 'guard.pid'), process.pid);
+
+  expect(await shutdownGuests(['--data', paths.root])).toBe(0);
+  expect(requests).toEqual(['end fenced\n']);
+  expect(isGuardRunning(paths)).toBe(false);
+});
