@@ -118,6 +118,7 @@ test('an upgrade interrupts neither the guests nor a running backup', async () =
   const hook = `#!/bin/sh
     [ "$1" = backup-start ] || exit 0
     touch /run/backup-started; until [ -e /run/upgraded ]; do sleep 0.2; done`;
+  await system.shell('mkdir -p /var/lib/ryokan/storage/snippets');
   await system.run(['tee', '/var/lib/ryokan/storage/snippets/hook.sh'], { input: hook });
   await system.shell(`
     chmod 755 /var/lib/ryokan/storage/snippets/hook.sh
@@ -135,7 +136,8 @@ test('an upgrade interrupts neither the guests nor a running backup', async () =
 });
 
 test('restores a file from the backup', async () => {
-  const [backup] = await pvesh<Array<{ volid: string }>>(system, 'get', `${node}/storage/store/content`);
+  const content = `${node}/storage/store/content`;
+  const [backup] = await pvesh<Array<{ volid: string }>>(system, 'get', content, '--vmid', '100');
   const restore = `${node}/storage/store/file-restore`;
   const volume = String(backup?.volid);
   let entry = { filepath: '/', text: '', leaf: false };
