@@ -18,7 +18,7 @@ export async function ha(args: string[]): Promise<number> {
   const { values, positionals } = parseOptions(args, options, true);
   const [command, directory, ...more] = positionals;
   if (command !== 'simulate' || directory === undefined || more.length > 0)
-    throw new Problem("use './ryokan ha simulate DIR'", 2);
+    throw new Problem("use 'ryokan ha simulate DIR'", 2);
   const { timing } = values;
   if (!isTiming(timing)) throw new Problem(`--timing is one of: ${Object.keys(timings).join(', ')}`, 2);
   const path = resolve(directory);

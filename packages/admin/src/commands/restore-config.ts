@@ -28,7 +28,7 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   }
   const daemon = runningDaemon(paths);
   if (daemon) {
-    throw new Problem(`a node runs on ${paths.root} (pid ${daemon.pid}); stop it with './ryokan down' first`);
+    throw new Problem(`a node runs on ${paths.root} (pid ${daemon.pid}); stop it with 'ryokan down' first`);
   }
   const [named] = positionals;
   const chosen = named === undefined ? backups[0]?.path : resolve(named);
@@ -51,7 +51,7 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
       'Changes since that backup are gone: guests made later have their disks, but no configuration.',
     );
   }
-  printLine(`Start the node with './ryokan up --data ${paths.root}'.`);
+  printLine(`Start the node with 'ryokan up --data ${paths.root}'.`);
   return 0;
 }
 

@@ -25,7 +25,7 @@ export async function restoreNode(args: string[]): Promise<number> {
   await restoreNodeCopy(resolve(copy), String(key), root);
   printLine(`restored the node's configuration and keys to ${root}`);
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
-  printLine(`Start the node with './ryokan up --data ${root}', then restore the guests from their backups.`);
+  printLine(`Start the node with 'ryokan up --data ${root}', then restore the guests from their backups.`);
   return 0;
 }
 

@@ -71,13 +71,13 @@ export async function lab(args: string[]): Promise<number> {
 
 function assertLabExists(folder: string): void {
   if (!existsSync(join(folder, markerFile)))
-    throw new Problem(`there is no lab at ${folder}; './ryokan lab up' makes one`);
+    throw new Problem(`there is no lab at ${folder}; 'ryokan lab up' makes one`);
 }
 
 function assertLabCanBeCreated(cluster: LabCluster): void {
   const { folder } = cluster;
   if (existsSync(join(folder, markerFile)))
-    throw new Problem(`there is a lab at ${folder} already; './ryokan lab down' removes it`);
+    throw new Problem(`there is a lab at ${folder} already; 'ryokan lab down' removes it`);
   if (existsSync(folder) && readdirSync(folder).length > 0)
     throw new Problem(`${folder} has other files in it; name an empty or new folder with --data`);
   checkNodeProgram();
@@ -125,7 +125,7 @@ async function status(cluster: LabCluster, format: string): Promise<void> {
 async function cut(node: LabNode): Promise<void> {
   await assertPoweredOn(node);
   await node.setCable('down');
-  printLine(`${node.name} is cut off from the others; './ryokan lab heal ${node.name}' connects it again`);
+  printLine(`${node.name} is cut off from the others; 'ryokan lab heal ${node.name}' connects it again`);
 }
 
 async function heal(node: LabNode): Promise<void> {
@@ -137,7 +137,7 @@ async function heal(node: LabNode): Promise<void> {
 async function kill(node: LabNode): Promise<void> {
   await assertPoweredOn(node);
   await node.cutPower();
-  printLine(`${node.name} has lost its power; './ryokan lab start ${node.name}' starts it again`);
+  printLine(`${node.name} has lost its power; 'ryokan lab start ${node.name}' starts it again`);
 }
 
 async function start(node: LabNode, cluster: LabCluster): Promise<void> {
@@ -154,5 +154,5 @@ async function start(node: LabNode, cluster: LabCluster): Promise<void> {
 
 async function assertPoweredOn(node: LabNode): Promise<void> {
   if ((await node.state()) === 'off')
-    throw new Problem(`${node.name} is off; './ryokan lab start ${node.name}' starts it`);
+    throw new Problem(`${node.name} is off; 'ryokan lab start ${node.name}' starts it`);
 }

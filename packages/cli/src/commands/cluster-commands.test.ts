@@ -125,7 +125,7 @@ it('pvecm status shows a witness as a Qdevice, and qdevice remove deletes it', a
 it('pvecm qdevice setup prints the command to run on the witness machine', async () => {
   daemon.handle = () => ({ body: { data: { hostname: '10.0.0.1', fingerprint: 'AB:CD', token: 'secret' } } });
   const { out } = await run('pvecm qdevice setup');
-  expect(out).toContain('sudo ./ryokan witness 10.0.0.1 --fingerprint AB:CD\n');
+  expect(out).toContain('sudo ryokan witness 10.0.0.1 --fingerprint AB:CD\n');
   expect(out).toContain('secret');
 });
 

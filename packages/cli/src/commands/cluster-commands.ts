@@ -214,7 +214,7 @@ const qdeviceSetup: LocalCommand = {
     const address = singleParam(parsed, 'address');
     const place = address === undefined ? 'any Debian machine that is not a node of the cluster' : address;
     system.out(
-      `Run this with the files of Ryokan on ${printable(place)}:\n\n  sudo ./ryokan witness ${hostname} --fingerprint ${fingerprint}\n\nIt asks for this join token, which is valid for one hour:\n\n  ${token}\n`,
+      `Run this on ${printable(place)} (in a checkout, as ./ryokan):\n\n  sudo ryokan witness ${hostname} --fingerprint ${fingerprint}\n\nIt asks for this join token, which is valid for one hour:\n\n  ${token}\n`,
     );
     return exitCode.ok;
   },

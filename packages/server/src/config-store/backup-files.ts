@@ -83,7 +83,7 @@ export function lostConfigError(paths: DataPaths, problem: AnyText, cause?: unkn
   const advice = newest
     ? msg(
         'config.newestBackup',
-      )`The newest backup is from ${timeText(newest.time)}; './ryokan restore-config --data ${paths.root}' restores it`
+      )`The newest backup is from ${timeText(newest.time)}; 'ryokan restore-config --data ${paths.root}' restores it`
     : msg(
         'config.noBackup',
       )`There is no backup in ${paths.configBackups}. Restore a copy of config.db from elsewhere, or choose another --data folder for a new node`;

@@ -76,11 +76,11 @@ export async function runWitness(paths: DataPaths, target: WitnessTarget | undef
     process.exit(0);
   }
   if (!store.isClustered)
-    throw new RyokanError('state', "this witness belongs to no cluster yet: './ryokan witness ADDRESS'");
+    throw new RyokanError('state', "this witness belongs to no cluster yet: 'ryokan witness ADDRESS'");
   if (membership.removed !== undefined)
     throw new RyokanError(
       'state',
-      `the cluster has removed this witness. Delete ${paths.root}, then './ryokan witness ADDRESS' joins one again`,
+      `the cluster has removed this witness. Delete ${paths.root}, then 'ryokan witness ADDRESS' joins one again`,
     );
   membership.open();
   const stop = () => {

@@ -51,7 +51,7 @@ export const clusterFollow = defineMethod({
   verb: 'POST',
   path: '/cluster/config/follow',
   description:
-    "Makes this node follow a cluster configuration that was restored on another node. Called by that node itself; to restore a configuration, use './ryokan restore-config --cluster'.",
+    "Makes this node follow a cluster configuration that was restored on another node. Called by that node itself; to restore a configuration, use 'ryokan restore-config --cluster'.",
   params: Type.Object({
     node: Node(),
     time: Type.Integer({ description: 'Time of the restore in milliseconds since the epoch.' }),

@@ -326,7 +326,7 @@ function storeError(file: string, error: unknown): RyokanError {
       'failed',
       msg(
         'config.storeDamaged',
-      )`The configuration store '${file}' is damaged. Stop the node and restore a backup with './ryokan restore-config'`,
+      )`The configuration store '${file}' is damaged. Stop the node and restore a backup with 'ryokan restore-config'`,
       options,
     );
   return new RyokanError(

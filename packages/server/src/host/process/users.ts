@@ -21,7 +21,7 @@ export function findUser(name: string): Owner | undefined {
 /** Like `findUser`, but throws if the user is missing. For users that `./ryokan up` creates. */
 export function requireUser(name: string): Owner {
   const user = findUser(name);
-  if (!user) throw new Error(`the system user '${name}' is missing; './ryokan up' makes it`);
+  if (!user) throw new Error(`the system user '${name}' is missing; 'ryokan up' makes it`);
   return user;
 }
 

@@ -5,7 +5,7 @@ export const config = {
     'ディスクに空き容量がないため、設定ストア「{0}」に書き込めません。不要なファイルを削除してください。',
   'config.nulCharacter': 'NUL 文字を含むテキストは保存できません。',
   'config.storeDamaged':
-    '設定ストア「{0}」が破損しています。ノードを停止し、./ryokan restore-config でバックアップをリストアしてください。',
+    '設定ストア「{0}」が破損しています。ノードを停止し、ryokan restore-config でバックアップをリストアしてください。',
   'config.storeLocked': '設定ストア「{0}」は別のプロセスがロックしています。',
   'config.storeFailed': '設定ストア「{0}」でエラーが発生しました: {1}',
   'config.newerFormat':
@@ -38,7 +38,7 @@ export const config = {
   'config.databaseLocked': 'データベース「{0}」は別のプロセスがロックしています',
   'config.databaseNotOpened': 'データベース「{0}」を開けません: {1}',
   'config.newestBackup':
-    '最新のバックアップは {0} のものです。./ryokan restore-config --data {1} で復元できます。',
+    '最新のバックアップは {0} のものです。ryokan restore-config --data {1} で復元できます。',
   'config.noBackup':
     '{0} にバックアップがありません。別の場所にある config.db のコピーを復元するか、新しいノードには別の --data フォルダを指定してください。',
   'config.lost': '{0}。上書きを防ぐため、ノードは起動しません。{1}',
