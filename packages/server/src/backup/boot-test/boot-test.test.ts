@@ -7,7 +7,7 @@ import type { DaemonServices } from '../../api/daemon-services.ts';
 import { type Call, HandlerTable } from '../../api/handler-table.ts';
 import { backupJobHandlers } from '../../api/handlers/backup/backup-jobs.ts';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
-import { registerGuest } from '../../guests/core/guest-store.ts';
+import { guestOwner, registerGuest } from '../../guests/core/guest-store.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { backupState, updateBackupState } from '../guest-state.ts';
 import { withBackup } from '../restore/source.ts';
@@ -85,4 +85,19 @@ test("shows a limited user only the screenshot of the guest's own boot test", as
   expect(await get(false)).toEqual({});
   await record(60, 120);
   expect(await get(false)).toEqual({});
+});
+
+test('a failed boot test keeps its VMID while it has undo steps for it', async () => {
+  const claimed: number[] = [];
+  const undo: TaskContext['undo'] = (name, args) => {
+    if (name === 'guest.remove-claim') claimed.push(Number(args?.vmid));
+  };
+  const markers = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { volume, vmid: 100, storage: undefined, timeout: 1, ...markers };
+  await expect(
+    withBackup(bed.services.storage, volume, (source) =>
+      bootTest(bed.services, { ...options, source }, { ...task, undo }),
+    ),
+  ).rejects.toThrow();
+  expect(claimed.map((vmid) => guestOwner(bed.services.store, vmid)?.type)).toEqual(['lxc']);
 });

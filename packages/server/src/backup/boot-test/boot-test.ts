@@ -74,7 +74,10 @@ async function testGuest(
       await commitTemporaryGuest(services, strategy, vmid, restored, task);
       return bootTester.boot(services, guest, options, task);
     }),
-  ).finally(() => dropGuest(services, vmid, task));
+  );
+  // After a failure, the undo steps remove the guest instead. They free the VMID last, so that none of them can
+  // act on a later guest.
+  await dropGuest(services, vmid, task);
   task.keep();
   return seconds;
 }

@@ -2,7 +2,7 @@
 
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { guestOwner, lockOf, salvageGuest } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { assertUnused } from '../../guests/core/undo-volume.ts';
@@ -23,8 +23,15 @@ export async function commitTemporaryGuest(
   restored: RestoredGuest,
   task: TaskContext,
 ): Promise<void> {
-  await commitRestore(services, strategy, vmid, restored, {}, task);
-  task.undo(dropGuestUndo, { vmid });
+  try {
+    await commitRestore(services, strategy, vmid, restored, {}, task);
+  } finally {
+    // Once the config is stored, the undo steps of the creation would keep the guest.
+    if (lockOf(services, vmid) !== 'create') {
+      task.keep();
+      task.undo(dropGuestUndo, { vmid });
+    }
+  }
 }
 
 /** Stops the guest and removes it with its disks. Does nothing if it no longer exists. */
