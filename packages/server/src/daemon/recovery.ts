@@ -6,13 +6,17 @@ import type { DaemonServices } from '../api/daemon-services.ts';
 import { sweepClaims } from '../guests/core/guest-store.ts';
 import { sweepLeftovers, sweepStorage } from '../storage/leftovers.ts';
 import { stagedFileUndo } from '../storage/uploads/undos.ts';
-import type { UndoCluster } from '../tasks/undo.ts';
 import type { Core } from './composition.ts';
 
 /** Releases the VMIDs that interrupted tasks had claimed. Call this after the task manager has opened. */
-export async function releaseUnusedClaims(services: DaemonServices, cluster: UndoCluster): Promise<void> {
+export async function releaseUnusedClaims(
+  services: DaemonServices,
+  { db, undos: { cluster } }: Core,
+): Promise<void> {
   const { store, settings, tasks, log } = services;
-  const sweep = sweepClaims(store, settings.node, tasks, async () => {
+  const hasUndo = (vmid: number) =>
+    db.undosNamed('guest.remove-claim').some((args) => Number(args.vmid) === vmid);
+  const sweep = sweepClaims(store, settings.node, tasks, hasUndo, async () => {
     await tasks.undosSettled();
     while (
       !(await cluster.catchUp().then(

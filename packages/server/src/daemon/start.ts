@@ -112,7 +112,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     ),
     // Rolls back interrupted tasks. The later steps then see which VMIDs, guests and files are still in use.
     fromComponent('tasks', services.tasks),
-    { name: 'VMID claims', start: () => releaseUnusedClaims(services, core.undos.cluster) },
+    { name: 'VMID claims', start: () => releaseUnusedClaims(services, core) },
     fromComponent('live state', daemon.live),
     bestEffort(
       'network trial',

@@ -321,12 +321,14 @@ export function assertLocalGuestUnlocked(
 /**
  * Releases VMIDs that were claimed but never got a task, because the daemon was killed in between. `tasks`
  * lists the creations that are still running. Only claims that exist at the time of the call, and are
- * unchanged once `waitUntilCurrent` has resolved, are released.
+ * unchanged once `waitUntilCurrent` has resolved, are released. `hasUndo` finds the claims of tasks that are
+ * listed under another VMID: clones and boot tests.
  */
 export async function sweepClaims(
   store: ConfigStore,
   node: string,
   tasks: { list(filter: { source: 'active'; vmid: number }): { total: number } },
+  hasUndo: (vmid: number) => boolean,
   waitUntilCurrent: () => Promise<void> = async () => {},
 ): Promise<void> {
   const untouched = ['create', 'clone'].map((lock) => serializeConfigFile(newConfigFile({ lock })));
@@ -341,6 +343,7 @@ export async function sweepClaims(
       vmid === undefined ||
       type === undefined ||
       store.get(doc.path)?.revision !== doc.revision ||
+      hasUndo(vmid) ||
       tasks.list({ source: 'active', vmid }).total > 0
     )
       continue;
