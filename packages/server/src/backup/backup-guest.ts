@@ -23,6 +23,7 @@ import { notesFrom } from './notes.ts';
 import type { BackupSettings } from './options.ts';
 import type { GuestResult } from './report.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
+import { BackupOwners } from './retention/backup-owner.ts';
 import { markedBackups, pruneBackups } from './retention/prune.ts';
 import type { BackupGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
@@ -47,7 +48,7 @@ export async function backupGuest(
   const facts = { type, vmid, name };
   log.log(msg('backup.guestStarts')`Starting Backup of ${label} ${vmid} (${type})`);
   log.log(msg('backup.guestName')`${label} Name: ${name}`);
-  await assertBelowRetentionLimit(services, guest, settings);
+  await assertBelowRetentionLimit(services, guest, settings, task.signal);
   if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
   await hook('backup-start', facts);
   let volid: string;
@@ -142,16 +143,21 @@ async function restart(
  * pruning.
  */
 async function assertBelowRetentionLimit(
-  { storage }: GuestServices,
+  { storage, store }: GuestServices,
   { type, vmid }: BackupGuest,
   settings: BackupSettings,
+  signal: AbortSignal,
 ): Promise<void> {
   const { retention, remove } = settings;
   if (remove || keepsAll(retention)) return;
   const { 'keep-all': _all, ...counts } = retention;
   const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
   const present = await markedBackups(storage, settings.storage, {}, { type, vmid });
-  if (present.filter(({ mark }) => mark === 'keep').length < maxBackups) return;
+  const owners = new BackupOwners({ storage, store }, signal);
+  let count = 0;
+  for (const { volid, ctime, mark } of present)
+    if (mark === 'keep' && !(await owners.isOfEarlierGuest({ volid, vmid, ctime }))) count++;
+  if (count < maxBackups) return;
   throw new RyokanError(
     'state',
     msg(
