@@ -4,7 +4,6 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
-import { hasSetAsideName } from './deletion/set-aside-records.ts';
 
 /** The part of a caller that these checks need. */
 export type VolumeCaller = Pick<Caller, 'can' | 'authorize'>;
@@ -66,12 +65,6 @@ export const noVolumeAccess = (storage: string): RyokanError =>
     'forbidden',
     msg('storage.noVolumeAccess')`Permission check failed (/storage/${storage}, no access to this volume)`,
   );
-
-/** Only a storage administrator may attach or copy a volume that was renamed when it was set aside. */
-export function authorizeSetAsideUse(caller: VolumeCaller, volid: string): void {
-  if (hasSetAsideName(volid))
-    caller.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.Allocate']);
-}
 
 /**
  * Checks permission to remove a volume or change its attributes. Storage administrators may change any

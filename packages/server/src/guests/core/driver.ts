@@ -207,6 +207,7 @@ export interface CloneOperations {
 export interface PermissionRules {
   /** Requires VM.Allocate and, for each option, the privilege needed to change it. */
   authorizeCreate(
+    services: GuestServices,
     caller: Caller,
     guest: { readonly vmid: number; readonly pool?: string | undefined },
     change: ConfigChange,

@@ -2,8 +2,10 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
+import { hasSetAsideName, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { forbiddenTags, tagRules } from './config/tag-rules.ts';
 import type { GuestServices } from './guest-services.ts';
 
@@ -62,4 +64,21 @@ export function authorizeSkiplock(caller: Caller, skiplock: boolean | undefined)
 export function authorizeAllocateSpace(caller: Caller, ...storages: readonly (string | undefined)[]): void {
   for (const storage of storages)
     if (storage !== undefined) caller.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+}
+
+/**
+ * Only a storage administrator may attach or copy a volume that is set aside. `attached` lists the volumes that
+ * the guest already has: one that kept its name also keeps its record when an administrator attaches it.
+ */
+export function authorizeSetAsideUse(
+  { store, settings, storage }: GuestServices,
+  caller: Caller,
+  volid: string,
+  attached: readonly string[] = [],
+): void {
+  const { storage: id, name } = parseVolumeId(volid);
+  const config = storage.configs().find((candidate) => candidate.storage === id);
+  const record = config && new SetAsideRecords(store, settings.node, config).find(name);
+  if (hasSetAsideName(volid) || (record && !attached.includes(volid)))
+    caller.authorize(`/storage/${id}`, ['Datastore.Allocate']);
 }

@@ -12,7 +12,7 @@ import { run } from '../../host/process/exec.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
 import { guestDrivers } from '../drivers.ts';
 import type { GuestServices } from './guest-services.ts';
-import { registerGuest } from './guest-store.ts';
+import { registerGuest, updateGuestConfigFile } from './guest-store.ts';
 import { volumesOfGuest } from './owned-volumes.ts';
 import { setAsideVolume } from './set-aside.ts';
 
@@ -78,5 +78,28 @@ describe('the deletion rule', () => {
 
   test('does not let retention remove a disk', async () => {
     await expect(services.storage.remove(await allocate('plain'), 'retention')).rejects.toThrow(/was kept/);
+  });
+});
+
+describe.each([
+  ['qemu', 100, 'scsi0', ''],
+  ['lxc', 101, 'mp0', ',mp=/data'],
+] as const)('a volume that was set aside under its ordinary name (%s)', (type, vmid, key, options) => {
+  test('needs Datastore.Allocate to be attached, but not once it is attached', async () => {
+    await registerGuest(services.store, 'lxc', 'here', 101, '', 'test');
+    const volid = await services.storage.allocate('plain', { vmid, format: 'raw', size: 1024 ** 2 });
+    const authorize = (_path: string, privileges: readonly string[]) => {
+      if (privileges.includes('Datastore.Allocate')) throw new Error('needs Datastore.Allocate');
+    };
+    const caller = { isRoot: false, can: () => true, authorize } as never;
+    const set = { [key]: `${volid}${options}` };
+    const change = { set, delete: [], revert: [], force: false };
+    const attach = () =>
+      guestDrivers[type].permissions.authorizeChange(services as GuestServices, caller, vmid, change);
+    expect(attach).not.toThrow();
+    await setAsideVolume(services, volid, { reason });
+    expect(attach).toThrow('needs Datastore.Allocate');
+    await updateGuestConfigFile(services, vmid, 'test', (file) => ({ ...file, properties: set }));
+    expect(attach).not.toThrow();
   });
 });

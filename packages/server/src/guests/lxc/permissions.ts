@@ -8,13 +8,17 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
-import { authorizeSetAsideUse } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
-import { authorizeOnGuest, authorizeTagChange, type GuestAclPaths } from '../core/permissions.ts';
-import { isVolumeKey } from './config-change.ts';
+import {
+  authorizeOnGuest,
+  authorizeSetAsideUse,
+  authorizeTagChange,
+  type GuestAclPaths,
+} from '../core/permissions.ts';
+import { isVolumeKey, volumeOf } from './config-change.ts';
 import { isUnprivileged } from './ids.ts';
 import { parseNetDevice } from './net-device.ts';
 import { newVolumeRequest, parseVolume, volumeKind } from './volumes/volume-value.ts';
@@ -46,6 +50,7 @@ function privilegeFor(key: string): Privilege | 'root' {
  * change it.
  */
 export function authorizeLxcCreate(
+  services: GuestServices,
   caller: Caller,
   params: { readonly vmid: number; readonly pool?: string | undefined },
   change: ConfigChange,
@@ -57,7 +62,7 @@ export function authorizeLxcCreate(
   };
   authorizeOnGuest(caller, guest, ['VM.Allocate']);
   if (change.set.unprivileged === '0') caller.authorize('/', ['Sys.Modify']);
-  authorizeOptions(caller, guest, change, {}, true);
+  authorizeOptions(services, caller, guest, change, {}, true);
 }
 
 /**
@@ -72,13 +77,21 @@ export function authorizeLxcChange(
 ): void {
   if (caller.isRoot) return;
   const { properties } = salvageGuest(services.store, 'lxc', services.settings.node, vmid).file;
-  authorizeOptions(caller, { path: `/vms/${vmid}` }, change, properties, isUnprivileged(properties));
+  authorizeOptions(
+    services,
+    caller,
+    { path: `/vms/${vmid}` },
+    change,
+    properties,
+    isUnprivileged(properties),
+  );
   const { tags } = change.set;
   if (tags !== undefined || change.delete.includes('tags'))
     authorizeTagChange(services, caller, properties.tags, tags);
 }
 
 function authorizeOptions(
+  services: GuestServices,
   caller: Caller,
   guest: GuestAclPaths,
   change: ConfigChange,
@@ -86,13 +99,16 @@ function authorizeOptions(
   unprivileged: boolean,
 ): void {
   if (caller.isRoot) return;
+  const attached = Object.entries(present).flatMap(([key, text]) =>
+    isVolumeKey(key) ? (volumeOf(key, text) ?? []) : [],
+  );
   for (const key of [...change.delete, ...change.revert]) authorizeKey(caller, guest, key);
   for (const [key, text] of Object.entries(change.set)) {
     authorizeKey(caller, guest, key);
     if (isVolumeKey(key)) {
-      authorizeVolume(caller, key, text);
+      authorizeVolume(services, caller, key, text, attached);
       const before = present[key];
-      if (before !== undefined) authorizeVolume(caller, key, before);
+      if (before !== undefined) authorizeVolume(services, caller, key, before, attached);
     } else if (key === 'features') authorizeFeatures(text, unprivileged);
     else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(caller, key, text);
   }
@@ -105,7 +121,13 @@ function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string): void {
   authorizeOnGuest(caller, guest, [privilege]);
 }
 
-function authorizeVolume(caller: Caller, key: string, text: string): void {
+function authorizeVolume(
+  services: GuestServices,
+  caller: Caller,
+  key: string,
+  text: string,
+  attached: readonly string[],
+): void {
   const value = parseVolume(key, text);
   if (volumeKind(value) !== 'volume') {
     throw new RyokanError(
@@ -115,10 +137,10 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
   }
   const request = newVolumeRequest(value);
   if (request) return caller.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
-  authorizeSetAsideUse(caller, value.volume);
   const storage = value.volume.slice(0, value.volume.indexOf(':'));
-  if (storage !== '')
-    caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  if (storage === '') return;
+  caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  if (value.volume.includes(':')) authorizeSetAsideUse(services, caller, value.volume, attached);
 }
 
 /**

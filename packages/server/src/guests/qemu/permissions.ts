@@ -17,20 +17,21 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
-import { authorizeSetAsideUse, authorizeVolumeRead } from '../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
 import {
   authorizeOnGuest,
+  authorizeSetAsideUse,
   authorizeSkiplock,
   authorizeTagChange,
   type GuestAclPaths,
 } from '../core/permissions.ts';
 import { newCloudInitStorage } from './cloud-init/drive.ts';
 import { customVolumes } from './cloud-init/snippets.ts';
-import { isVolumeKey } from './config-change.ts';
+import { isVolumeKey, volumeOf } from './config-change.ts';
 import {
   isCdrom,
   isCloudInit,
@@ -122,6 +123,7 @@ function isCloudInitValue(key: string, text: string | undefined): boolean {
  * it.
  */
 export function authorizeVmCreate(
+  services: GuestServices,
   caller: Caller,
   params: { vmid: number; pool?: string | undefined },
   change: ConfigChange,
@@ -132,7 +134,7 @@ export function authorizeVmCreate(
     pool: pool === undefined ? undefined : `/pool/${pool}`,
   };
   authorizeOnGuest(caller, guest, ['VM.Allocate']);
-  authorizeOptions(caller, guest, change, {});
+  authorizeOptions(services, caller, guest, change, {});
 }
 
 /**
@@ -147,31 +149,35 @@ export function authorizeVmConfigChange(
 ): void {
   if (caller.isRoot) return;
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  authorizeOptions(caller, { path: `/vms/${vmid}` }, change, properties);
+  authorizeOptions(services, caller, { path: `/vms/${vmid}` }, change, properties);
   const { tags } = change.set;
   if (tags !== undefined || change.delete.includes('tags'))
     authorizeTagChange(services, caller, properties.tags, tags);
 }
 
 function authorizeOptions(
+  services: GuestServices,
   caller: Caller,
   guest: GuestAclPaths,
   change: ConfigChange,
   present: Readonly<Record<string, string>>,
 ): void {
   if (caller.isRoot) return;
+  const attached = Object.entries(present).flatMap(([key, text]) =>
+    isVolumeKey(key) ? (volumeOf(key, text) ?? []) : [],
+  );
   // Check the current value as well, because both replacing and deleting a key remove that value.
   for (const key of [...change.delete, ...change.revert]) authorizeKey(caller, guest, key, present[key]);
   for (const [key, text] of Object.entries(change.set)) {
     if (present[key] !== undefined) authorizeKey(caller, guest, key, present[key]);
     authorizeKey(caller, guest, key, text);
     if (isMappable(key)) authorizeMapping(caller, key, text);
-    if (isVolumeKey(key)) authorizeVolume(caller, key, text);
+    if (isVolumeKey(key)) authorizeVolume(services, caller, key, text, attached);
     else if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
     else if (key === 'vmstatestorage') caller.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
     // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
     else if (key === 'cicustom')
-      for (const [, volid] of customVolumes(text)) authorizeSourceVolume(caller, volid);
+      for (const [, volid] of customVolumes(text)) authorizeSourceVolume(services, caller, volid);
   }
 }
 
@@ -189,7 +195,13 @@ function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string, text: s
   if (nodeAffectingKeys.has(key)) caller.authorize('/', ['Sys.Modify']);
 }
 
-function authorizeVolume(caller: Caller, key: string, text: string): void {
+function authorizeVolume(
+  services: GuestServices,
+  caller: Caller,
+  key: string,
+  text: string,
+  attached: readonly string[],
+): void {
   const drive = parseDrive(key, text);
   const source = drive['import-from'];
   if (drive.file.startsWith('/') || source?.startsWith('/')) {
@@ -198,7 +210,7 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
       msg('access.rootHostPath')`only root can use a path of the node as '${key}'`,
     );
   }
-  if (source !== undefined) authorizeSourceVolume(caller, source);
+  if (source !== undefined) authorizeSourceVolume(services, caller, source);
   // `cdrom` refers to the host's physical drive.
   if (drive.file === 'cdrom') caller.authorize('/', ['Sys.Console']);
   const cloudInit = newCloudInitStorage(drive);
@@ -208,16 +220,16 @@ function authorizeVolume(caller: Caller, key: string, text: string): void {
   if (!refersToVolume(drive)) return;
   const { storage, name } = parseVolumeId(drive.file);
   caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
-  authorizeSetAsideUse(caller, drive.file);
+  authorizeSetAsideUse(services, caller, drive.file, attached);
   // A LUN is not owned by any guest and could contain anything, including the volume group of another
   // storage.
   if (tryParseVolumeName(name)?.kind === 'lun') authorizeVolumeRead(caller, { storage, content: 'images' });
 }
 
 /** Requires read access to a source volume, because a copy exposes all of its contents. */
-function authorizeSourceVolume(caller: Caller, volid: string): void {
+function authorizeSourceVolume(services: GuestServices, caller: Caller, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
-  authorizeSetAsideUse(caller, volid);
+  authorizeSetAsideUse(services, caller, tryParseArchiveMember(volid)?.archive ?? volid);
   const volume = parseVolumeName(name);
   const content = volume.kind === 'image' ? 'images' : volume.content;
   authorizeVolumeRead(caller, {

@@ -56,7 +56,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
         throw new ParameterError({
           force: msg('lxc.forceWithoutRestore')`only a backup can replace a container`,
         });
-      authorizeLxcCreate(call, params, change);
+      authorizeLxcCreate(services, call, params, change);
       authorizeTagChange(services, call, undefined, change.set.tags);
       for (const storageId of storagesOf(change, storage)) {
         call.authorize(`/storage/${storageId}`, ['Datastore.AllocateSpace']);

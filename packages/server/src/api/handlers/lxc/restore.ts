@@ -30,7 +30,7 @@ export function checkContainerRestore(
   call: Call,
 ): Promise<UndoRecord[]> {
   const change = overridesOf(params);
-  if (Object.keys(change.set).length > 0) authorizeLxcCreate(call, params, change);
+  if (Object.keys(change.set).length > 0) authorizeLxcCreate(services, call, params, change);
   authorizeTagChange(services, call, undefined, change.set.tags);
   const { vmid, ostemplate: archive, storage, pool, force } = params;
   return checkRestore(services, 'lxc', { vmid, archive, storage, pool, force, changes: change.set }, call);

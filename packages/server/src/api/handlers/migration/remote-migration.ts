@@ -140,7 +140,7 @@ function tunnelPermissionsOf(
       // Exclude generated metadata. Users do not set these keys, so they require no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
-      driver.permissions.authorizeCreate(call, { vmid }, change);
+      driver.permissions.authorizeCreate(services, call, { vmid }, change);
     },
     ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),
   };

@@ -54,7 +54,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       const { archive } = params;
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       if (archive !== undefined) return checkVmRestore(services, { ...params, archive }, change, call);
-      authorizeVmCreate(call, params, change);
+      authorizeVmCreate(services, call, params, change);
       authorizeTagChange(services, call, undefined, change.set.tags);
       authorizePoolUse(services, call, params.pool);
       authorizeAllocateSpace(call, params.storage, params['import-working-storage']);

@@ -73,6 +73,6 @@ function authorizeRestoreOverrides(
       [disk]: msg('backup.noOtherDisk')`disks come from the backup; add others afterwards`,
     });
   if (Object.keys(change.set).length === 0) return;
-  authorizeVmCreate(call, params, change);
+  authorizeVmCreate(services, call, params, change);
   authorizeTagChange(services, call, undefined, change.set.tags);
 }
