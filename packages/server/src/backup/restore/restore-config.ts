@@ -4,7 +4,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
-import { withUidOf } from '../../guests/core/identity.ts';
+import { withIdentityOf } from '../../guests/core/identity.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { strategyFor } from '../strategies.ts';
@@ -34,7 +34,8 @@ export async function restoreConfig(
     Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
   await updateGuestConfigFile(services, vmid, task.user, (file) => ({
     ...file,
-    properties: withUidOf(
+    properties: withIdentityOf(
+      services.store,
       file.properties,
       withIdmapOf(file.properties, { ...only(backup, false), ...only(file.properties, true) }),
     ),

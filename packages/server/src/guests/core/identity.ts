@@ -75,6 +75,24 @@ export function withNewIdentity(store: ConfigStore, properties: ConfigProperties
   return assignUid(store, withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) }));
 }
 
+/**
+ * Returns the config from a backup for a guest that keeps its disks, and therefore its identity. The fingerprint
+ * of another guest is not taken over, because that guest's backups without a uid would then be pruned.
+ */
+export function withIdentityOf(
+  store: ConfigStore,
+  current: ConfigProperties,
+  backup: ConfigProperties,
+): ConfigProperties {
+  const properties = withUidOf(current, backup);
+  if (isSameGuest(identityOf(current), identityOf(backup))) return properties;
+  const ctime = memberOf(current.meta, 'ctime');
+  if (ctime !== memberOf(backup.meta, 'ctime')) return withMeta(properties, { ctime });
+  // Older nodes may reject `meta` in a config that has none.
+  if (ctime === undefined && !supportsUids(store)) return properties;
+  return withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) });
+}
+
 /** Adds a uid to the config of an existing guest that has none. Its fingerprint stays the same. */
 export const withUid = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
   uidOf(properties) === undefined ? assignUid(store, properties) : properties;
