@@ -107,6 +107,14 @@ export async function archiveContainer(
 ): Promise<void> {
   const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
   const { included, excluded } = volumesInBackup(properties);
+  if (!included.some(({ key }) => key === 'rootfs')) {
+    const problem = msg(
+      'backup.rootNotVolume',
+    )`CT ${vmid}: the root file system is not backed up, because it is not a storage volume. Back up its files on the node`;
+    // An empty backup must not take the place of a complete one in the retention.
+    if (included.length === 0) throw new RyokanError('unsupported', problem);
+    task.warn(problem);
+  }
   for (const { key, value } of included)
     task.log(msg('backup.mountIncluded')`including mount point ${key} ('${value.mp ?? '/'}') in backup`);
   for (const { key, value } of excluded)

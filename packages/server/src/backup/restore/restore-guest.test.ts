@@ -4,9 +4,13 @@ import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
+import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { backupGuest } from '../backup-guest.ts';
+import { archiveContainer } from '../container/archive-container.ts';
 import { backupState, liveRestoreArchives, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { restoreConfig } from './restore-config.ts';
@@ -62,11 +66,11 @@ test('restores into a VMID that is reserved for it', async () => {
 
 test('keeps the parent snapshot and the ID map of the disks when it restores a config', async () => {
   await register(
-    'parent: one\nlxc.idmap: u 0 200000 65536\nlxc.idmap: g 0 200000 65536\n\n[one]\nsnaptime: 1\n',
+    'hostname: saved\nparent: one\nlxc.idmap: u 0 200000 65536\nlxc.idmap: g 0 200000 65536\n\n[one]\nsnaptime: 1\n',
   );
   const before = properties();
   await restoreOnlyConfig();
-  expect(properties()).toEqual({ ...before, hostname: 'saved' });
+  expect(properties()).toEqual(before);
 });
 
 test('does not let a later disk with the name of a replaced disk expire', async () => {
@@ -89,4 +93,44 @@ test('keeps the backup of an unfinished live restore as long as a forced restore
   const restored = { config: newConfigFile({}), backedUp: {}, readFirewall: async () => undefined };
   await commitRestore(bed.services, backupStrategies.qemu, 100, restored, {}, task);
   expect(liveRestoreArchives(store)).toEqual([archive]);
+});
+
+test.each(['', 'meta: uid=new\n', 'meta: ctime=5,uid=new\n'])(
+  'does not adopt the backups of an earlier guest when it restores their config into a guest with %j',
+  async (meta) => {
+    await register(`hostname: new\n${meta}`);
+    await restoreOnlyConfig();
+    expect(properties().hostname).toBe('saved');
+    expect(isSameGuest(identityOf(properties()), identityOf({ hostname: 'saved' }))).toBe(false);
+  },
+);
+
+test.each([
+  ['counts the backups of the guest', 'saved', 'max backup limit'],
+  ['ignores the backups of an earlier guest', 'new', 'started'],
+])('the backup limit with remove=0 %s', async (_title, hostname, outcome) => {
+  await register(`hostname: ${hostname}\n`);
+  const settings = { storage: 'local', remove: false, retention: { 'keep-last': 1 } };
+  const hook = () => Promise.reject(new Error('started'));
+  await expect(
+    backupGuest(bed.services, { type: 'lxc', vmid: 100 }, settings as never, hook, task),
+  ).rejects.toThrow(outcome);
+});
+
+test.each([false, true])(
+  'refuses to unpack into a root file system that is a directory of the node (restore: %s)',
+  async (restores) => {
+    await register('lock: create\n');
+    const change = { set: { rootfs: '/nonexistent/root' }, delete: [], revert: [], force: false };
+    await expect(
+      provisionContainer(bed.services, 100, { change, archive, restores }, { ...task, warn() {}, undo() {} }),
+    ).rejects.toThrow('must be a storage volume');
+  },
+);
+
+test('does not write an empty backup of a container whose root is a directory of the node', async () => {
+  await register('rootfs: /nonexistent/root\n');
+  await expect(archiveContainer(bed.services, 100, {} as never, {} as never, task)).rejects.toThrow(
+    'root file system is not backed up',
+  );
 });

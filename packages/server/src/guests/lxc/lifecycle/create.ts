@@ -24,7 +24,7 @@ import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
 import { withMounted } from '../volumes/task-mount.ts';
-import { formatVolume, newVolumeRequest, parseVolume } from '../volumes/volume-value.ts';
+import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { runContainerSetup } from './run-setup.ts';
 
@@ -69,6 +69,16 @@ export async function provisionContainer(
   context: ChangeContext,
 ): Promise<Record<string, string>> {
   const values = withDefaults(services, options);
+  // Only storage volumes are mounted for unpacking, because an undo could not revert writes to anything else.
+  const root = parseVolume('rootfs', values.rootfs ?? '');
+  if (volumeKind(root) !== 'volume')
+    throw new RyokanError(
+      'parameter',
+      msg(
+        'lxc.rootNotVolume',
+      )`rootfs: files are not unpacked into '${root.volume}', because the root file system of a new or restored container must be a storage volume. Specify --rootfs STORAGE:SIZE`,
+      { context: { key: 'rootfs' } },
+    );
   if (values.hookscript !== undefined && !options.restores) await approveScript(services, values.hookscript);
   const ids = idRanges(requireLxcConfig(withoutVolumes(values), vmid));
   if (ids.length === 0) {
