@@ -21,6 +21,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-server.ts';
+import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
@@ -145,10 +146,7 @@ async function makeDisk(
   const storage = wanted ?? (disk.storage || 'local');
   services.storage.assertContentAllowed(storage, 'images');
   const { capabilities } = await services.storage.driver(storage);
-  const known = capabilities.imageFormats.find(
-    (candidate) => candidate === (layOver ? 'qcow2' : disk.format),
-  );
-  if (layOver && known === undefined)
+  if (layOver && !capabilities.imageFormats.includes('qcow2'))
     throw new RyokanError(
       'unsupported',
       msg(
@@ -156,7 +154,7 @@ async function makeDisk(
       )`Storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
     );
   const format: VolumeFormat =
-    disk.key === 'tpmstate0' ? 'raw' : (known ?? capabilities.imageFormats[0] ?? 'raw');
+    disk.key === 'tpmstate0' ? 'raw' : layOver ? 'qcow2' : preferredFormat(capabilities, disk.format);
   const volid = await services.storage.allocate(storage, {
     vmid,
     format,

@@ -8,6 +8,7 @@ import { qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageDriver } from '../../../storage/driver.ts';
+import { preferredFormat } from '../../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
@@ -84,9 +85,8 @@ export async function createCloudInitDrive(
   }
 }
 
-/** Prefers qcow2 if the storage supports it, so that VM snapshots include the image. */
+/** Prefers qcow2 unless the storage snapshots only raw images, so that VM snapshots include the image. */
 function formatFor({ capabilities }: StorageDriver, drive: DriveValue): ImageFormat {
   if (drive.format !== undefined) return drive.format as ImageFormat;
-  const formats = capabilities.imageFormats as readonly ImageFormat[];
-  return formats.includes('qcow2') ? 'qcow2' : (formats[0] ?? 'raw');
+  return preferredFormat(capabilities, 'qcow2') as ImageFormat;
 }
