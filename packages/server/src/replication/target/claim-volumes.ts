@@ -11,7 +11,14 @@ import { setAsideVolume } from '../../guests/core/set-aside.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isFirstRun, replicationState } from '../jobs.ts';
 import type { ReplicaOffer } from '../protocol.ts';
-import { assertNotInUse, isOwnReplica, modifiedVolumes, orphanReason, setReplicaAside } from './ownership.ts';
+import {
+  assertNotInUse,
+  failoverReason,
+  isOwnReplica,
+  modifiedVolumes,
+  orphanReason,
+  setReplicaAside,
+} from './ownership.ts';
 import {
   localReplicaJobs,
   mergeIncrement,
@@ -41,16 +48,12 @@ export async function claimVolumes(
     if (record)
       await setAside(
         volid,
-        msg('replication.asideName')`Older copy whose name replication job '${job}' needed`,
+        offer.hadGuest
+          ? record.reason
+          : msg('replication.asideName')`Older copy whose name replication job '${job}' needed`,
       );
     else if (known?.volumes.includes(volid)) continue;
-    else if (offer.hadGuest)
-      await setAside(
-        volid,
-        msg(
-          'replication.asideFailover',
-        )`Disk of guest ${offer.vmid} from before it moved to another node. It may contain writes that the guest lost in a failover`,
-      );
+    else if (offer.hadGuest) await setAside(volid, failoverReason(offer.vmid));
     // The volume may even be the guest's own disk, if both nodes see a storage that is not marked as shared.
     else
       throw new RyokanError(

@@ -24,7 +24,7 @@ import { modificationTimes } from './ownership.ts';
 import { promoteReplica } from './promote.ts';
 import { prepareReplicaVolumes } from './receive.ts';
 import { endReplica } from './removal.ts';
-import { readReplica, removeReplicaMetadata, writeReplica } from './replica.ts';
+import { markReplicaTaken, readReplica, removeReplicaMetadata, writeReplica } from './replica.ts';
 import { reportLostVolumes } from './report.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
@@ -189,4 +189,18 @@ test('the VMID of a destroyed guest can be reused at once', async () => {
   await addJob();
   await requestReplicaRemoval(services.store, 100, 'test');
   await expect(registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test')).resolves.toBeUndefined();
+});
+
+test.each([
+  ['sets the disk on the former node aside after a failover', false],
+  ['leaves the disk on the former node alone after a migration', true],
+])('%s', async (_title, isMigration) => {
+  const { store, paths, log } = services;
+  await registerGuest(store, 'qemu', 'pve2', 100, `scsi0: ${volid}\n`, 'test');
+  await addJob();
+  if (isMigration) await markReplicaTaken(paths, '100-0');
+  await promoteReplica(services, 100, task);
+  const former = createStorageManager({ store, paths, log, node: 'pve1' });
+  expect((await former.info(volid)).setAside === undefined).toBe(isMigration);
+  expect(await fateOfData()).toBe('in place');
 });

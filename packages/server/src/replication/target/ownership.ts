@@ -64,6 +64,11 @@ export const orphanReason = (job: string): Text =>
     'replication.asideOrphan',
   )`Copy from replication job '${job}', whose job or guest no longer exists. It may be the last copy of its data`;
 
+export const failoverReason = (vmid: number): Text =>
+  msg(
+    'replication.asideFailover',
+  )`Disk of guest ${vmid} from before it moved to another node. It may contain writes that the guest lost in a failover`;
+
 /** Sets the volumes of a replica aside. Skips those that are missing or in use. Returns the new volume IDs. */
 export async function setReplicaAside(
   services: GuestServices,
