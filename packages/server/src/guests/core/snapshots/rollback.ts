@@ -65,6 +65,8 @@ export async function rollbackGuest(
   await guestLock(services, driver.type, vmid, task, () => driver.lifecycle.stop(services, vmid, task));
   await guestLock(services, driver.type, vmid, task, async () => {
     await assertCanRollBack(services, driver, vmid, name);
+    // A start that was waiting for the lock may have run in between.
+    if (driver.lifecycle.isRunning(services.paths, vmid)) await driver.lifecycle.stop(services, vmid, task);
     task.signal.throwIfAborted();
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.

@@ -1,0 +1,28 @@
+/** @module-tag safety */
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { guestDrivers } from '../../drivers.ts';
+import { registerGuest } from '../guest-store.ts';
+import { rollbackGuest } from './rollback.ts';
+
+test('does not roll back a guest that a waiting task started after the rollback had stopped it', async () => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'qemu', 'pve1', 100, 'parent: one\n\n[one]\nsnaptime: 1\n', 'test');
+  let isRunning = false;
+  const locks = {
+    with(_name: string, work: () => Promise<void>) {
+      isRunning = true;
+      return work();
+    },
+  };
+  const stop = async () => {
+    isRunning = false;
+  };
+  const driver = { ...guestDrivers.qemu, lifecycle: { isRunning: () => isRunning, stop } };
+  const runningAtRollback: boolean[] = [];
+  const undo = () => runningAtRollback.push(isRunning);
+  const task = { signal: new AbortController().signal, user: 'test', undo, keep() {} };
+  const services = { store, locks, settings: { node: 'pve1' } };
+  await rollbackGuest(services as never, driver as never, 100, 'one', task as never);
+  expect(runningAtRollback).toEqual([false]);
+});
