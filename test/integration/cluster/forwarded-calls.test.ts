@@ -141,13 +141,18 @@ describe('client connected to one cluster node', () => {
   });
 
   test('clones a template to another node if its disk is shared', async () => {
-    await admin.call('POST', '/storage', {
-      storage: 'both',
-      type: 'dir',
-      path: shared,
-      shared: true,
-      content: 'images',
-    });
+    await entryNode.cli(
+      'pvesm',
+      'add',
+      'dir',
+      'both',
+      '--path',
+      shared,
+      '--shared',
+      '1',
+      '--content',
+      'images',
+    );
     await admin.run('POST', '/nodes/pve1/qemu', { vmid: 400, memory: 32, scsi0: 'both:0.01' });
     await admin.run('POST', '/nodes/pve1/qemu/400/template');
     const clone = (params: object) =>
