@@ -155,9 +155,11 @@ export class BtrfsVolumes {
   async rename(image: SubvolumeImage, request: NewSubvolume): Promise<string> {
     const { vmid, format, name: wanted } = request;
     await this.makeImageFolder(vmid, format);
+    // List them first. Once the image has left, a concurrent rename may remove the empty directory.
+    const snapshots = await this.snapshotNames(image);
     const file = await this.claim(image.subvolume, { vmid, format, wanted }, request.onPlaced);
     const subvolume = subvolumePath(this.layout, { vmid, file });
-    for (const name of await this.snapshotNames(image))
+    for (const name of snapshots)
       if (!(await renameNoReplace(snapshotPath(image, name), snapshotPath({ subvolume }, name))))
         throw exists(`${vmid}/${file}@${name}`);
     await rmdir(dirname(image.subvolume)).catch(() => {});
