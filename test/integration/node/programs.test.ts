@@ -25,6 +25,7 @@ function requiredPrograms(): string[] {
     .flatMap((name) => filesBelow(inProject('packages', name, 'src')))
     // The files in this folder name the programs of containers.
     .filter((path) => path.endsWith('.ts') && !path.includes('/lxc/setup/'))
+    .filter((path) => !/(?:\.test|testbed)\.ts$/.test(path))
     .map((path) => ({ path, text: readFileSync(path, 'utf8') }));
   const paths = sources.flatMap(({ text }) =>
     [...text.matchAll(/'(\/usr\/(?:s?bin|libexec)\/[\w.+-]+)'/g)].map(([, path = '']) => path),
