@@ -111,7 +111,9 @@ export function missingProgramPackages(
 ): string[] {
   const problems = new Map<string, string>();
   for (const file of files) {
-    const isTest = /(?:\.test|testbed)\.tsx?$|^(?:test|bench|scripts\/test|packages\/web\/test)\//.test(file.path);
+    const isTest = /(?:\.test|testbed)\.tsx?$|^(?:test|bench|scripts\/test|packages\/web\/test)\//.test(
+      file.path,
+    );
     for (const program of startedPrograms(file)) {
       const owner = owners.get(program);
       const isListed =
