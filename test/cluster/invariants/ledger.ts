@@ -1,4 +1,4 @@
-/** What one guest has acknowledged, and therefore what its disk must contain. */
+/** The records that one guest has acknowledged. Its disk must contain all of them. */
 import type { WrittenRecord } from '../../support/vm/record-guest.ts';
 
 export interface Entry extends WrittenRecord {

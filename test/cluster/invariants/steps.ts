@@ -20,7 +20,7 @@ export interface Step {
   readonly restarts?: readonly GuestPlan[];
   /** Must succeed unless a fault interferes. */
   run(): Promise<unknown>;
-  /** What the operator does once the fault has healed. It is repeated until it succeeds. */
+  /** The operator's follow-up after the fault has healed. It is repeated until it succeeds. */
   finish?(hasSucceeded: boolean): Promise<unknown>;
 }
 

@@ -43,7 +43,7 @@ interface GuestRow {
   readonly lock?: string;
 }
 
-/** What one node knows about the guests of the cluster. */
+/** The guests of the cluster, as reported by one node. */
 export interface NodeView {
   readonly node: string;
   /** True if the node's config is at least as new as the backup. */

@@ -1,4 +1,4 @@
-/** What the steps have in common. */
+/** Types and helpers shared by all steps. */
 import type { Verb } from '../../../support/node/api-session.ts';
 import type { Parameters } from '../../../support/node/http-client.ts';
 import type { Action } from '../action.ts';

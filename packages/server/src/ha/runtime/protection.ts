@@ -147,7 +147,7 @@ export class Protection {
     if (guests.length > 0 && (host.isGuardRunning() || !this.isReleased)) {
       await host.updateEndpoints();
       if (!host.isGuardRunning()) await host.startGuard();
-      // Sent in every round, because the guard adds guests to its list by itself when it hears of a fence.
+      // Sent in every round, because the guard adds guests to its list by itself when it detects a fence.
       await host.setGuests(guests);
       this.status = await host.guardStatus();
       this.problem = this.status?.problem || this.problem;
