@@ -1,28 +1,20 @@
 /**
- * Manages the storages that storage.cfg defines for this node. Creates their drivers, resolves volume IDs and
- * checks content types.
+ * Manages the storages that storage.cfg defines for this node. Resolves volume IDs to drivers and checks
+ * content types. The drivers are created and activated in activation/.
  */
 
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import {
-  formatVolumeId,
-  type ImageFormat,
-  parseVolumeId,
-  parseVolumeName,
-} from '@ryokan/api/schema/volume-id.ts';
+import { formatVolumeId, type ImageFormat, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { Coalescer } from '../util/coalesce.ts';
-import { storageTimeoutFactor } from '../util/timeout-factor.ts';
-import {
-  assertStorageFoldersAllowed,
-  assertVolumeOutsideStateDir,
-  containsStateDir,
-} from './allowed-directories.ts';
+import { DriverCache } from './activation/driver-cache.ts';
+import { StatusQueries } from './activation/status-queries.ts';
+import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import type {
@@ -34,18 +26,17 @@ import type {
   RenameOptions,
   StorageConfig,
   StorageDriver,
-  StorageStatus,
   VolumeAttributes,
   VolumeInfo,
 } from './driver.ts';
-import { driverHost, secretsRevision } from './driver-host.ts';
 import { diskKey, keyFile } from './images/disk-keys.ts';
-import { addKey, dropKey, formatLuks } from './images/luks.ts';
+import { addOwner, dropOwner } from './images/disk-owners.ts';
+import { formatLuks } from './images/luks.ts';
 import type { VolumeClaims } from './images/volume-claims.ts';
+import { createAndReportOnce, isEncrypted, ownerOf, withVolumeIdInErrors } from './images/volume-ids.ts';
 import type { StorageManager, StorageSummary, Volume } from './manager.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
-import { readStorageConfig } from './relative-paths.ts';
-import { contentOf, isForNode, isOn, mountsItself, storageConfigPath } from './storage-config.ts';
+import { contentOf, isForNode, isOn } from './storage-config.ts';
 import { SpaceWaitReporter } from './waiting-for-space.ts';
 
 export interface StorageManagerOptions {
@@ -68,25 +59,6 @@ export interface StorageManagerOptions {
   readonly types?: StorageTypes;
 }
 
-/**
- * How long an activation stays valid. Afterwards the storage is activated again, which detects and reconnects
- * a lost backend.
- */
-const activationTtlMs = 10_000;
-
-/** Timeout for querying the usage of a storage. Listing all storages blocks for up to this long. */
-const statusTimeoutMs = 15_000 * storageTimeoutFactor;
-
-interface CachedDriver {
-  /** Serialized definition that the driver was created from. */
-  readonly definition: string;
-  readonly driver: StorageDriver;
-  activatedAt: number;
-  /** True if the storage path contains the node's state directory. */
-  containsStateDir?: boolean;
-  activating?: Promise<void>;
-}
-
 export function createStorageManager(options: StorageManagerOptions): StorageManager {
   return new Manager(options);
 }
@@ -100,11 +72,9 @@ class Manager implements StorageManager {
   private readonly forgetMissingVolumes: StorageManagerOptions['forgetMissingVolumes'];
   private readonly claims: VolumeClaims | undefined;
   private readonly waiting: SpaceWaitReporter;
-  /** Storages whose status query timed out and is still pending. */
-  private readonly unresponsive = new Set<string>();
-  private readonly running = new Map<string, CachedDriver>();
+  private readonly drivers: DriverCache;
+  private readonly statuses: StatusQueries;
   private readonly listings = new Coalescer<VolumeInfo[]>();
-  private document: { revision: number; configs: ReadonlyMap<string, StorageConfig> } | undefined;
 
   constructor(options: StorageManagerOptions) {
     const { store, paths, node, log, logToTask = () => {}, types = storageTypes } = options;
@@ -115,26 +85,21 @@ class Manager implements StorageManager {
     this.types = types;
     this.forgetMissingVolumes = options.forgetMissingVolumes;
     this.claims = options.claims;
+    this.drivers = new DriverCache(options, types);
+    this.statuses = new StatusQueries(this.drivers);
     this.waiting = new SpaceWaitReporter(logToTask);
   }
 
   configs(): StorageConfig[] {
-    return [...this.all().values()].filter((config) => isForNode(config, this.node));
+    return this.drivers.configs();
   }
 
   config(storage: string): StorageConfig {
-    const config = this.all().get(storage);
-    if (!config)
-      throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
-    return config;
+    return this.drivers.config(storage);
   }
 
-  async driver(storage: string): Promise<StorageDriver> {
-    const config = this.config(storage);
-    this.assertUsable(config);
-    const running = this.runningDriver(config);
-    if (Date.now() - running.activatedAt > activationTtlMs) await this.activate(running, config);
-    return running.driver;
+  driver(storage: string): Promise<StorageDriver> {
+    return this.drivers.driver(storage);
   }
 
   async summary(storage: string): Promise<StorageSummary> {
@@ -145,38 +110,11 @@ class Manager implements StorageManager {
     const offline = { ...common, total: 0, used: 0, available: 0, active: false };
     if (!enabled || !isForNode(config, this.node)) return offline;
     try {
-      return { ...common, ...(await this.queryStatus(storage)) };
+      return { ...common, ...(await this.statuses.query(storage)) };
     } catch (error) {
       this.log.warn({ storage, problem: messageOf(error) }, 'storage is not available');
       return offline;
     }
-  }
-
-  /**
-   * Queries the status of a storage with a timeout. After a timeout, further calls fail immediately until the
-   * pending query completes.
-   */
-  private queryStatus(storage: string): Promise<StorageStatus & { readonly shared: boolean }> {
-    const timeoutError = new RyokanError(
-      'state',
-      msg('storage.noAnswer')`Storage '${storage}' does not respond. Check its disks and its server.`,
-    );
-    if (this.unresponsive.has(storage)) return Promise.reject(timeoutError);
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
-        this.unresponsive.add(storage);
-        reject(timeoutError);
-      }, statusTimeoutMs);
-      const query = async () => {
-        const driver = await this.driver(storage);
-        return { shared: driver.capabilities.shared, ...(await driver.status()) };
-      };
-      const onSettled = () => {
-        clearTimeout(timer);
-        this.unresponsive.delete(storage);
-      };
-      query().then(resolve, reject).finally(onSettled);
-    });
   }
 
   async mustWait(storage: string): Promise<boolean> {
@@ -242,7 +180,7 @@ class Manager implements StorageManager {
     );
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
-      await formatLuks(image, await keyFile(this, request.vmid), this.runFolder());
+      await formatLuks(image, await keyFile(this, request.vmid), join(this.paths.root, 'run'));
     }
     return volid;
   }
@@ -301,7 +239,7 @@ class Manager implements StorageManager {
       if (isOn(config.properties.disable) || !findStorageType(this.types, config.type)) continue;
       try {
         // Do not activate the storage, so that an unreachable server cannot delay the stop of every guest.
-        const { driver } = this.runningDriver(config);
+        const driver = this.drivers.withoutActivation(config);
         if (driver.release) await this.claims?.unlessClaimed(vmid, async () => driver.release?.(vmid));
       } catch (error) {
         this.log.warn({ storage: config.storage, vmid, problem: messageOf(error) }, 'volumes stay active');
@@ -331,8 +269,8 @@ class Manager implements StorageManager {
       withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
     );
     if (isEncrypted(clone) && ownerOf(volid) !== vmid) {
-      await this.addOwner(clone, ownerOf(volid), vmid);
-      await this.dropOwner(clone, ownerOf(volid), vmid);
+      await addOwner(this, clone, ownerOf(volid), vmid);
+      await dropOwner(this, clone, ownerOf(volid), vmid);
     }
     return clone;
   }
@@ -344,11 +282,11 @@ class Manager implements StorageManager {
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
     // Add the new owner's key before the rename, so that the disk can still be opened if the operation is
     // interrupted at any point.
-    if (changes) await this.addOwner(volid, ownerOf(volid), vmid);
+    if (changes) await addOwner(this, volid, ownerOf(volid), vmid);
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       withVolumeIdInErrors(volid, driver.rename(name, vmid, { ...options, onPlaced })),
     );
-    if (changes) await this.dropOwner(renamed, ownerOf(volid), vmid);
+    if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
     return renamed;
   }
@@ -382,100 +320,8 @@ class Manager implements StorageManager {
     return formatVolumeId(storage, await driver.adopt(content, fileName, sourcePath, task));
   }
 
-  /** Returns the directory for runtime files owned by root. */
-  private runFolder(): string {
-    return join(this.paths.root, 'run');
-  }
-
   private async keyFor(volid: string, format: string): Promise<Pick<ImageSource, 'key'>> {
     return format === 'luks' ? { key: await keyFile(this, ownerOf(volid)) } : {};
-  }
-
-  /** Adds the key of guest `to` to an encrypted disk, using the key of guest `from` to unlock it. */
-  private async addOwner(volid: string, from: number, to: number): Promise<void> {
-    const image = await this.imageSource(volid);
-    await addKey({ ...image, key: await keyFile(this, from) }, await keyFile(this, to));
-  }
-
-  private async dropOwner(volid: string, from: number, to: number): Promise<void> {
-    const image = await this.imageSource(volid);
-    await dropKey({ ...image, key: await keyFile(this, to) }, await keyFile(this, from));
-  }
-
-  /** Returns all storage definitions. They are cached until storage.cfg changes. */
-  private all(): ReadonlyMap<string, StorageConfig> {
-    const revision = this.store.get(storageConfigPath)?.revision ?? 0;
-    if (this.document?.revision !== revision) {
-      const { storages, problems } = readStorageConfig(this.store, this.paths);
-      for (const problem of problems) this.log.warn({ problem }, 'storage.cfg is damaged');
-      const configs = new Map(storages.map((config) => [config.storage, config]));
-      this.document = { revision, configs };
-      for (const storage of this.running.keys()) if (!configs.has(storage)) this.running.delete(storage);
-    }
-    return this.document.configs;
-  }
-
-  private assertUsable(config: StorageConfig): void {
-    const { storage } = config;
-    if (!isForNode(config, this.node)) {
-      throw new RyokanError(
-        'state',
-        msg('storage.notOnNode')`storage '${storage}' is not available on node '${this.node}'`,
-      );
-    }
-    if (isOn(config.properties.disable))
-      throw new RyokanError('state', msg('storage.disabled')`storage '${storage}' is disabled`);
-  }
-
-  private runningDriver(config: StorageConfig): CachedDriver {
-    const definition = JSON.stringify([
-      config.type,
-      config.properties,
-      secretsRevision(this, config.storage),
-    ]);
-    const present = this.running.get(config.storage);
-    if (present?.definition === definition) return present;
-    const type = findStorageType(this.types, config.type);
-    if (!type) {
-      const names = Object.keys(this.types).join(', ');
-      throw new RyokanError(
-        'unsupported',
-        msg(
-          'storage.unsupportedType',
-        )`storage '${config.storage}' has type '${config.type}', which is not supported; supported: ${names}`,
-      );
-    }
-    const claimVolumes = async (vmid: number) => this.claims?.claim(vmid);
-    const running: CachedDriver = {
-      definition,
-      driver: type.create(config, { ...driverHost(this, config.storage), claimVolumes }),
-      activatedAt: 0,
-    };
-    this.running.set(config.storage, running);
-    return running;
-  }
-
-  /** Activates the storage. Concurrent callers share a single activation. */
-  private activate(running: CachedDriver, config: StorageConfig): Promise<void> {
-    running.activating ??= assertStorageFoldersAllowed(this, config)
-      .then(async () => {
-        await this.activateBase(config);
-        running.containsStateDir =
-          !mountsItself(config) && (await containsStateDir(this, config.properties.path));
-        await running.driver.activate();
-        running.activatedAt = Date.now();
-      })
-      .finally(() => {
-        running.activating = undefined;
-      });
-    return running.activating;
-  }
-
-  /** Activates the iSCSI storage that an LVM volume group is based on, if there is one. */
-  private async activateBase({ properties: { base } }: StorageConfig): Promise<void> {
-    if (base === undefined) return;
-    const { storage } = parseVolumeId(base);
-    if (this.config(storage).type === 'iscsi') await this.driver(storage);
   }
 
   private allowedContent(config: StorageConfig): readonly ContentType[] {
@@ -485,8 +331,7 @@ class Manager implements StorageManager {
   private async resolve(volid: string): Promise<{ storage: string; driver: StorageDriver; name: string }> {
     const { storage, name } = parseVolumeId(volid);
     const driver = await this.driver(storage);
-    if (this.running.get(storage)?.containsStateDir)
-      await assertVolumeOutsideStateDir(this, driver.path(name));
+    if (this.drivers.containsStateDir(storage)) await assertVolumeOutsideStateDir(this, driver.path(name));
     return { storage, name, driver };
   }
 
@@ -511,45 +356,4 @@ function volumeOf(
   const volume = { ...info, volid, ...parent, ...(ofContainer ? { content: 'rootdir' as const } : {}) };
   const setAside = records.find(info.name);
   return setAside ? { ...volume, setAside } : volume;
-}
-
-/** Returns the VMID of the guest that owns the image. */
-const ownerOf = (volid: string): number => parseVolumeName(parseVolumeId(volid).name).vmid ?? 0;
-
-const isEncrypted = (volid: string): boolean => parseVolumeName(parseVolumeId(volid).name).format === 'luks';
-
-/**
- * Runs `make`, which creates a volume and returns its name. `notify` is called exactly once with the volume
- * ID: as soon as the driver reports the name, or else when `make` returns.
- */
-async function createAndReportOnce(
-  storage: string,
-  notify: ((volid: string) => void) | undefined,
-  make: (onPlaced: (name: string) => void) => Promise<string>,
-): Promise<string> {
-  let notified = false;
-  const onPlaced = (name: string) => {
-    if (!notified) notify?.(formatVolumeId(storage, name));
-    notified = true;
-  };
-  const name = await make(onPlaced);
-  onPlaced(name);
-  return formatVolumeId(storage, name);
-}
-
-/**
- * Rewrites a driver's not-found error to use the full volume ID, which users know, instead of the name within
- * the storage.
- */
-async function withVolumeIdInErrors<T>(volid: string, action: Promise<T>): Promise<T> {
-  try {
-    return await action;
-  } catch (error) {
-    if (error instanceof RyokanError && error.code === 'not-found' && /^volume /.test(error.message)) {
-      throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${volid}' does not exist`, {
-        cause: error,
-      });
-    }
-    throw error;
-  }
 }
