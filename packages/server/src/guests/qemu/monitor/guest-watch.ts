@@ -108,8 +108,7 @@ export class GuestWatch {
 
   private handleEvent(event: QmpEvent): void {
     if (event.event === 'SHUTDOWN') this.ending = true;
-    if (event.event === 'MIGRATION' && this.qmpstatus !== 'inmigrate')
-      this.hasMigrated = event.data.status === 'completed';
+    if (event.event === 'MIGRATION') this.handleMigration(event);
     if (event.event === 'RESUME') this.hasMigrated = false;
     if (event.event === 'DEVICE_DELETED' && typeof event.data.device === 'string')
       void handleDeviceDeleted(this.services, this.vmid, event.data.device);
@@ -119,6 +118,13 @@ export class GuestWatch {
     if (event.event === 'RESUME' || event.event === 'RESET') this.errors.resumed();
     // QEMU may exit during the query. The owner of the connection handles that case.
     if (stateEvents.has(event.event)) this.refresh().catch(() => {});
+  }
+
+  private handleMigration({ data }: QmpEvent): void {
+    const isOutgoing = this.qmpstatus !== '' && this.qmpstatus !== 'inmigrate';
+    if (isOutgoing) this.hasMigrated = data.status === 'completed';
+    // A VM that arrives paused leaves `inmigrate` without a STOP or RESUME event.
+    else this.refresh().catch(() => {});
   }
 
   private async refreshUntilStable(): Promise<void> {

@@ -66,6 +66,13 @@ test('handles an event that arrives in the same read as the initial state', asyn
   expect(monitor.get(100)?.watch?.machine).toBe('pc-i440fx-7.2');
 });
 
+test('reports a VM as paused as soon as it has arrived paused', async () => {
+  const completed = '{"event":"MIGRATION","data":{"status":"completed"},"timestamp":{"seconds":1}}\r\n';
+  await monitored([(id) => status('inmigrate')(id) + completed, status('paused')]);
+  await expect.poll(() => monitor.get(100)?.watch?.qmpstatus, { timeout: 500 }).toBe('paused');
+  expect(monitor.get(100)?.watch?.hasMigrated).toBe(false);
+});
+
 test('returns the connection of a running VM and rejects for a stopped one', async () => {
   await monitored([status('running')]);
   expect(await (await monitor.connection(100)).execute('query-status')).toEqual({ status: 'running' });
