@@ -2,7 +2,7 @@
  * Tests container cgroups. Limits apply from the start, can be changed at runtime, and are removed when the
  * container stops.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
@@ -68,6 +68,14 @@ test('prevents container root from writing to a device with deny-write=1, regard
 });
 
 test('leaves nothing behind after the container stops', async () => {
+  await lab.power(300, 'stop');
+  expect(await lab.leftovers(300)).toEqual([]);
+});
+
+test('starts a container whose cgroup was left behind', async () => {
+  mkdirSync(join(group('memory'), 'ns'), { recursive: true });
+  await lab.power(300, 'start');
+  expect(memory()).toBe(String(96 * 1024 ** 2));
   await lab.power(300, 'stop');
   expect(await lab.leftovers(300)).toEqual([]);
 });

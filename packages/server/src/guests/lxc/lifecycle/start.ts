@@ -16,6 +16,7 @@ import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '.
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
+import { containerCgroup } from '../cgroup.ts';
 import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { containerConfigRules } from '../config-rules.ts';
@@ -47,6 +48,8 @@ export async function startContainer(
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.
   if (hasLeftovers(services.paths, vmid)) await handleGuestExit(services, containerRuntime, vmid, context);
+  // LXC refuses to reuse a cgroup, and the cleanup leaves one behind if its last process exits late.
+  await containerCgroup(vmid, services.settings.controlGroup).remove();
   await preStart(services, vmid, context);
   context.undo('lxc.clean-up', { vmid });
   const ids = idRanges(config);
