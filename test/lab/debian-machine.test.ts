@@ -4,7 +4,7 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { DebianMachine } from '../support/lab/debian-machine.ts';
@@ -24,6 +24,13 @@ afterAll(async () => {
   admin?.close();
   await machine?.remove();
 });
+// The machine's disks are discarded, so its logs are the only evidence of a failure.
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () => {
+    const logs = 'journalctl --no-pager -n 80; tail -n 20 /var/lib/ryokan/log/{qemu,lxc}/*.log; true';
+    console.error(await machine.run(logs).catch(String));
+  }),
+);
 
 test('the node starts as a systemd service and is reachable from outside', async () => {
   expect(
@@ -32,15 +39,9 @@ test('the node starts as a systemd service and is reachable from outside', async
       600,
     ),
   ).toMatch(/running|degraded/);
-  await machine.run(`${ryokan} install-service && systemctl start ryokan`, 300);
-  let journal = '';
-  const password = await waitFor(
-    async () => {
-      journal = await machine.run('journalctl --no-pager -u ryokan | tail -40');
-      return machine.run('cat /var/lib/ryokan/initial-admin-password').catch(() => undefined);
-    },
-    { timeout: 900, every: 3000, what: () => `the node to run: ${journal}` },
-  );
+  // Returns when the node is ready.
+  await machine.run(`${ryokan} install-service`, 1200);
+  const password = await machine.run('cat /var/lib/ryokan/initial-admin-password');
   expect(await machine.run('systemctl is-active ryokan')).toBe('active');
   admin = await waitFor(() => logIn(machine.url, 'admin@pve', password).catch(() => undefined), {
     timeout: 300,
@@ -50,7 +51,7 @@ test('the node starts as a systemd service and is reachable from outside', async
   expect(await admin.get<{ node: string }[]>('/nodes')).toMatchObject([
     { node: 'machine13', status: 'online' },
   ]);
-}, 2_000_000);
+}, 2_400_000);
 
 test('a container runs with cgroup v2 limits and an AppArmor profile', async () => {
   const folder = await mkdtemp('/tmp/ryokan-template-');
@@ -113,7 +114,7 @@ test('a VM starts with its CPU limit applied', async () => {
     },
     300,
   );
-  await admin.run('POST', `${path}/qemu/100/status/start`, {}, 300);
+  await admin.run('POST', `${path}/qemu/100/status/start`, { timeout: 240 }, 300);
   // The PID file contains the PID followed by the process start time.
   const pid = await machine.run("cut -d ' ' -f 1 /var/lib/ryokan/run/qemu/100.pid");
   const group = (await machine.run(`cat /proc/${pid}/cgroup`)).replace(/^0::/, '');
@@ -122,7 +123,7 @@ test('a VM starts with its CPU limit applied', async () => {
 
 test('guests survive a service restart and are shut down with the host', async () => {
   const before = await initPid();
-  await machine.run('systemctl restart ryokan', 300);
+  await machine.run('systemctl restart ryokan', 600);
   await waitFor(
     () =>
       admin.get<{ vmid: number; status: string }[]>('/cluster/resources', { type: 'vm' }).then(
@@ -135,8 +136,8 @@ test('guests survive a service restart and are shut down with the host', async (
   // Simulate a host shutdown, in which systemd stops this unit before the node's unit.
   await machine.run('systemctl stop ryokan-guests', 600);
   expect(await machine.run('systemctl is-active ryokan')).toBe('active');
-  const statuses = await admin.get<{ status: string }[]>('/cluster/resources', { type: 'vm' });
-  expect(statuses.map(({ status }) => status)).toEqual(['stopped', 'stopped']);
+  for (const guest of ['qemu/100', 'lxc/200'])
+    expect(await admin.get(`${path}/${guest}/status/current`)).toMatchObject({ status: 'stopped' });
   expect(await machine.run('ls /sys/fs/cgroup/ryokan-machine13 2>/dev/null | grep -c "^200" || true')).toBe(
     '0',
   );
@@ -147,15 +148,18 @@ const monitor = (vmid: number, command: string) =>
 
 test('a USB device returns to its VM after udev has created a new device file for it', async () => {
   await machine.plugUsbTablet();
-  await admin.run('POST', `${path}/qemu`, { vmid: 101, memory: 64, tablet: 0 }, 300);
+  // With this OS type, the device is on an xHCI controller, which accepts every speed.
+  await admin.run('POST', `${path}/qemu`, { vmid: 101, memory: 64, ostype: 'l26', tablet: 0 }, 300);
   await machine.run(`${ryokan} qm set 101 --usb0 host=0627:0001`, 300);
-  await admin.run('POST', `${path}/qemu/101/status/start`, {}, 300);
+  await admin.run('POST', `${path}/qemu/101/status/start`, { timeout: 240 }, 300);
   const pid = await machine.run("cut -d ' ' -f 1 /var/lib/ryokan/run/qemu/101.pid");
   /** Waits until QEMU has a USB device file open that differs from `former`, and returns its path. */
   const openedDevice = (former?: string) =>
     waitFor(
       async () => {
-        const files = await machine.run(`find /proc/${pid}/fd -lname '/dev/bus/usb/*' -printf '%l\\n'`);
+        // find fails if QEMU closes a file during the search.
+        const find = `find /proc/${pid}/fd -lname '/dev/bus/usb/*' -printf '%l\\n' 2>/dev/null || true`;
+        const files = await machine.run(find);
         return files.split('\n').find((file) => /\d$/.test(file) && file !== former);
       },
       { timeout: 180, every: 1000, what: 'QEMU to open the tablet' },
