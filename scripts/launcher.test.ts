@@ -1,0 +1,76 @@
+/** Runs a copy of the launcher in a temporary checkout, with stand-ins for the programs that change a machine. */
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ensurePackages } from './build/debian.ts';
+import { inProject } from './checkout.ts';
+
+let root = '';
+const read = (name: string) => readFileSync(join(root, name), 'utf8');
+const searchPath = () => `${join(root, 'bin')}:${process.env.PATH}`;
+
+function write(name: string, text: string): void {
+  mkdirSync(dirname(join(root, name)), { recursive: true });
+  writeFileSync(join(root, name), text, { mode: 0o755 });
+}
+
+const standIn = (name: string, script: string) => write(`bin/${name}`, `#!/bin/sh\n${script}\n`);
+
+const launch = (...args: string[]) =>
+  run(join(root, 'ryokan'), args, { env: { PATH: searchPath() }, okCodes: [0, 1] });
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'ryokan-launcher-'));
+  for (const name of ['ryokan', 'scripts/commands.sh', 'scripts/npm-prepare.mjs'])
+    cpSync(inProject(name), join(root, name));
+  for (const name of ['package.json', 'package-lock.json', 'packages/api/package.json']) write(name, '{}');
+  write('node_modules/module', 'running version');
+  write('dist/ryokan', '#!/bin/sh\necho "built program: $*"\n');
+  standIn('id', 'echo 0');
+  standIn('dpkg-query', 'exit 1');
+  standIn('apt-cache', 'echo "  Candidate: 20.19.2+dfsg-1"');
+  standIn('apt-get', `echo "$*" >>"${root}/apt-calls"`);
+  // Any other call is the check of node_modules, which reports it as outdated.
+  standIn('node', '[ "$1" = --version ] && echo v20.19.0');
+  standIn('npm', 'rm -rf node_modules; mkdir node_modules; echo "npm error network" >&2; exit 1');
+});
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+  vi.restoreAllMocks();
+  rmSync(root, { recursive: true });
+});
+
+test('a failed npm ci leaves the installed version usable', async () => {
+  const { code, stderr } = await launch('up');
+  expect(code).toBe(1);
+  expect(stderr).toContain('npm error network');
+  expect(read('node_modules/module')).toBe('running version');
+  for (const command of ['serve', 'shutdown-guests', 'down'])
+    expect((await launch(command)).stdout).toBe(`built program: ${command}\n`);
+});
+
+test.each(['up', 'install-service'])('%s changes nothing on a Proxmox VE host', async (command) => {
+  standIn('dpkg-query', 'case $* in *pve-manager) printf installed ;; esac');
+  standIn('node', 'echo v18.19.0');
+  expect((await launch(command)).stderr).toContain('this machine runs Proxmox VE');
+  expect(existsSync(join(root, 'apt-calls'))).toBe(false);
+});
+
+test.each(['18.19.0', '20.18.3', '22.11.0'])(
+  'replaces Node.js %s without letting apt remove a package',
+  async (version) => {
+    standIn('node', `echo v${version}`);
+    expect((await launch('up')).stderr).toContain('Node.js 20.19, or 22.12 or newer, is needed');
+    expect(read('apt-calls')).toMatch(/ install .*--no-remove .*nodejs npm\n$/);
+  },
+);
+
+test("installs a node's packages without letting apt remove one", async () => {
+  vi.stubEnv('PATH', searchPath());
+  vi.spyOn(process, 'getuid').mockReturnValue(0);
+  await ensurePackages(['zstd']);
+  expect(read('apt-calls')).toMatch(/ install .*--no-remove .*zstd\n$/);
+});
