@@ -225,7 +225,10 @@ export interface GuestRuntime {
   isRunning(paths: DataPaths, vmid: number): boolean;
   /** Lists the running guests from their PID files. Works even if the daemon is not running. */
   runningVmids(paths: DataPaths): number[];
-  /** Asks a running guest to shut down and does not wait. Needs neither the daemon nor the config store. */
+  /**
+   * Asks a running guest to shut down and does not wait. Resumes a guest that the user has paused. Needs neither the
+   * daemon nor the config store.
+   */
   requestShutdown(paths: DataPaths, vmid: number): Promise<void>;
   /** Returns the path of the file that records which hook script to run when the guest exits. */
   stopHookFile(paths: DataPaths, vmid: number): string;
