@@ -31,7 +31,7 @@ import type { FirewallDocument } from './document.ts';
 import { clusterFirewall, guestFirewall, nodeFirewall, readDocument, withLocalNetwork } from './documents.ts';
 import { firewallFeatures, prepareMarks } from './kernel-features.ts';
 import { nodeFacts } from './node-facts.ts';
-import { fillOpenConnections } from './open-connections.ts';
+import { fillOpenConnections, replacesNodeRules } from './open-connections.ts';
 import { logGroup, syncPacketLogger } from './packet-log.ts';
 
 export interface FirewallHost {
@@ -71,6 +71,7 @@ const folder = (paths: Paths) => join(paths.run, 'firewall');
 const guestsFolder = (paths: Paths) => join(folder(paths), 'guests');
 const netDevicesFile = (paths: Paths, vmid: number) => join(guestsFolder(paths), `${vmid}.json`);
 const loadedRulesFile = (paths: Paths) => join(folder(paths), 'ruleset.nft');
+const openConnectionsFile = (paths: Paths) => join(folder(paths), 'open-connections.nft');
 const stateFile = (paths: Paths) => join(folder(paths), 'state.json');
 
 /** Returns the currently loaded ruleset as a script for `nft -f`. */
@@ -197,7 +198,7 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
       ? { text: emptyRuleset, problems: [] }
       : await compile(host, cluster, features as BridgeFeatures);
     if (!(text === (loaded || emptyRuleset) && (!force || text === emptyRuleset))) {
-      await run('nft', ['-f', '-'], { input: text + fillOpenConnections(firewallTable(paths.root), text) });
+      await loadRuleset(paths, text);
       loadedAt = uptime();
       await store(loadedRulesFile(paths), text);
     }
@@ -222,6 +223,15 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
       },
     );
   }
+}
+
+async function loadRuleset(paths: Paths, text: string): Promise<void> {
+  const table = firewallTable(paths.root);
+  const file = openConnectionsFile(paths);
+  const previous = (await replacesNodeRules(table, text)) ? readTextIfPresent(file) : undefined;
+  const elements = fillOpenConnections(table, text, previous);
+  await run('nft', ['-f', '-'], { input: text + elements });
+  if (elements !== previous) await store(file, elements);
 }
 
 async function saveState(paths: Paths, state: FirewallState): Promise<FirewallState> {

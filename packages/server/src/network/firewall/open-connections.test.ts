@@ -13,7 +13,7 @@ const sockets = () =>
   ].join('\n');
 
 test('lists the open connections to other hosts by address family', () => {
-  expect(fillOpenConnections('fw', openConnectionSets.join('\n'), sockets).split('\n')).toEqual([
+  expect(fillOpenConnections('fw', openConnectionSets.join('\n'), undefined, sockets).split('\n')).toEqual([
     'add element inet fw open-connections-4 { 192.0.2.2 . 22 . 198.51.100.9 . 50000, 192.0.2.2 . 8006 . 198.51.100.9 . 50003 }',
     'add element inet fw open-connections-6 { 2001:db8::1 . 22 . 2001:db8::2 . 50004 }',
     '',
@@ -21,5 +21,15 @@ test('lists the open connections to other hosts by address family', () => {
 });
 
 test("adds nothing while the node's firewall is off", () => {
-  expect(fillOpenConnections('fw', 'table bridge fw {}', sockets)).toBe('');
+  expect(fillOpenConnections('fw', 'table bridge fw {}', undefined, sockets)).toBe('');
+});
+
+test('keeps only the connections of the first load at a reload', () => {
+  const fill = (previous: string | undefined, read = sockets) =>
+    fillOpenConnections('fw', openConnectionSets.join('\n'), previous, read);
+  const first = fill(undefined);
+  const withLater = () => `${sockets()}\n   4: 020200C0:0016 096433C6:1388 01 00000000:00000000`;
+  expect(fill(first, withLater)).toBe(first);
+  expect(fill('', withLater)).toBe('');
+  expect(fill(first, () => '')).toBe('');
 });

@@ -2,11 +2,13 @@
  * Keeps the node's open TCP connections alive when the firewall is switched on. The kernel tracks no
  * connections before the first stateful rule is loaded, so conntrack treats the next packet of an older
  * connection as new. Dropping it would freeze SSH sessions, and a node that only watches etcd would miss all
- * changes. Each load therefore lists the open connections in a set, and only those may continue.
+ * changes. The first load therefore lists the open connections in a set, and only those may continue. A later
+ * connection is never added, so that deleting its conntrack entry ends it once a rule forbids it.
  */
 import { endianness } from 'node:os';
 import { formatIp } from '@ryokan/api/ip-address.ts';
 import { readTextIfPresent } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 
 const setName = (family: 4 | 6) => `open-connections-${family}`;
 const families = [4, 6] as const;
@@ -26,15 +28,31 @@ export function openConnectionRules(direction: 'in' | 'out'): string[] {
   });
 }
 
+const declaresSets = (ruleset: string): boolean => ruleset.includes(`set ${setName(4)} `);
+
+/** Returns true if `ruleset` would replace rules for the node that are in the kernel, so connections are tracked. */
+export async function replacesNodeRules(table: string, ruleset: string): Promise<boolean> {
+  if (!declaresSets(ruleset)) return false;
+  return (await run('nft', ['list', 'set', 'inet', table, setName(4)], { okCodes: [0, 1] })).code === 0;
+}
+
 /**
  * Returns the commands that fill the sets, to be appended to `ruleset`. They are not part of the compiled
  * ruleset, because every new connection would then cause a reload. `sockets` has the format of /proc/net/tcp.
+ * At a reload, `previous` is the result for the loaded rules, and only its connections are kept.
  */
-export function fillOpenConnections(table: string, ruleset: string, sockets = readSockets): string {
-  if (!ruleset.includes(`set ${setName(4)} `)) return '';
+export function fillOpenConnections(
+  table: string,
+  ruleset: string,
+  previous: string | undefined,
+  sockets = readSockets,
+): string {
+  if (!declaresSets(ruleset)) return '';
+  const kept = previous === undefined ? undefined : new Set(previous.split(/ \{ |, | \}/));
   const connections = sockets()
     .split('\n')
-    .flatMap((line) => parseConnection(line) ?? []);
+    .flatMap((line) => parseConnection(line) ?? [])
+    .filter(({ key }) => kept?.has(key) ?? true);
   return families
     .map((family) => {
       const elements = new Set(connections.filter((entry) => entry.family === family).map(({ key }) => key));
