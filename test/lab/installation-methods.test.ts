@@ -9,7 +9,8 @@ import { buildTinyGuest } from '../support/images/tiny-guest.ts';
 import { freePort, projectRoot } from '../support/node/node.ts';
 import { waitForTinyGuestBoot } from '../support/vm/serial-shell.ts';
 
-const timeout = 1_200_000;
+/** `npm ci` and the first build take minutes on a busy machine. */
+const timeout = 2_400_000;
 const hasMicromamba = await run('micromamba', ['--version']).then(
   () => true,
   () => false,
