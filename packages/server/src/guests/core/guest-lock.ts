@@ -1,5 +1,7 @@
 /** Per-guest lock that allows only one task at a time to work on a guest. */
+import type { DataPaths } from '../../host/paths.ts';
 import type { LockOptions } from '../../tasks/locks.ts';
+import { NodeDb } from '../../tasks/node-db.ts';
 import type { ConfigChange } from './config/config-change.ts';
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
@@ -57,4 +59,18 @@ export function withGuestLockForUndo(
   work: () => Promise<void>,
 ): Promise<void> {
   return services.locks.with(`${type}-${vmid}`, work, { timeout: undoLockTimeoutMs });
+}
+
+/**
+ * Returns true if a task holds the guest lock, or died while it held it. Such a task may have paused the guest for a
+ * consistent backup, or as the target of a migration whose source can still resume its own copy.
+ * Works without the daemon.
+ */
+export function hasUnfinishedTask(paths: DataPaths, type: GuestType, vmid: number): boolean {
+  const db = new NodeDb(paths.nodeDb);
+  try {
+    return db.lockHolder(`${type}-${vmid}`) !== undefined;
+  } finally {
+    db.close();
+  }
 }

@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { controlGroupName } from '../../../host/process/cgroup-name.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { GuestRuntime } from '../../core/driver.ts';
+import { hasUnfinishedTask } from '../../core/guest-lock.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { stopDhcpClients } from '../dhcp-client.ts';
 import { lxcRunPaths } from '../run-paths.ts';
@@ -16,7 +17,7 @@ export const containerRuntime: GuestRuntime = {
   async requestShutdown(paths, vmid) {
     // The node's settings may be unreadable here. The name of its cgroup was recorded when it started.
     const cgroup = containerCgroup(vmid, controlGroupName(paths, hostname()));
-    if (cgroup.frozen()) cgroup.thaw();
+    if (cgroup.frozen() && !hasUnfinishedTask(paths, 'lxc', vmid)) cgroup.thaw();
     const container = ['--name', String(vmid), '--lxcpath', paths.lxcRun];
     await run('lxc-stop', [...container, '--nokill', '--nowait'], { timeout: 15_000 });
   },
