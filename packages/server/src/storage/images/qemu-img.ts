@@ -164,7 +164,9 @@ export async function commitImage(path: string): Promise<void> {
 /** Changes or removes the backing file of a qcow2 overlay without changing its visible content. */
 export async function rebaseImage(path: string, backing: CreateImage['backing']): Promise<void> {
   await qemuImg([
-    ...['rebase', '-q', '-f', 'qcow2', '-b', backing?.file ?? ''],
+    // By default, qemu-img changes the header before it flushes the tables of the copied data, and ignores errors
+    // of that flush. A kill, power failure or I/O error would then lose the data.
+    ...['rebase', '-q', '-t', 'writethrough', '-f', 'qcow2', '-b', backing?.file ?? ''],
     ...(backing ? ['-F', backing.format] : []),
     path,
   ]);

@@ -56,6 +56,18 @@ export async function removeNodes(qmp: QmpClient, names: readonly string[]): Pro
   }
 }
 
+/** A flush can take a long time on slow storage. */
+const flushTimeoutMs = 600_000;
+
+/**
+ * Writes an image's cached qcow2 tables to its storage. Stream and commit jobs do not, so a crash would lose the
+ * data that they have copied. QMP has no flush command.
+ */
+export async function flushNode(qmp: QmpClient, name: string): Promise<void> {
+  const command = { 'command-line': `qemu-io ${name} flush` };
+  await qmp.execute('human-monitor-command', command, { timeout: flushTimeoutMs });
+}
+
 /** Returns the names of a node and all its descendants, parents first. */
 export function subtreeNodeNames(node: BlockNode): string[] {
   const below = [node.file, node.backing].filter((child) => child !== undefined);

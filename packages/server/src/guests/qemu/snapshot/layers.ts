@@ -12,6 +12,7 @@ import { driveNodeNames } from '../hotplug/drive-nodes.ts';
 import {
   type BlockNode,
   driveGraph,
+  flushNode,
   imageNode,
   removeNodes,
   rootNode,
@@ -170,6 +171,8 @@ async function commit(
   }
   // While the job is pending, both layers have the same content and guest writes are blocked.
   await waitForBlockJobs(qmp, [merge], ['pending'], { signal });
+  // A commit of the active layer has already flushed, and would block another flush until it is finalized.
+  if (depth > 0) await flushNode(qmp, lower.name);
   await replace();
   await finalize(qmp, merge);
   await removeNodes(qmp, layerNodeNames(upper));
@@ -186,10 +189,13 @@ async function stream(disk: RunningDisk, depth: number, backing: string | undefi
     'job-id': merge.job,
     device: upper.name,
     ...(removedLayer.backing ? { 'base-node': removedLayer.backing.name, 'backing-file': backing } : {}),
+    'auto-finalize': false,
     'auto-dismiss': false,
   });
-  await waitForBlockJobs(qmp, [merge], ['concluded'], { signal });
-  await qmp.execute('job-dismiss', { id: merge.job });
+  await waitForBlockJobs(qmp, [merge], ['pending'], { signal });
+  // Finalizing removes the layer from the image header, so the copied data must be durable first.
+  await flushNode(qmp, upper.name);
+  await finalize(qmp, merge);
   await removeNodes(qmp, layerNodeNames(removedLayer));
 }
 
