@@ -135,8 +135,8 @@ export class LayerSnapshots implements DirSnapshots {
     const layers = await this.store.layers(image);
     const deleted = layers.find((layer) => layer.snapshot === snapshot);
     if (!deleted) throw noSnapshot(snapshot);
-    const children = layers.filter((layer) => layer.backing === basename(deleted.path));
-    const below = layers.find((layer) => basename(layer.path) === deleted.backing);
+    const children = layers.filter((layer) => isBackedBy(layer, deleted));
+    const below = layers.find((layer) => isBackedBy(deleted, layer));
     const chain = chainOf(image, layers);
     const [only] = children;
     if (only && children.length === 1 && !below) {
@@ -170,14 +170,18 @@ export class LayerSnapshots implements DirSnapshots {
   }
 }
 
+/** Compares file names only, because other tools may have recorded the backing file with its full path. */
+const isBackedBy = (upper: Layer, lower: Layer): boolean =>
+  basename(upper.backing ?? '') === basename(lower.path);
+
 /** Returns the backing chain from the current state down to the lowest layer that belongs to this image. */
 function chainOf(image: SnapshotImage, layers: readonly Layer[]): Layer[] {
   const chain: Layer[] = [];
   let next = layers.find((layer) => layer.path === image.path);
   while (next && !chain.includes(next)) {
     chain.push(next);
-    const { backing } = next;
-    next = layers.find((layer) => basename(layer.path) === backing);
+    const upper: Layer = next;
+    next = layers.find((layer) => isBackedBy(upper, layer));
   }
   return chain;
 }
@@ -188,8 +192,8 @@ function depthOf(layer: Layer, layers: readonly Layer[]): number {
   let next: Layer | undefined = layer;
   while (next && !seen.has(next)) {
     seen.add(next);
-    const { backing }: Layer = next;
-    next = layers.find((other) => basename(other.path) === backing);
+    const upper: Layer = next;
+    next = layers.find((other) => isBackedBy(upper, other));
   }
   return seen.size;
 }

@@ -7,6 +7,7 @@
 import { link, lstat, readdir, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
+import { ignoreMissing } from '../../datastore/damage.ts';
 import type { QemuBlockSource } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
@@ -59,9 +60,9 @@ export class FileLayers implements LayerStore {
   async uncover(image: SnapshotImage, snapshot: string, moved: Moved): Promise<void> {
     await rm(stagedLayerPath(image), { force: true });
     const path = this.layerPath(image, snapshot);
-    const snapshotStats = await lstat(path).catch(() => undefined);
+    const snapshotStats = await lstat(path).catch(ignoreMissing);
     if (!snapshotStats) return;
-    const current = await lstat(image.path).catch(() => undefined);
+    const current = await lstat(image.path).catch(ignoreMissing);
     // Both names are hard links to the same file, in which case a rename does nothing.
     if (current?.ino === snapshotStats.ino) {
       await moved(image.path);

@@ -133,7 +133,7 @@ export class DirList {
     for (let depth = 0; next?.startsWith('snap-') && depth < maxChainLength; depth++) {
       if (next.includes('/')) return undefined;
       const layer = join(dirname(path), next);
-      next = (await readImageHeader(layer, 'qcow2').catch(() => undefined))?.backingFile;
+      next = (await readImageHeader(layer, 'qcow2').catch(ignoreMissing))?.backingFile;
     }
     return next === undefined ? undefined : this.layout.baseOfBackingFile(next);
   }

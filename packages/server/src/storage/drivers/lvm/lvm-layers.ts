@@ -149,10 +149,14 @@ export class VolumeLayers implements LayerStore {
 
   async companions({ path }: SnapshotImage): Promise<string[]> {
     const image = basename(path);
-    const isOwn = (name: string) =>
-      snapshotIn(name.replace(swapPrefix, ''), image) !== undefined || name.replace(swapPrefix, '') === image;
-    return [...(await this.names())]
-      .filter((name) => name !== image && isOwn(name))
+    const names = [...(await this.names())];
+    // The snapshots of `vm-100-data_old.qcow2` also look like snapshots of `vm-100-data.qcow2`.
+    const longer = names.filter((name) => name.startsWith(`${stem(image)}_`) && name.endsWith('.qcow2'));
+    const isSnapshot = (file: string) =>
+      snapshotIn(file, image) !== undefined && longer.every((other) => snapshotIn(file, other) === undefined);
+    const isOwn = (file: string) => file === image || isSnapshot(file);
+    return names
+      .filter((name) => name !== image && isOwn(name.replace(swapPrefix, '')))
       .map((name) => join(dirname(path), name));
   }
 

@@ -1,0 +1,41 @@
+/** @module-tag safety */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { run } from '../../host/process/exec.ts';
+import { createImage, relinkImage } from '../images/qemu-img.ts';
+import { FileLayers } from './dir/dir-layers.ts';
+import { LayerSnapshots } from './layer-snapshots.ts';
+import { VolumeLayers } from './lvm/lvm-layers.ts';
+
+const store = new FileLayers(undefined);
+const snapshots = new LayerSnapshots(store);
+let folder: string;
+let image: { name: string; path: string };
+const io = (command: string) => run('qemu-io', ['-f', 'qcow2', '-c', command, image.path]);
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-chain-'));
+  image = { name: 'disk', path: join(folder, 'vm-100-disk-0.qcow2') };
+  await createImage(image.path, { format: 'qcow2', size: 1024 ** 2 });
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+test('merges a snapshot that its overlay refers to by an absolute path', async () => {
+  await io('write -P 7 0 4k');
+  await snapshots.create(image, 'one');
+  await relinkImage(image.path, store.layerPath(image, 'one'));
+  await snapshots.delete(image, 'one');
+  await expect(io('read -P 7 0 4k')).resolves.toBeDefined();
+});
+
+test('does not count the snapshots of an LVM image with a longer name as companions', async () => {
+  const own = ['vm-100-data.qcow2', 'snap_vm-100-data_one.qcow2'];
+  const other = ['vm-100-data_old.qcow2', 'snap_vm-100-data_old_one.qcow2'];
+  const volumes = async () => [...own, ...other].map((name) => ({ lv_name: name }));
+  const layers = new VolumeLayers({ volumes } as never);
+  expect(await layers.companions({ name: 'data', path: '/dev/san/vm-100-data.qcow2' })).toEqual([
+    '/dev/san/snap_vm-100-data_one.qcow2',
+  ]);
+});
