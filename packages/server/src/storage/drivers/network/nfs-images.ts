@@ -31,7 +31,7 @@ import type {
   VolumeInfo,
 } from '../../driver.ts';
 import { serverUnreachableError } from '../../errors.ts';
-import { readImageHeaderOf } from '../../images/image-header.ts';
+import { type ImageHeader, readImageHeaderOf } from '../../images/image-header.ts';
 import { freeDiskNumber } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
 import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
@@ -238,9 +238,8 @@ class NfsImages implements StorageDriver {
       return undefined;
     }
     const { format, vmid } = image;
-    const read = (offset: number, length: number) => this.client.read(`images/${name}`, offset, length);
-    const header =
-      format === 'qcow2' ? await readImageHeaderOf(read, format).catch(() => undefined) : undefined;
+    const header = format === 'qcow2' ? await this.header(name) : undefined;
+    const parent = await this.baseBelow(vmid, header);
     return {
       name: formatImageName(image),
       content: 'images',
@@ -249,7 +248,30 @@ class NfsImages implements StorageDriver {
       vmid,
       ctime,
       size: header?.virtualSize ?? diskSizeIn(format, size),
+      ...(parent === undefined ? {} : { parent }),
     };
+  }
+
+  /** Returns undefined if the image is corrupt or has just been removed. Rejects if it cannot be read. */
+  private async header(name: string): Promise<ImageHeader | undefined> {
+    const read = (offset: number, length: number) => this.client.read(`images/${name}`, offset, length);
+    try {
+      return await this.translateErrors(readImageHeaderOf(read, 'qcow2'));
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ESTALE') return undefined;
+      throw error;
+    }
+  }
+
+  /** Returns the base image of a linked clone. Nodes that mount the share can create such clones. */
+  private async baseBelow(vmid: number, header: ImageHeader | undefined): Promise<string | undefined> {
+    const seen = new Set<string>();
+    let backing = header?.backingFile ?? '';
+    while (/^snap-[^/]+$/.test(backing) && !seen.has(backing)) {
+      seen.add(backing);
+      backing = (await this.header(`${vmid}/${backing}`))?.backingFile ?? '';
+    }
+    return /^\.\.\/(\d+\/base-[^/]+)$/.exec(backing)?.[1];
   }
 
   private async entries(path: string): Promise<NfsEntry[]> {
