@@ -1,5 +1,6 @@
 /** Grows a container volume and its file system. Also works while the container is running. */
 
+import { stat } from 'node:fs/promises';
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -94,8 +95,8 @@ export async function resizeVolume(
 }
 
 /**
- * Grows the file system. In a running container, the image is attached to a loop device, whose capacity must
- * be refreshed first.
+ * Grows the file system. In a running container, an image file is attached to a loop device, whose capacity must
+ * be refreshed first. A block device is mounted directly.
  */
 async function grow(
   services: GuestServices,
@@ -107,14 +108,15 @@ async function grow(
   const fileSystem = await fileSystemOf(path);
   // The LXC monitor's namespace has both the host's tools and the container's mounted volumes.
   const monitor = monitorProcess(services.paths, vmid);
-  const device = monitor && (await loopDevice(path));
+  const isFile = (await stat(path)).isFile();
+  const device = monitor && (isFile ? await loopDevice(path) : path);
   if (!monitor || !device) {
     if (fileSystem !== 'xfs') return growUnmounted(path);
     // XFS can only be grown while mounted.
     const owner = volumeOwner(services, vmid);
     return withVolume(owner, volume, task, (point) => growMounted('xfs', { device: path, point }));
   }
-  await run('losetup', ['--set-capacity', device]);
+  if (isFile) await run('losetup', ['--set-capacity', device]);
   try {
     await growMounted(fileSystem, { device, point: stagePath(volume.key), pid: monitor.pid });
   } catch (cause) {
