@@ -4,6 +4,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { rootNotVolumeError } from '../../guests/lxc/lifecycle/host-root.ts';
 import {
   formatVolume,
   parseVolume,
@@ -17,7 +18,7 @@ const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');
 
 /**
  * Returns the backup's entries for the volumes that are restored to a new volume at the same path. Throws if a
- * directory or device of the node in `changes` would hide the restored files of a mount point.
+ * directory or device of the node in `changes` would hide the restored files of a volume.
  */
 export function restoredMounts(backup: ConfigProperties, changes: ConfigProperties): ConfigProperties {
   const hostMounts = lxcMountKeys
@@ -27,6 +28,7 @@ export function restoredMounts(backup: ConfigProperties, changes: ConfigProperti
   for (const { key, value } of volumesInBackup(backup).included) {
     const path = pathOf(value);
     const target = changes[key] === undefined ? value : parseVolume(key, changes[key]);
+    if (key === 'rootfs' && volumeKind(target) !== 'volume') throw rootNotVolumeError(target);
     const hasVolume = volumeKind(target) === 'volume' && pathOf(target) === path;
     // A volume is mounted on top of a host directory at a parent path, so its files stay visible.
     const hiding = hostMounts.find((mount) =>

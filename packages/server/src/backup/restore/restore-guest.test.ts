@@ -1,4 +1,7 @@
 /** @module-tag safety */
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
@@ -8,9 +11,11 @@ import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
+import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { backupGuest } from '../backup-guest.ts';
 import { archiveContainer } from '../container/archive-container.ts';
+import { restoredMounts } from '../container/replaced-mounts.ts';
 import { backupState, liveRestoreArchives, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { restoreConfig } from './restore-config.ts';
@@ -117,14 +122,37 @@ test.each([
   ).rejects.toThrow(outcome);
 });
 
-test.each([false, true])(
-  'refuses to unpack into a root file system that is a directory of the node (restore: %s)',
-  async (restores) => {
+function provisionOn(rootfs: string, template: string, restores: boolean, warnings: string[] = []) {
+  const change = { set: { rootfs, unprivileged: '0' }, delete: [], revert: [], force: false };
+  const context = { ...task, warn: (line: unknown) => void warnings.push(String(line)), undo() {} };
+  return provisionContainer(bed.services, 100, { change, archive: template, restores }, context);
+}
+
+test('refuses to create a container on a directory of the node that has no files', async () => {
+  await register('lock: create\n');
+  await expect(provisionOn('/nonexistent/root', archive, false)).rejects.toThrow('not a storage volume');
+});
+
+test('refuses to restore a root volume into a directory of the node', () => {
+  const backup = { rootfs: 'local:100/vm-100-disk-0.raw' };
+  expect(() => restoredMounts(backup, { rootfs: '/srv/root' })).toThrow('not a storage volume');
+});
+
+test.for([false, true])(
+  'uses a filled directory of the node as the root without changing it (restore: %s)',
+  async (restores, { skip, onTestFinished }) => {
+    if (process.getuid?.() !== 0) skip('unpacking needs root');
     await register('lock: create\n');
-    const change = { set: { rootfs: '/nonexistent/root' }, delete: [], revert: [], force: false };
-    await expect(
-      provisionContainer(bed.services, 100, { change, archive, restores }, { ...task, warn() {}, undo() {} }),
-    ).rejects.toThrow('must be a storage volume');
+    const root = await mkdtemp(join(tmpdir(), 'ryokan-root-'));
+    onTestFinished(() => rm(root, { recursive: true }));
+    await writeFile(join(root, 'own'), '');
+    const template = join(bed.root, 'template.tar');
+    await run('tar', ['--create', '--file', template, '--directory', root, '--transform=s/own/new/', 'own']);
+    const warnings: string[] = [];
+    expect((await provisionOn(root, template, restores, warnings)).rootfs).toBe(root);
+    expect(warnings.join()).toContain('is used as it is');
+    expect(await readdir(root)).toEqual(['own']);
+    expect(await readdir(bed.services.paths.lxcRun)).not.toContain('100.mount');
   },
 );
 

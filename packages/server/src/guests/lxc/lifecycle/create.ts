@@ -26,6 +26,7 @@ import { unpackTemplate } from '../template/unpack.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
+import { assertRootHasFiles, discardUnpackedRoot } from './host-root.ts';
 import { runContainerSetup } from './run-setup.ts';
 
 export interface CreateOptions {
@@ -69,16 +70,16 @@ export async function provisionContainer(
   context: ChangeContext,
 ): Promise<Record<string, string>> {
   const values = withDefaults(services, options);
-  // Only storage volumes are mounted for unpacking, because an undo could not revert writes to anything else.
   const root = parseVolume('rootfs', values.rootfs ?? '');
-  if (volumeKind(root) !== 'volume')
-    throw new RyokanError(
-      'parameter',
+  const hasHostRoot = volumeKind(root) !== 'volume';
+  if (hasHostRoot) {
+    if (!options.restores) await assertRootHasFiles(root);
+    context.warn(
       msg(
-        'lxc.rootNotVolume',
-      )`rootfs: files are not unpacked into '${root.volume}', because the root file system of a new or restored container must be a storage volume. Specify --rootfs STORAGE:SIZE`,
-      { context: { key: 'rootfs' } },
+        'lxc.rootUnchanged',
+      )`rootfs: '${root.volume}' is not a storage volume and is used as it is. No files, password or SSH keys are written to it`,
     );
+  }
   if (values.hookscript !== undefined && !options.restores) await approveScript(services, values.hookscript);
   const ids = idRanges(requireLxcConfig(withoutVolumes(values), vmid));
   if (ids.length === 0) {
@@ -94,7 +95,11 @@ export async function provisionContainer(
     if (text !== undefined) values[key] = await prepareVolume(owner, key, text, context);
     context.signal.throwIfAborted();
   }
-  await populateVolumes(owner, values, options, context);
+  try {
+    await populateVolumes(owner, values, options, context);
+  } finally {
+    if (hasHostRoot) await discardUnpackedRoot(services.paths, vmid);
+  }
   return values;
 }
 
