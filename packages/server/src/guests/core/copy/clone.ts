@@ -142,6 +142,14 @@ function snapshotProperties(file: GuestConfigFile, snapname: string): ConfigProp
   const kept = file.snapshots[snapname];
   if (!kept)
     throw new RyokanError('not-found', msg('snapshot.missing')`snapshot '${snapname}' does not exist`);
+  if (kept.snapstate !== undefined) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'snapshot.cloneIncomplete',
+      )`unable to clone incomplete snapshot '${snapname}' (snapstate = ${kept.snapstate}). Delete it and clone another snapshot`,
+    );
+  }
   const { description: _ofSnapshot, ...properties } = kept;
   const { description } = file.properties;
   return description === undefined ? properties : { ...properties, description };

@@ -10,7 +10,7 @@ import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
-import { hasSnapshot } from './operations.ts';
+import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 
 /**
@@ -64,8 +64,8 @@ export async function removeSnapshot(
 
 /**
  * Undo step for an interrupted snapshot removal. `parts` is the number of volumes that the snapshot had. If
- * all of them still exist, the snapshot is kept. If none exist, it is removed. Otherwise it stays marked as
- * `delete`. Always unlocks the guest. Idempotent.
+ * all of them still exist and are unchanged, the snapshot is kept. If none exist, it is removed. Otherwise it
+ * stays marked as `delete`. Always unlocks the guest. Idempotent.
  */
 export async function recoverSnapshotRemoval(
   services: GuestServices,
@@ -80,13 +80,24 @@ export async function recoverSnapshotRemoval(
       for (const disk of driver.config.disksOf(file.properties)) await settleRemoval(disk, name);
     });
     const gone = await removedParts(services, driver, sectionOf(file, name), name);
+    const mayBeChanged = await hasVolumeChain(services, driver.config.disksOf(sectionOf(file, name)));
     await updateGuestConfigFile(services, vmid, 'undo', (now) => {
       const rest = withoutParts(driver, now, name, gone);
       const left = countSnapshotVolumes(driver, rest, name);
-      if (left === parts) return withoutConfigLock(withSection(rest, name, { snapstate: undefined }));
+      if (left === parts && !mayBeChanged)
+        return withoutConfigLock(withSection(rest, name, { snapstate: undefined }));
       return withoutConfigLock(left === 0 ? withoutSnapshot(rest, name) : rest);
     });
   });
+}
+
+/**
+ * Returns whether any disk keeps its snapshots as a volume chain. A removal merges newer data into such a
+ * snapshot, so after an interruption it may hold a mix of two states.
+ */
+async function hasVolumeChain(services: GuestServices, disks: readonly GuestDisk[]): Promise<boolean> {
+  for (const { volid } of disks) if ((await driverOf(services, volid)).driver.layers) return true;
+  return false;
 }
 
 /** Returns the number of volumes in a snapshot, including the memory state. */

@@ -8,6 +8,7 @@ import type { GuestDriver, SnapshotRequest } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
+import { hasSnapshot } from './operations.ts';
 import {
   assertSnapshotNameAvailable,
   sectionOf,
@@ -47,6 +48,16 @@ export async function takeSnapshot(
     await assertCanSnapshot(services, driver, vmid, name);
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     const disks = driver.config.disksOf(file.properties);
+    // The undo step removes every snapshot of this name, so none may exist before the task creates it.
+    for (const { volid } of disks) {
+      if (!(await hasSnapshot(services, volid, name))) continue;
+      throw new RyokanError(
+        'exists',
+        msg(
+          'snapshot.nameOnVolume',
+        )`'${volid}': a snapshot '${name}' already exists on the storage, although the configuration does not list it. Choose another name`,
+      );
+    }
     task.undo('snapshot.abandon', { vmid, name });
     const enter = async (memory: ConfigProperties) => {
       const snapshot = { name, description, time: Math.floor(Date.now() / 1000) };

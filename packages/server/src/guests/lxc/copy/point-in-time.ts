@@ -15,15 +15,22 @@ import { snapshotVolumes } from '../snapshot/snapshot.ts';
 /** Undo that removes the temporary snapshots, with arguments `{ vmid, name }`. */
 export const dropPointInTimeUndo = 'lxc.drop-moment';
 
-/** Runs `work` with temporary snapshots of the given name. The caller must hold the container's lock. */
+/**
+ * Runs `work` with temporary snapshots and passes their name, which starts with `purpose`. The caller must hold the
+ * container's lock.
+ */
 export async function withPointInTime(
   services: GuestServices,
   vmid: number,
-  name: string,
+  purpose: string,
   disks: readonly GuestDisk[],
   task: TaskContext,
   work: (snapshot: string) => Promise<void>,
 ): Promise<void> {
+  // Avoid the names of the user's snapshots, because the cleanup removes snapshots by name.
+  const taken = tryReadGuest(services, 'lxc', vmid)?.file.snapshots ?? {};
+  let name = purpose;
+  for (let number = 2; name in taken; number++) name = `${purpose}-${number}`;
   task.undo(dropPointInTimeUndo, { vmid, name });
   try {
     await withContainerFrozen(services, vmid, task, () => snapshotVolumes(services, disks, name));

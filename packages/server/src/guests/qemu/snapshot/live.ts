@@ -5,6 +5,7 @@
 import type { LayeredSnapshots, StorageDriver } from '../../../storage/driver.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { volumeExists } from '../../core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { driveGraph, rootNode } from '../qmp/block-graph.ts';
@@ -137,6 +138,9 @@ export async function abortDiskSnapshot(
     if (!(await Promise.all(below.map(belongsToSnapshot))).includes(true))
       return layers.takeBack(name, snapshot, liveLayers(running));
   }
+  // Without hard links, the image has only the snapshot's name until its overlay has been created.
+  if (backend.by === 'storage' && backend.driver.layers && !(await volumeExists(guest.services, disk.volid)))
+    return backend.driver.layers.takeBack(backend.name, snapshot, { moved: async () => {} });
   await removeFromDisk(guest, disk, snapshot);
 }
 

@@ -1,0 +1,78 @@
+/** @module-tag safety */
+import { rename } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { run } from '../../../host/process/exec.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { guestDrivers } from '../../drivers.ts';
+import { withPointInTime } from '../../lxc/copy/point-in-time.ts';
+import { planClone } from '../copy/clone.ts';
+import { readGuest, registerGuest } from '../guest-store.ts';
+import { driverOf, hasSnapshot } from './operations.ts';
+import { recoverSnapshotRemoval } from './removal.ts';
+import { assertCanRollBack } from './rollback.ts';
+import { abandonSnapshot, takeSnapshot } from './snapshot.ts';
+
+const { qemu } = guestDrivers;
+const signal = new AbortController().signal;
+const task = { log() {}, keep() {}, undo() {}, user: 'test', signal } as unknown as TaskContext;
+let bed: Testbed;
+let volid: string;
+let image: string;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const text = `dir: chain\n\tpath ${bed.services.paths.storage}\n\tcontent images\n\tsnapshot-as-volume-chain 1\n`;
+  await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+  volid = await bed.services.storage.allocate('chain', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+  image = await bed.services.storage.path(volid);
+});
+afterEach(() => bed.cleanup());
+
+const register = (text: string) => registerGuest(bed.services.store, 'qemu', 'pve1', 100, text, 'test');
+const io = (command: string) => run('qemu-io', ['-f', 'qcow2', '-c', command, image]);
+
+async function snapshotOnStorage(snapshot: string): Promise<void> {
+  const { driver, name } = await driverOf(bed.services, volid);
+  await driver.snapshotCreate(name, snapshot);
+}
+
+test('refuses to roll back to or clone a chain snapshot after its removal was interrupted', async () => {
+  await snapshotOnStorage('one');
+  await io('write -P 2 0 4k');
+  // This is the state after a kill between the merge and the rename: the snapshot holds newer data.
+  await run('qemu-img', ['commit', '-d', image]);
+  await register(`lock: snapshot-delete\nscsi0: ${volid}\n\n[one]\nscsi0: ${volid}\nsnapstate: delete\n`);
+  await recoverSnapshotRemoval(bed.services, qemu, 100, { name: 'one', parts: 1 });
+  await expect(assertCanRollBack(bed.services, qemu, 100, 'one')).rejects.toThrow('incomplete');
+  const clone = planClone(bed.services, qemu, { vmid: 100, newid: 101, snapname: 'one' });
+  await expect(clone).rejects.toThrow('incomplete');
+});
+
+test('keeps a snapshot that only the storage has when a new snapshot requests its name', async () => {
+  await snapshotOnStorage('one');
+  await register(`scsi0: ${volid}\n`);
+  await expect(takeSnapshot(bed.services, qemu, 100, { name: 'one' }, task)).rejects.toThrow('exists');
+  await abandonSnapshot(bed.services, qemu, 100, 'one');
+  expect(await hasSnapshot(bed.services, volid, 'one')).toBe(true);
+});
+
+test("restores the image's name after a failed snapshot on a file system without hard links", async () => {
+  await io('write -P 2 0 4k');
+  await rename(image, join(dirname(image), 'snap-one-vm-100-disk-0.qcow2'));
+  await register(`lock: snapshot\nscsi0: ${volid}\n\n[one]\nscsi0: ${volid}\nsnapstate: prepare\n`);
+  await abandonSnapshot(bed.services, qemu, 100, 'one');
+  expect(readGuest(bed.services.store, 'qemu', 'pve1', 100).file.snapshots).toEqual({});
+  await io('read -P 2 0 4k');
+});
+
+test("keeps a container's snapshot that has the name of a task's temporary snapshot", async () => {
+  await snapshotOnStorage('vzdump');
+  const text = `rootfs: ${volid}\n\n[vzdump]\nrootfs: ${volid}\n`;
+  await registerGuest(bed.services.store, 'lxc', 'pve1', 100, text, 'test');
+  const disks = [{ key: 'rootfs', volid }];
+  await withPointInTime(bed.services, 100, 'vzdump', disks, task, async () => {});
+  const { driver, name } = await driverOf(bed.services, volid);
+  expect(await driver.snapshotList(name)).toEqual(['vzdump']);
+});
