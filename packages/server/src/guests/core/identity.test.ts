@@ -4,7 +4,7 @@ import { ownFeatures } from '../../cluster/features.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { newConfigFile } from './config/config-file.ts';
 import { registerGuest } from './guest-store.ts';
-import { identityOf, withNewIdentity, withRestoredIdentity, withUid } from './identity.ts';
+import { identityOf, isSameGuest, withNewIdentity, withRestoredIdentity, withUid } from './identity.ts';
 import { rolledBack } from './snapshots/section.ts';
 
 const saved = { meta: 'creation-qemu=7.2.0,ctime=1,rtime=2,uid=saved' };
@@ -44,6 +44,18 @@ test('restoring a backup without a uid keeps the present uid only if the fingerp
   expect(restoredUid('web')).toBe('own');
   expect(restoredUid('mail')).toMatch(/^[a-z2-7]{20}$/);
 });
+
+test.each(['uid=own', 'ctime=1,uid=own', 'ctime=5,uid=own'])(
+  'a guest with %j that keeps its uid does not adopt the backups of the guest that it is restored from',
+  (meta) => {
+    const earlier = { hostname: 'mail', meta: 'ctime=1' };
+    const restored = identityOf(
+      withRestoredIdentity(new MemoryStore(), { hostname: 'web', meta }, earlier, true),
+    );
+    expect(restored.uid).toBe('own');
+    expect(isSameGuest(restored, identityOf(earlier))).toBe(false);
+  },
+);
 
 test('a rollback to a snapshot without a uid keeps the uid', () => {
   const file = { ...newConfigFile(saved), snapshots: { old: { meta: 'creation-qemu=7.2.0,ctime=1' } } };

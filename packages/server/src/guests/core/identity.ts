@@ -76,8 +76,8 @@ export function withNewIdentity(store: ConfigStore, properties: ConfigProperties
 }
 
 /**
- * Returns the config from a backup for a guest that keeps its disks, and therefore its identity. The fingerprint
- * of another guest is not taken over, because that guest's backups without a uid would then be pruned.
+ * Returns the config from a backup for a guest that keeps its identity. The fingerprint of another guest is not
+ * taken over, because that guest's backups without a uid would then be pruned, and be readable by this guest's users.
  */
 export function withIdentityOf(
   store: ConfigStore,
@@ -112,7 +112,7 @@ export function withRestoredIdentity(
   const backup = identityOf(restored);
   const { uid } = backup;
   if (present.uid !== undefined && (keepsUid || isSameGuest(present, backup)))
-    return withUidOf(current, restored);
+    return withIdentityOf(store, current, restored);
   return assignUid(store, restored, uid !== undefined && isUidFree(store, uid) ? uid : undefined);
 }
 
