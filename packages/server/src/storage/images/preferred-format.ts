@@ -1,16 +1,18 @@
 /** Chooses the format of a new image for which the user has not requested one. */
 import type { StorageCapabilities, VolumeFormat } from '../driver.ts';
 
-/**
- * Returns `format` if the storage supports it, and otherwise the storage's default. A storage that defaults to raw
- * and cannot snapshot a qcow2 or vmdk image, such as btrfs, gets a raw image instead.
- */
-export function preferredFormat(
-  { imageFormats, snapshot }: Pick<StorageCapabilities, 'imageFormats' | 'snapshot'>,
-  format: string | undefined,
-): VolumeFormat {
-  const [fallback = 'raw'] = imageFormats;
-  const known = imageFormats.find((candidate) => candidate === format);
-  if (known !== 'qcow2' && known !== 'vmdk') return known ?? fallback;
-  return fallback === 'raw' && snapshot.includes('raw') && !snapshot.includes(known) ? 'raw' : known;
+type Formats = Pick<StorageCapabilities, 'imageFormats' | 'snapshot'>;
+
+/** Returns true if the storage defaults to raw and cannot snapshot an image of this format, as with qcow2 on btrfs. */
+export const prefersRaw = ({ imageFormats, snapshot }: Formats, format: VolumeFormat): boolean =>
+  (format === 'qcow2' || format === 'vmdk') &&
+  imageFormats[0] === 'raw' &&
+  snapshot.includes('raw') &&
+  !snapshot.includes(format);
+
+/** Returns `format` if the storage supports it and does not prefer raw, and otherwise the storage's default. */
+export function preferredFormat(capabilities: Formats, format: string | undefined): VolumeFormat {
+  const [fallback = 'raw'] = capabilities.imageFormats;
+  const known = capabilities.imageFormats.find((candidate) => candidate === format);
+  return known === undefined || prefersRaw(capabilities, known) ? fallback : known;
 }

@@ -2,6 +2,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { prefersRaw } from '../../../storage/images/preferred-format.ts';
 import { fillImageVolume } from '../../core/copy/volume-copy.ts';
 import type { VolumeOperations } from '../../core/driver.ts';
 import { recordChanges } from '../cloud-init/changes.ts';
@@ -18,8 +19,10 @@ export const vmVolumes: VolumeOperations = {
     (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
   // Clients may request a format that the storage does not support, so fall back to a supported format. TPM
   // state is always raw.
-  copyFormat({ key, format }, { imageFormats }, wanted) {
-    const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
+  copyFormat({ key, format }, capabilities, wanted) {
+    const { imageFormats } = capabilities;
+    const inherited = prefersRaw(capabilities, format) ? 'raw' : format;
+    const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? inherited);
     // An encrypted disk never falls back to an unencrypted format.
     if (preferred === 'luks') return imageFormats.find((candidate) => candidate === preferred);
     return (
