@@ -11,10 +11,8 @@ import type { GuestDisk } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
-import { type Mirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { assertVmStartable, startVm } from '../../guests/qemu/lifecycle/start.ts';
-import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -29,10 +27,12 @@ import {
   withRestoreOptions,
 } from '../restore/restore-guest.ts';
 import { withBackup, withStoredBackup } from '../restore/source.ts';
+import { convertOverlays } from './convert-overlays.ts';
 import { whileServed, withOverlays } from './overlays.ts';
 import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';
 import { disksDigest } from './stored-disks.ts';
 import { vmStrategy } from './strategy.ts';
+import { streamDisks } from './stream-disks.ts';
 
 /**
  * Throws if a live restore is not possible. The VM runs before the restore is complete, so the backup must support
@@ -79,13 +79,29 @@ export async function restoreLive(
   pool: string | undefined,
   task: TaskContext,
 ): Promise<void> {
+  const { vmid, archive, limitFor } = request;
+  const streamed = canResumeLiveRestore(services, vmid, archive)
+    ? await resumeLiveRestore(services, request, task)
+    : await beginLiveRestore(services, request, pool, task);
+  await convertOverlays(services, vmid, streamed, limitFor, task);
+}
+
+async function beginLiveRestore(
+  services: GuestServices,
+  request: RestoreRequest,
+  pool: string | undefined,
+  task: TaskContext,
+): Promise<GuestDisk[]> {
   const { vmid, archive } = request;
-  if (canResumeLiveRestore(services, vmid, archive)) return resumeLiveRestore(services, request, task);
   const { template } = await withBackup(services.storage, archive, async (source) => ({
     ...(await configToRestore(source, 'qemu', task.signal)),
     ...request.changes,
   }));
-  if (template === '1') return restoreGuest(services, request, task);
+  if (template === '1') {
+    await restoreGuest(services, request, task);
+    return [];
+  }
+  let streamed: GuestDisk[] = [];
   await withRestoreOptions(services, request, task, (options) => {
     const { source, limit } = options;
     if (typeof source === 'string') return restoreAndCommit(services, vmStrategy, vmid, options, task);
@@ -97,22 +113,23 @@ export async function restoreLive(
       });
       // The VM is kept even if the rest fails, and a pool user needs access to resume or delete it.
       if (pool !== undefined) await addToPool(services.store, pool, vmid, task.user);
-      await runFromBackup(services, request, limit, task);
+      streamed = await runFromBackup(services, request, limit, task);
     });
   });
+  return streamed;
 }
 
 function resumeLiveRestore(
   services: GuestServices,
   request: RestoreRequest,
   task: TaskContext,
-): Promise<void> {
+): Promise<GuestDisk[]> {
   const { vmid, archive } = request;
   return withStoredBackup(services.storage, archive, (source) =>
     guestLock(services, 'qemu', vmid, task, async () => {
       // The task that held the lock may have completed the restore.
       const { liveRestore } = backupState(services.store, vmid);
-      if (!liveRestore || !canResumeLiveRestore(services, vmid, archive)) return;
+      if (!liveRestore || !canResumeLiveRestore(services, vmid, archive)) return [];
       if (liveRestore.digest !== disksDigest(source))
         throw new RyokanError(
           'parameter',
@@ -122,7 +139,7 @@ function resumeLiveRestore(
         );
       assertVmStartable(services, vmid, false);
       const limit = new RateLimit(request.limitFor(storagesOf(overlaysOf(services, vmid))));
-      await whileServed(services, vmid, source, () => runFromBackup(services, request, limit, task));
+      return whileServed(services, vmid, source, () => runFromBackup(services, request, limit, task));
     }),
   );
 }
@@ -138,26 +155,33 @@ const isDetached = ({ key }: GuestDisk) => key.startsWith('unused');
 
 const storagesOf = (disks: readonly GuestDisk[]) => disks.map(({ volid }) => parseVolumeId(volid).storage);
 
-/** The caller must hold the guest lock and serve the backup. */
+/** Returns the disks that no longer depend on the backup. The caller must hold the guest lock and serve the backup. */
 async function runFromBackup(
   services: GuestServices,
   { vmid, archive }: RestoreRequest,
   limit: RateLimit,
   task: TaskContext,
-): Promise<void> {
+): Promise<GuestDisk[]> {
   task.log(
     msg(
       'backup.liveResumeHint',
     )`if this task does not complete, VM ${vmid} is stopped and keeps the data that it has written. Keep the backup, and resume with: qmrestore ${archive} ${vmid} --live-restore 1`,
   );
+  const disks = overlaysOf(services, vmid).filter((disk) => !isDetached(disk));
   try {
     await startVm(services, vmid, {}, task);
     // Replace the undo steps of the start, which would kill QEMU before it has flushed the guest's writes.
     task.keep();
     task.undo(stopLiveRestoreUndo, { vmid });
     task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
-    const disks = overlaysOf(services, vmid).filter((disk) => !isDetached(disk));
-    await streamDisks(services, vmid, disks, limit, task);
+    const keys = disks.map(({ key }) => key);
+    await withQmp(services, vmid, (qmp) =>
+      streamDisks(qmp, keys, limit.rate, {
+        signal: task.signal,
+        onProgress: (fraction) => task.progress(fraction, msg('task.restoring')`restoring`),
+        mustWait: mustWaitFor(services.storage, storagesOf(disks)),
+      }),
+    );
   } catch (cause) {
     // Stop QEMU while the backup is still being served, so that the guest does not see more read errors.
     await stopLiveRestore(services, vmid, task);
@@ -179,40 +203,5 @@ async function runFromBackup(
   await updateBackupState(services.store, vmid, {
     liveRestore: liveRestore && volumes.length > 0 ? { ...liveRestore, archive, volumes } : undefined,
   });
-}
-
-/** A flush can take a long time on slow storage. */
-const flushTimeoutMs = 600_000;
-
-async function streamDisks(
-  services: GuestServices,
-  vmid: number,
-  disks: readonly GuestDisk[],
-  { rate }: RateLimit,
-  task: TaskContext,
-): Promise<void> {
-  await withQmp(services, vmid, async (qmp) => {
-    const speed = rate === undefined ? {} : { speed: Math.ceil(rate / disks.length) };
-    const jobs: Mirror[] = [];
-    for (const { key } of disks) {
-      const job = `restore-${key}`;
-      const { name: device } = await imageNode(qmp, key);
-      await qmp.execute('block-stream', { 'job-id': job, device, 'auto-dismiss': false, ...speed });
-      jobs.push({ job, nodes: [] });
-    }
-    const onProgress = (fraction: number) => task.progress(fraction, msg('task.restoring')`restoring`);
-    const mustWait = mustWaitFor(services.storage, storagesOf(disks));
-    await waitForBlockJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
-    for (const { job } of jobs) await qmp.execute('job-dismiss', { id: job });
-    // The job removes the backing file from the image, but leaves the tables that map the copied clusters in QEMU's
-    // cache. Until they are flushed, a crash would turn the restored data into zeros. QMP has no flush command.
-    for (const { key } of disks) {
-      const { name } = await imageNode(qmp, key);
-      await qmp.execute(
-        'human-monitor-command',
-        { 'command-line': `qemu-io ${name} flush` },
-        { timeout: flushTimeoutMs },
-      );
-    }
-  });
+  return disks;
 }
