@@ -24,7 +24,9 @@ const mounted =
     return work(...args);
   };
 
-const methods = remoteMethods.map((name) => [name, mounted((driver[name] as Work).bind(driver))]);
+const methods = remoteMethods
+  .filter((name) => driver[name])
+  .map((name) => [name, mounted((driver[name] as Work).bind(driver))]);
 const { layers } = driver;
 const layerMethods = layers
   ? remoteLayerMethods.map((name) => [`layers.${name}`, mounted((layers[name] as Work).bind(layers))])

@@ -330,6 +330,11 @@ export interface StorageDriver {
    */
   rename(name: string, vmid: number, options?: RenameOptions): Promise<string>;
   /**
+   * Moves the snapshots that an interrupted `rename` has left under `name` to the image `to`, which already has its
+   * new name. Idempotent. Absent if the backend renames an image and its snapshots atomically.
+   */
+  finishRename?(name: string, to: string): Promise<void>;
+  /**
    * Adds a completed upload or download as a volume of a file content type (iso, vztmpl, import, backup,
    * snippets). The file is moved rather than copied if possible. Rejects with 'exists' if the name is taken.
    */

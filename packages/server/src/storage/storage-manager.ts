@@ -32,6 +32,7 @@ import type {
 import { diskKey, keyFile } from './images/disk-keys.ts';
 import { addOwner, dropOwner } from './images/disk-owners.ts';
 import { formatLuks } from './images/luks.ts';
+import { PendingRenames } from './images/pending-renames.ts';
 import type { VolumeClaims } from './images/volume-claims.ts';
 import { createAndReportOnce, isEncrypted, ownerOf, withVolumeIdInErrors } from './images/volume-ids.ts';
 import type { StorageManager, StorageSummary, Volume } from './manager.ts';
@@ -160,6 +161,7 @@ class Manager implements StorageManager {
   }
 
   async beforeCreate(storage: string, vmid: number): Promise<void> {
+    await (await this.renames(storage)).finish((image) => image.vmid === vmid);
     await this.forgetMissingVolumes?.(storage, vmid);
     // A new volume must not inherit the record of a set-aside volume that was removed behind the manager's back.
     const records = this.setAsideRecords(storage);
@@ -277,14 +279,16 @@ class Manager implements StorageManager {
 
   async rename(volid: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
-    const { storage, driver, name } = await this.resolve(volid);
+    const { storage, name } = await this.resolve(volid);
+    const renames = await this.renames(storage);
+    await renames.finishVolume(name);
     await this.beforeCreate(storage, vmid);
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
     // Add the new owner's key before the rename, so that the disk can still be opened if the operation is
     // interrupted at any point.
     if (changes) await addOwner(this, volid, ownerOf(volid), vmid);
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
-      withVolumeIdInErrors(volid, driver.rename(name, vmid, { ...options, onPlaced })),
+      withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced })),
     );
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
@@ -332,7 +336,17 @@ class Manager implements StorageManager {
     const { storage, name } = parseVolumeId(volid);
     const driver = await this.driver(storage);
     if (this.drivers.containsStateDir(storage)) await assertVolumeOutsideStateDir(this, driver.path(name));
+    // A volume whose rename cannot be finished must stay removable. `beforeCreate` keeps its old name from being reused.
+    await new PendingRenames(this, this.config(storage), driver)
+      .finishVolume(name)
+      .catch((error: unknown) => {
+        this.log.warn({ volid, problem: messageOf(error) }, 'an interrupted rename could not be finished');
+      });
     return { storage, name, driver };
+  }
+
+  private async renames(storage: string): Promise<PendingRenames> {
+    return new PendingRenames(this, this.config(storage), await this.driver(storage));
   }
 
   private setAsideRecords(storage: string): SetAsideRecords {

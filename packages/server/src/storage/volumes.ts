@@ -69,6 +69,7 @@ class CheckedDriver implements StorageDriver {
   readonly release?: (vmid: number) => Promise<void>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly finishRename?: (name: string, to: string) => Promise<void>;
 
   constructor(
     private readonly storage: string,
@@ -93,6 +94,7 @@ class CheckedDriver implements StorageDriver {
     // A third-party driver may already be wrapped with its own rules.
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;
+    if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
     if (driver.seize) this.seize = (name) => driver.seize?.(name) ?? Promise.resolve();
   }
 

@@ -11,7 +11,7 @@ import {
   SetAsideRecords,
   setAsideFileName,
 } from '../../storage/deletion/set-aside-records.ts';
-import { imagePrefix } from '../../storage/images/image-names.ts';
+import { imageExtension, imagePrefix } from '../../storage/images/image-names.ts';
 import type { ConfigProperties } from './config/config-file.ts';
 import type { GuestServices } from './guest-services.ts';
 import { type GuestType, guestOwner, salvageGuest } from './guest-store.ts';
@@ -45,8 +45,7 @@ export async function setAsideVolume(
     await records().write(volid, record);
     return volid;
   }
-  const extension = /\.(?:raw|qcow2|vmdk|subvol|luks)$/.exec(image.file)?.[0] ?? '';
-  const file = setAsideFileName(imagePrefix(format), image.vmid, extension);
+  const file = setAsideFileName(imagePrefix(format), image.vmid, imageExtension(image.file));
   // Write the record first, so that a crash cannot leave a renamed volume without its reason.
   await records().write(formatVolumeId(storage, image.folder ? `${image.vmid}/${file}` : file), record);
   return services.storage.rename(volid, image.vmid, { name: file, withSnapshots: true });

@@ -102,7 +102,7 @@ export interface FlatSnapshots {
   delete(file: string, snapshot: string): Promise<void>;
   rollback(file: string, snapshot: string): Promise<void>;
   source(file: string, snapshot: string): Promise<QemuBlockSource>;
-  /** Called after an image has been renamed. Needed if the names of the snapshots contain the image's name. */
+  /** Called after an image has been renamed. Needed if the names of the snapshots contain the image's name. Idempotent. */
   followRename?(file: string, to: string): Promise<void>;
   /** Called after an image has been converted to a base image. */
   sealBase?(file: string): Promise<void>;
@@ -121,6 +121,7 @@ class FlatDriver implements StorageDriver {
   readonly prepare?: (name: string) => Promise<void>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly streams?: BackendStreams;
   readonly layers?: LayeredSnapshots;
   /** Tail of the naming queue. Resolves when the most recently requested image has its name. */
@@ -140,6 +141,9 @@ class FlatDriver implements StorageDriver {
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
+    if (backend.snapshots?.followRename)
+      this.finishRename = async (name, to) =>
+        backend.snapshots?.followRename?.(this.parse(name).file, this.parse(to).file);
     if (backend.layers) this.layers = backend.layers;
     if (backend.streams) this.streams = this.streamsOf(backend.streams);
   }

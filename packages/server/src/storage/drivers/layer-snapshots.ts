@@ -84,16 +84,17 @@ export class LayerSnapshots implements DirSnapshots {
     return { source: this.store.source(this.store.layerPath(image, snapshot)), format: 'qcow2' };
   }
 
-  /** Renames the snapshots after their image has been renamed, and updates the backing file names. */
+  /** Renames the snapshots after their image has been renamed, and updates the backing file names. Idempotent. */
   async followRename(from: SnapshotImage, to: SnapshotImage): Promise<void> {
+    const { store } = this;
+    for (const layer of await store.layers(from))
+      if (layer.snapshot !== undefined) await store.move(layer, store.layerPath(to, layer.snapshot));
+    // Derive the former names from the present layers, because an interrupted call may have moved some of them.
+    const layers = await store.layers(to);
     const renamed = new Map<string | undefined, string>();
-    for (const layer of await this.store.layers(from)) {
-      if (layer.snapshot === undefined) continue;
-      const path = this.store.layerPath(to, layer.snapshot);
-      await this.store.move(layer, path);
-      renamed.set(basename(layer.path), basename(path));
-    }
-    for (const { path, backing } of await this.store.layers(to)) {
+    for (const { snapshot, path } of layers)
+      if (snapshot !== undefined) renamed.set(basename(store.layerPath(from, snapshot)), basename(path));
+    for (const { path, backing } of layers) {
       const file = renamed.get(backing);
       if (file !== undefined) await relinkImage(path, file);
     }

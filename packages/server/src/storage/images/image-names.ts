@@ -103,3 +103,7 @@ export function noSpace(what: string, storage: string, needed: number, available
     { context: { storage, needed, available } },
   );
 }
+
+/** Returns the format extension of an image's name. Raw images on block storages have none. */
+export const imageExtension = (file: string): string =>
+  /\.(?:raw|qcow2|vmdk|subvol|luks)$/.exec(file)?.[0] ?? '';

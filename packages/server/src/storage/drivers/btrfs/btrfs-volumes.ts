@@ -3,7 +3,7 @@ import { chmod, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Owner, syncFolder } from '../../../host/files.ts';
+import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { AllocateRequest } from '../../driver.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
@@ -155,15 +155,24 @@ export class BtrfsVolumes {
   async rename(image: SubvolumeImage, request: NewSubvolume): Promise<string> {
     const { vmid, format, name: wanted } = request;
     await this.makeImageFolder(vmid, format);
-    // List them first. Once the image has left, a concurrent rename may remove the empty directory.
-    const snapshots = await this.snapshotNames(image);
     const file = await this.claim(image.subvolume, { vmid, format, wanted }, request.onPlaced);
-    const subvolume = subvolumePath(this.layout, { vmid, file });
+    await this.followRename(image, { vmid, file });
+    return `${vmid}/${file}`;
+  }
+
+  /** Moves the snapshots of an image that has been renamed to `to`. Idempotent. */
+  async followRename(image: SubvolumeImage, to: Pick<SubvolumeImage, 'vmid' | 'file'>): Promise<void> {
+    const subvolume = subvolumePath(this.layout, to);
+    const snapshots = await this.snapshotNames(image).catch((error: unknown) => {
+      // Once the image has left, any other operation may remove its directory if that is empty.
+      if (errorCode(error) === 'ENOENT') return [];
+      throw error;
+    });
     for (const name of snapshots)
       if (!(await renameNoReplace(snapshotPath(image, name), snapshotPath({ subvolume }, name))))
-        throw exists(`${vmid}/${file}@${name}`);
+        throw exists(`${to.vmid}/${to.file}@${name}`);
+    if (snapshots.length > 0) await syncFolder(dirname(subvolume));
     await rmdir(dirname(image.subvolume)).catch(() => {});
-    return `${vmid}/${file}`;
   }
 
   /** Builds an image in a staging directory and renames it into place once it is complete. */

@@ -197,6 +197,12 @@ class BtrfsDriver implements StorageDriver {
     return this.volumes.rename(image, { ...options, vmid, format });
   }
 
+  async finishRename(name: string, to: string): Promise<void> {
+    const image = this.locate(name);
+    if (image) await this.volumes.followRename(image, this.requireSubvolume(to));
+    else await this.files.finishRename?.(name, to);
+  }
+
   adopt(content: ContentType, fileName: string, sourcePath: string, task?: TaskContext): Promise<string> {
     return this.files.adopt(content, fileName, sourcePath, task);
   }

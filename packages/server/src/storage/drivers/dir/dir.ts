@@ -87,6 +87,7 @@ class DirDriver implements StorageDriver {
   private readonly owner: Owner | undefined;
   private readonly snapshots: DirSnapshots;
   readonly layers?: LayeredSnapshots;
+  readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly datastore: DirDatastore;
 
   constructor(config: StorageConfig, options: DirOptions) {
@@ -111,6 +112,7 @@ class DirDriver implements StorageDriver {
     const layers = new LayerSnapshots(new FileLayers(this.owner));
     this.snapshots = layered ? layers : new InternalSnapshots();
     if (layered) this.layers = layers.live((name) => this.liveImage(name));
+    if (layered) this.finishRename = (name, to) => this.followRename(name, to);
     this.capabilities = {
       content: ['images', 'rootdir', ...fileContents],
       imageFormats: [...allFormats].sort((a, b) => Number(b === format) - Number(a === format)),
@@ -295,8 +297,7 @@ class DirDriver implements StorageDriver {
     const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
     const file = await this.claimName(vmid, volume.format, options.name, path, onPlaced);
-    if (hasLayers)
-      await this.snapshots.followRename?.({ name, path }, await this.findSnapshotted(`${vmid}/${file}`));
+    if (hasLayers) await this.followRename(name, `${vmid}/${file}`);
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
     return named(`${vmid}/${file}`);
   }
@@ -325,6 +326,14 @@ class DirDriver implements StorageDriver {
     await makeFolder(this.layout.root, folder, folderMode(content));
     await removeStaleStagingFiles(folder);
     return folder;
+  }
+
+  private async followRename(name: string, to: string): Promise<void> {
+    const path = this.path(name);
+    // The directory is gone if all layers have left it, but their backing file names may still be the old ones.
+    await makeFolder(this.layout.root, dirname(path), folderMode('images'));
+    await this.snapshots.followRename?.({ name, path }, await this.findSnapshotted(to));
+    await rmdir(dirname(path)).catch(() => {});
   }
 
   /** Creates an image under a staging name, then claims the requested name or the next free one. */

@@ -37,6 +37,7 @@ class NetworkFolder implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly layers?: LayeredSnapshots;
   readonly datastore?: Datastore;
+  readonly finishRename?: StorageDriver['finishRename'];
   /** Local `dir` driver, used only to resolve names and paths. It never accesses the mount. */
   private readonly names: StorageDriver;
   private readonly process: FolderProcess;
@@ -53,6 +54,7 @@ class NetworkFolder implements StorageDriver {
     if (this.names.datastore) this.datastore = this.names.datastore;
     this.process = new FolderProcess(folder);
     if (this.names.layers) this.layers = remoteLayers(this.process);
+    if (this.names.finishRename) this.finishRename = this.remote('finishRename');
   }
 
   async activate(): Promise<void> {

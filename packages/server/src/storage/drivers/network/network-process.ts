@@ -14,7 +14,7 @@ import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../drive
 export const remoteMethods = [
   ...(['activate', 'status', 'list', 'info', 'allocate', 'remove', 'resize'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
-  ...(['prepare', 'makeBase', 'linkedClone', 'rename', 'adopt', 'setAttributes'] as const),
+  ...(['prepare', 'makeBase', 'linkedClone', 'rename', 'finishRename', 'adopt', 'setAttributes'] as const),
 ] satisfies readonly (keyof StorageDriver)[];
 export type RemoteMethod = (typeof remoteMethods)[number];
 

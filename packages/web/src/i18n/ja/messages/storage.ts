@@ -138,6 +138,8 @@ export const storage = {
   'storage.recoverOtherType':
     'ボリューム「{0}」は、{1} {2} とは種類の異なるゲストのものです。別のゲストを選択してください。',
   'storage.recovered': '「{0}」を未使用ディスクとして {1} {2} に追加しました',
+  'storage.renameUnfinished':
+    'ストレージ「{2}」で「{0}」から「{1}」への名前の変更が中断され、スナップショットを移動できません: {3}。ストレージを修復するか、名前が変更されたボリュームを削除してください',
   'storage.requiredOption': '必須オプション「{0}」は削除できません。',
   'storage.resized': '{0} の新しいサイズ: {1}',
   'storage.sameSize': '{0} はすでにこのサイズです',
