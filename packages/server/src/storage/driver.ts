@@ -119,6 +119,22 @@ export interface VolumeInfo {
   readonly unreadable?: string;
 }
 
+/** Data that an interrupted operation has left on a storage, and that is not listed as a volume. */
+export interface Leftover extends Pick<VolumeInfo, 'size' | 'used' | 'vmid'> {
+  /** Identifies the leftover within the storage. It is not a volume name. */
+  readonly name: string;
+  /**
+   * - `temporary`: an incomplete file, or a working copy.
+   * - `snapshot`: a snapshot whose image does not exist.
+   * - `replaced`: a volume that a rollback has moved away. It may be the only copy.
+   */
+  readonly kind: 'temporary' | 'snapshot' | 'replaced';
+  /** Time of the last known change, in seconds since the epoch. */
+  readonly time: number;
+  /** For a snapshot, the file name of its missing image. */
+  readonly image?: string | undefined;
+}
+
 /** Changes to the notes and protection flag of a volume. Omitted fields are left unchanged. */
 export interface VolumeAttributes {
   /** Free-form text. An empty string removes the notes. */
@@ -334,6 +350,13 @@ export interface StorageDriver {
    * new name. Idempotent. Absent if the backend renames an image and its snapshots atomically.
    */
   finishRename?(name: string, to: string): Promise<void>;
+  /**
+   * Lists the leftovers, including those that a running operation still uses. Absent if operations can only leave
+   * whole volumes behind.
+   */
+  leftovers?(): Promise<Leftover[]>;
+  /** Removes an entry of `leftovers`. Rejects with 'not-found' for any other name. */
+  removeLeftover?(name: string): Promise<void>;
   /**
    * Adds a completed upload or download as a volume of a file content type (iso, vztmpl, import, backup,
    * snippets). The file is moved rather than copied if possible. Rejects with 'exists' if the name is taken.

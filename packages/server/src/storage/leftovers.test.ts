@@ -4,7 +4,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
 import { sweepLeftovers, sweepStorage } from './leftovers.ts';
-import { ownStagingPath, removeAbandonedStaging, stagingPath } from './uploads/staging.ts';
+import {
+  ownStagingPath,
+  removeAbandonedStaging,
+  removeStaleStagingFiles,
+  stagingPath,
+} from './uploads/staging.ts';
 
 let root: string;
 beforeEach(async () => {
@@ -73,6 +78,8 @@ test('keeps a volume that an interrupted rollback has moved aside', async () => 
   const rollback = stagingPath(at('other/images/100'));
   for (const name of ['old', 'new']) await put(join(rollback, name, 'data'));
   expect(await sweepOther()).toEqual([]);
+  await removeStaleStagingFiles(at('other/images/100'), Number.POSITIVE_INFINITY);
+  expect(await readdir(rollback)).toHaveLength(2);
 });
 
 test('removes the staging directory of a process only after it has exited', async () => {

@@ -5,6 +5,8 @@
  * - No undo record refers to it.
  * - No running task could have created it.
  * - No other node can write to its directory.
+ *
+ * Other leftovers are listed for the user. See deletion/kept-leftovers.ts.
  */
 import { lstat, readdir, realpath, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,6 +18,7 @@ import { contentFoldersOf } from './registry.ts';
 import { isWithin } from './relative-paths.ts';
 import { isOn, isShared } from './storage-config.ts';
 import { removeWithSubvolumes } from './tools/btrfs.ts';
+import { hasMounts, holdsReplacedVolume } from './uploads/staging.ts';
 
 export interface LeftoverContext {
   readonly paths: { readonly root: string; readonly run: string; readonly storage: string };
@@ -104,16 +107,11 @@ async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContex
     // If the file has already been linked to its final volume name, the staging name is just a second hard
     // link and is safe to remove.
     if (!stats || stats.birthtimeMs >= oldestTask || (await hasMounts(path))) continue;
-    // Earlier versions moved a btrfs volume to `old` during a rollback. It may be the only copy.
-    if ((await namesIn(path)).sort().join() === 'new,old') continue;
+    if (await holdsReplacedVolume(path)) continue;
     await removeWithSubvolumes(path);
     removed.push(path);
   }
   return removed;
-}
-
-async function hasMounts(path: string): Promise<boolean> {
-  return (await readMounts()).some(({ point }) => point === path || point.startsWith(`${path}/`));
 }
 
 /** Mode of a guest's image directory. See storage/drivers/dir/dir-layout.ts. */

@@ -20,7 +20,10 @@ const guestConfig = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$/;
  * indirect references: a config may use another storage on the same backend, or omit the base prefix of a
  * linked clone. A volume is never an orphan if a running task may have created it.
  */
-export function createOrphanFilter(services: OrphanServices, storage: string): (volume: Volume) => boolean {
+export function createOrphanFilter(
+  services: OrphanServices,
+  storage: string,
+): (volume: Pick<Volume, 'content' | 'vmid' | 'volid' | 'ctime'>) => boolean {
   const { store, settings, tasks } = services;
   const idOf = (name: string) => backendId(services.storage.config(name), settings.node);
   const own = idOf(storage);

@@ -21,6 +21,7 @@ import type {
   ContentType,
   ImageSource,
   LayeredSnapshots,
+  Leftover,
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
@@ -70,6 +71,8 @@ class CheckedDriver implements StorageDriver {
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
+  readonly leftovers?: () => Promise<Leftover[]>;
+  readonly removeLeftover?: (name: string) => Promise<void>;
 
   constructor(
     private readonly storage: string,
@@ -95,6 +98,8 @@ class CheckedDriver implements StorageDriver {
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
+    if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
+    if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
     if (driver.seize) this.seize = (name) => driver.seize?.(name) ?? Promise.resolve();
   }
 

@@ -13,6 +13,7 @@ import type {
   ContentType,
   ImageSource,
   LayeredSnapshots,
+  Leftover,
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
@@ -27,6 +28,7 @@ import { freeDiskNumber, imagePrefix } from '../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
 import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
 import { withVolumeRules } from '../volumes.ts';
+import { notFound } from './dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
 
 /**
@@ -69,6 +71,8 @@ export interface FlatBackend {
   /** See `StorageDriver.resize`. */
   resize(file: string, size: number, isOpen: boolean): Promise<void>;
   rename(file: string, to: string): Promise<boolean>;
+  /** See `StorageDriver.leftovers`. `remove` must accept their names. */
+  leftovers?(): Promise<Leftover[]>;
   prepare?(file: string): Promise<void>;
   /** See `StorageDriver.release`. */
   release?(vmid: number): Promise<void>;
@@ -184,6 +188,15 @@ class FlatDriver implements StorageDriver {
 
   async remove(name: string): Promise<void> {
     await this.backend.remove(this.parse(name).file);
+  }
+
+  async leftovers(): Promise<Leftover[]> {
+    return (await this.backend.leftovers?.()) ?? [];
+  }
+
+  async removeLeftover(name: string): Promise<void> {
+    if (!(await this.leftovers()).some((leftover) => leftover.name === name)) throw notFound(name);
+    await this.backend.remove(name);
   }
 
   path(name: string): string {

@@ -53,3 +53,14 @@ it('retries removing a volume that is temporarily busy', async () => {
   await driver.remove('vm-100-disk-1');
   expect(await changes()).toEqual(Array(2).fill('destroy -r tank/vm-100-disk-1'));
 });
+
+it('lists and removes the snapshot of a killed send, and no other snapshot', async () => {
+  const rows = ['__sent__', 'daily'].map((name) => `tank/vm-100-disk-1@${name}\t4096\t1`);
+  await writeFile(join(folder, 'list'), rows.join('\n'));
+  expect(await driver.leftovers?.()).toMatchObject([
+    { name: 'vm-100-disk-1@__sent__', used: 4096, vmid: 100 },
+  ]);
+  await expect(driver.removeLeftover?.('vm-100-disk-1@daily')).rejects.toThrow('does not exist');
+  await driver.removeLeftover?.('vm-100-disk-1@__sent__');
+  expect(new Set(await changes())).toEqual(new Set(['destroy -r tank/vm-100-disk-1@__sent__']));
+});

@@ -5,7 +5,14 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runTool } from '../../host/process/tools.ts';
-import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
+import type {
+  DriverHost,
+  Leftover,
+  QemuBlockSource,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+} from '../driver.ts';
 import { isOn } from '../storage-config.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import {
@@ -133,6 +140,18 @@ class ZfsPool implements FlatBackend {
           ...(base === undefined ? {} : { base }),
         };
       });
+  }
+
+  /** Lists the snapshots of killed sends, which keep the space of all data that has been overwritten since. */
+  async leftovers(): Promise<Leftover[]> {
+    const rows = await zfsRows('zfs', ['name', 'used', 'creation'], ['-d', '2', '-t', 'snapshot', this.pool]);
+    return rows.flatMap((row) => {
+      const name = row.name.slice(this.pool.length + 1);
+      const vmid = /^(?:vm|base|subvol|basevol)-(\d+)-/.exec(name)?.[1];
+      if (vmid === undefined || !name.endsWith(`@${sentSnapshot}`)) return [];
+      const used = Number(row.used);
+      return { name, kind: 'temporary', size: used, used, time: Number(row.creation), vmid: Number(vmid) };
+    });
   }
 
   /** Lists the pool dataset and its direct children. */

@@ -10,6 +10,7 @@ import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
+import { readMounts } from '../../host/mount-table.ts';
 import { isAlive, processStat } from '../../host/process/procfs.ts';
 import { removeWithSubvolumes } from '../tools/btrfs.ts';
 
@@ -48,8 +49,19 @@ export async function removeStaleStagingFiles(folder: string, now = Date.now()):
     if (!name.startsWith(stagingPrefix)) continue;
     const path = join(folder, name);
     const stats = await lstat(path).catch(() => undefined);
-    if (stats && now - stats.mtimeMs > staleAfterMs) await removeWithSubvolumes(path);
+    if (stats && now - stats.mtimeMs > staleAfterMs && !(await holdsReplacedVolume(path)))
+      await removeWithSubvolumes(path);
   }
+}
+
+/** Earlier versions moved a btrfs volume to `old` in a staging directory during a rollback. It may be the only copy. */
+export async function holdsReplacedVolume(path: string): Promise<boolean> {
+  return (await readdir(path).catch(() => [])).sort().join() === 'new,old';
+}
+
+/** Returns true if a file system is mounted at or below `path`. */
+export async function hasMounts(path: string): Promise<boolean> {
+  return (await readMounts()).some(({ point }) => point === path || point.startsWith(`${path}/`));
 }
 
 export interface StagingMoveOptions {

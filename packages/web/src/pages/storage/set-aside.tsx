@@ -89,11 +89,15 @@ export default function SetAsideVolumes({ node, storage }: { node: string; stora
             menu={{
               nameOf: ({ volid }) => volumeName(volid),
               entries: (volume) => [
-                {
-                  key: 'recover',
-                  label: t('setAside.recover'),
-                  onClick: () => setOpen({ dialog: 'recover', volume }),
-                },
+                ...(volume.format === 'leftover'
+                  ? []
+                  : [
+                      {
+                        key: 'recover',
+                        label: t('setAside.recover'),
+                        onClick: () => setOpen({ dialog: 'recover', volume }),
+                      },
+                    ]),
                 {
                   key: 'remove',
                   label: t('action.remove'),

@@ -3,6 +3,8 @@
  *
  * @module-tag safety
  */
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { registerGuest } from '../../../guests/core/guest-store.ts';
@@ -72,4 +74,16 @@ test('hides the backups of an earlier guest from the new owner of its VMID', asy
       (await bed.call(method, `${base}/content/${encodeURIComponent(earlier)}`, {}, { user })).status,
     ).toBe(403);
   expect((await bed.call('GET', `${base}/content`)).data).toHaveLength(2);
+});
+
+test('lists a leftover, and removes it only for a caller with Datastore.Allocate', async () => {
+  const folder = join(bed.services.paths.storage, 'images/100');
+  await mkdir(folder, { recursive: true });
+  await writeFile(join(folder, '.staging-1.raw'), 'data');
+  const volid = 'local:leftover/100/.staging-1.raw';
+  expect(await list()).toMatchObject([{ volid, format: 'leftover', size: 4, vmid: 100 }]);
+  const url = `${base}/content/${encodeURIComponent(volid)}`;
+  expect((await bed.call('DELETE', url, {}, { user })).status).toBe(403);
+  expect((await bed.task('DELETE', url)).status).toBe('OK');
+  expect(await list()).toEqual([]);
 });

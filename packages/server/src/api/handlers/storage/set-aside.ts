@@ -1,15 +1,22 @@
-/** Handlers that list and recover set-aside volumes. They are removed like any other volume. */
+/** Handlers that list set-aside volumes and leftovers, and recover the volumes. Both are removed like any other volume. */
 import { setAsideList, setAsideRecover } from '@ryokan/api/methods/storage/set-aside.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { assertRecoverable, listKeptVolumes, recoverVolume } from '../../../guests/recover-volume.ts';
 import type { Services } from '../../../node/services.ts';
+import { listKeptLeftovers } from '../../../storage/deletion/kept-leftovers.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function setAsideHandlers(table: HandlerTable, services: Services): void {
-  table.on(setAsideList, async ({ storage }) =>
-    (await listKeptVolumes(services, storage)).map(({ volid, format, size, used, vmid, setAside }) => {
+  table.on(setAsideList, async ({ storage }) => {
+    const leftovers = (await listKeptLeftovers(services, storage)).map((leftover) => ({
+      ...leftover,
+      format: 'leftover',
+      setAside: { reason: leftover.reason, time: leftover.time, guest: undefined },
+    }));
+    const kept = [...(await listKeptVolumes(services, storage)), ...leftovers];
+    return kept.map(({ volid, format, size, used, vmid, setAside }) => {
       const { reason, time, guest } = setAside;
       return {
         volid,
@@ -23,8 +30,8 @@ export function setAsideHandlers(table: HandlerTable, services: Services): void 
         ...(guest?.name === undefined ? {} : { 'guest-name': guest.name }),
         ...(guest?.uid === undefined ? {} : { 'guest-uid': guest.uid }),
       };
-    }),
-  );
+    });
+  });
   table.onTask(setAsideRecover, {
     async check(params, call) {
       call.authorize(`/vms/${params.vmid}`, ['VM.Config.Disk']);

@@ -20,6 +20,11 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { checkCopy, copyVolume } from '../../../storage/copy.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import {
+  assertLeftoverRemovable,
+  isLeftoverId,
+  removeKeptLeftover,
+} from '../../../storage/deletion/kept-leftovers.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { createOrphanFilter } from '../../../storage/orphans.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
@@ -178,13 +183,18 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     assertVolumeUnused(store, volume, isLocalOnly ? services.settings.node : undefined);
   };
   const remove = async (volid: string, task: TaskContext) => {
-    await manager.remove(volid, 'requested');
+    await (isLeftoverId(volid) ? removeKeptLeftover(manager, volid) : manager.remove(volid, 'requested'));
     task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     if (isDeduplicated(volid)) await collectStorageGarbage(manager, parseVolumeId(volid).storage, task);
   };
 
   table.onTask(volumeDelete, {
-    check: checkVolumeRemoval,
+    async check(params, call) {
+      const { storage, volid } = volumeIdOf(params);
+      if (!isLeftoverId(volid)) return checkVolumeRemoval(params, call);
+      call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
+      await assertLeftoverRemovable(services, volid);
+    },
     run: (params, task) => remove(volumeIdOf(params).volid, task),
     async buildResponse(upid, { delay }, call) {
       if (delay === undefined) return upid;

@@ -17,6 +17,7 @@ import type {
   AllocateRequest,
   ContentType,
   ImageSource,
+  Leftover,
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
@@ -34,6 +35,7 @@ import { withVolumeRules } from '../../volumes.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
 import { chownToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';
+import { listLeftovers, removeLeftover } from '../dir/dir-leftovers.ts';
 import { assertStorageMounted } from '../mount-point.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage, subvolumeFormats } from './btrfs-layout.ts';
 import { infoOfSubvolume, listSubvolumes } from './btrfs-list.ts';
@@ -128,6 +130,14 @@ class BtrfsDriver implements StorageDriver {
     const image = this.locate(name);
     if (!image) return this.files.remove(name);
     await this.volumes.remove(await this.volumes.find(image));
+  }
+
+  leftovers(): Promise<Leftover[]> {
+    return listLeftovers(this.layout);
+  }
+
+  removeLeftover(name: string): Promise<void> {
+    return removeLeftover(this.layout, name);
   }
 
   async prepare(name: string): Promise<void> {

@@ -26,6 +26,7 @@ import type {
   ContentType,
   ImageSource,
   LayeredSnapshots,
+  Leftover,
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
@@ -57,6 +58,7 @@ import {
 } from './dir-files.ts';
 import { FileLayers, stagedLayerPath } from './dir-layers.ts';
 import { DirLayout, folderMode } from './dir-layout.ts';
+import { listLeftovers, removeLeftover } from './dir-leftovers.ts';
 import { DirList, notesSuffix, protectedSuffix } from './dir-list.ts';
 import { type DirSnapshots, InternalSnapshots, type SnapshotImage } from './dir-snapshots.ts';
 
@@ -196,6 +198,14 @@ class DirDriver implements StorageDriver {
     if (volume.content !== 'backup') return;
     await rm(path + notesSuffix, { force: true });
     await rm(backupLogOf(path), { force: true });
+  }
+
+  leftovers(): Promise<Leftover[]> {
+    return listLeftovers(this.layout);
+  }
+
+  removeLeftover(name: string): Promise<void> {
+    return removeLeftover(this.layout, name);
   }
 
   path(name: string): string {

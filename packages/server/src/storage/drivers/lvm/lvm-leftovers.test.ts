@@ -1,5 +1,5 @@
 /**
- * Checks which temporary volumes a removal takes along, with fake LVM commands.
+ * Checks which volumes count as leftovers and which ones a removal takes along, with fake LVM commands.
  *
  * @module-tag safety
  */
@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createLvmDriver } from './lvm.ts';
+import { leftoversIn } from './lvm-leftovers.ts';
 
 it('removes the volume of a killed allocation only with a disk of the same guest', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-lvm-'));
@@ -37,4 +38,25 @@ it('removes the volume of a killed allocation only with a disk of the same guest
   expect(await readFile(join(folder, 'removed'), 'utf8')).toBe(
     'san/vm-200-disk-0\nsan/tmp_vm-200-disk-1.qcow2\n',
   );
+});
+
+it('lists temporary volumes and orphaned snapshots, but no volume that an image needs', () => {
+  const needed = [
+    ...['vm-200-disk-0', 'snap_vm-200-disk-0_a_b', 'restored_vm-200-disk-1', 'snap_vm-200-disk-1_a'],
+    ...['new_vm-200-disk-2.qcow2', 'old_vm-200-disk-2.qcow2', 'old_snap_vm-200-disk-2_a.qcow2'],
+    ...['tmp_vm-300-untagged.qcow2', 'root'],
+  ];
+  const left = ['restored_vm-200-disk-0', 'tmp_vm-200-disk-3.qcow2', 'snap_vm-200-disk-4_a.qcow2'];
+  const row = {
+    lv_tags: 'pve-vm-200',
+    lv_attr: '-wi-------',
+    lv_size: '4096',
+    lv_time: '1',
+    data_percent: '',
+  };
+  expect(leftoversIn([...needed, ...left].map((name) => ({ ...row, lv_name: name })))).toMatchObject([
+    { name: left[0], kind: 'temporary', vmid: 200, used: 4096 },
+    { name: left[1], kind: 'temporary' },
+    { name: left[2], kind: 'snapshot', image: 'vm-200-disk-4.qcow2' },
+  ]);
 });

@@ -6,6 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type {
   DriverHost,
+  Leftover,
   QemuBlockSource,
   StorageConfig,
   StorageDriver,
@@ -14,6 +15,7 @@ import type {
 import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
 import { type LogicalVolume, logicalVolumeInfo, VolumeGroup } from './lvm.ts';
+import { leftoversIn } from './lvm-leftovers.ts';
 
 export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new ThinPool(config, host));
@@ -82,6 +84,10 @@ class ThinPool extends VolumeGroup {
     if (!leftover) return rows.map((row) => ({ ...logicalVolumeInfo(row), used: usedBytes(row) }));
     await this.completeRollback(leftover.lv_name.slice(restoredPrefix.length));
     return this.list();
+  }
+
+  override async leftovers(): Promise<Leftover[]> {
+    return leftoversIn(await this.volumes());
   }
 
   override create(file: string, size: number): Promise<boolean> {

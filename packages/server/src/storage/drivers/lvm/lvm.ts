@@ -9,6 +9,7 @@ import { clearOperationCache, withOperationCache } from '../../../util/operation
 import type {
   DriverHost,
   LayeredSnapshots,
+  Leftover,
   QemuBlockSource,
   StorageConfig,
   StorageDriver,
@@ -28,6 +29,7 @@ import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
+import { leftoversIn } from './lvm-leftovers.ts';
 import { SharedMappings } from './lvm-mappings.ts';
 
 export const createLvmDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
@@ -121,6 +123,10 @@ export class VolumeGroup implements FlatBackend {
       size: virtualSizes.get(row.lv_name) ?? Number(row.lv_size),
       used: Number(row.lv_size),
     }));
+  }
+
+  async leftovers(): Promise<Leftover[]> {
+    return leftoversIn((await this.volumes()).filter((row) => row.pool_lv === ''));
   }
 
   create(file: string, size: number, format: string): Promise<boolean> {

@@ -93,6 +93,8 @@ class NetworkFolder implements StorageDriver {
   readonly prepare = this.remote('prepare');
   readonly allocate = this.remote('allocate');
   readonly remove = this.remote('remove');
+  readonly leftovers = this.remote('leftovers');
+  readonly removeLeftover = this.remote('removeLeftover');
   readonly resize = this.remote('resize');
   readonly snapshotCreate = this.remote('snapshotCreate');
   readonly snapshotDelete = this.remote('snapshotDelete');

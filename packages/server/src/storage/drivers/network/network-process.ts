@@ -15,6 +15,7 @@ export const remoteMethods = [
   ...(['activate', 'status', 'list', 'info', 'allocate', 'remove', 'resize'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
   ...(['prepare', 'makeBase', 'linkedClone', 'rename', 'finishRename', 'adopt', 'setAttributes'] as const),
+  ...(['leftovers', 'removeLeftover'] as const),
 ] satisfies readonly (keyof StorageDriver)[];
 export type RemoteMethod = (typeof remoteMethods)[number];
 
@@ -35,6 +36,7 @@ const methodTimeoutsMs: Readonly<Partial<Record<RemoteCall, number>>> = {
   info: 10_000,
   prepare: 10_000,
   list: 30_000,
+  leftovers: 30_000,
   snapshotList: 10_000,
 };
 const defaultTimeoutMs = 600_000;

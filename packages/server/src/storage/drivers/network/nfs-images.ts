@@ -22,6 +22,7 @@ import type {
   AllocateRequest,
   ContentType,
   ImageSource,
+  Leftover,
   QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
@@ -38,6 +39,7 @@ import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../ima
 import { NfsClient, type NfsEntry, NfsError } from '../../nfs/client.ts';
 import { stagingPrefix } from '../../uploads/staging.ts';
 import { withVolumeRules } from '../../volumes.ts';
+import { notFound } from '../dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
 
 /** Returns true if the kernel supports NFS, either already loaded or as an available module. */
@@ -142,6 +144,22 @@ class NfsImages implements StorageDriver {
     const { vmid } = parse(name);
     await this.translateErrors(this.client.remove(`images/${name}`));
     await this.client.removeFolder(`images/${vmid}`).catch(() => {});
+  }
+
+  async leftovers(): Promise<Leftover[]> {
+    const found: Leftover[] = [];
+    for (const { name: owner, isFolder } of await this.entries('images')) {
+      if (!isFolder || !/^[1-9]\d{2,8}$/.test(owner)) continue;
+      for (const { name, isFile, size, used, ctime: time } of await this.entries(`images/${owner}`))
+        if (isFile && name.startsWith(stagingPrefix))
+          found.push({ name: `${owner}/${name}`, kind: 'temporary', size, used, time, vmid: Number(owner) });
+    }
+    return found;
+  }
+
+  async removeLeftover(name: string): Promise<void> {
+    if (!(await this.leftovers()).some((leftover) => leftover.name === name)) throw notFound(name);
+    await this.translateErrors(this.client.remove(`images/${name}`));
   }
 
   path(name: string): string {

@@ -189,7 +189,7 @@ export const backup = {
   'backup.otherGuestReplaced':
     'バックアップは別のゲストのものであるため、現在のディスクは残します。--allow-identity-mismatch を指定すると削除されます',
   'backup.overlayNotConverted':
-    'VM {0} のリストアは完了していますが、「{1}」は raw に変換されていません。このストレージでスナップショットを作成するには変換が必要です: {2}。次のコマンドを実行してください: qm disk move {3} {4} {5} --format raw --delete 1',
+    'VM {0} のリストアは完了していますが、「{1}」は raw に変換されていません。このストレージでスナップショットを使うには変換が必要です: {2}。次のコマンドを実行してください: qm disk move {3} {4} {5} --format raw --delete 1',
   'backup.ownerUnknown': 'バックアップ「{0}」は設定を読み取れないため、保持ポリシーの対象外です: {1}',
   'backup.pendingJournal':
     'ファイルシステムのジャーナルが再生されていないため、最近の変更が欠けているか、不完全な場合があります。必要な場合はディスクをリストアしてください',

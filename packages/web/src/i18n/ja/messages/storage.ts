@@ -62,6 +62,17 @@ export const storage = {
   'storage.invalidUrl': '「{0}」は正しい URL ではありません。',
   'storage.invalidVolumeId': '「{0}」は有効なボリューム ID ではありません',
   'storage.invalidVolumeName': '「{0}」は有効なボリューム名ではありません',
+  'storage.leftoverInUse':
+    '「{0}」は 1 時間以内に変更されているため、ほかのノードのタスクが使用している可能性があります。しばらくしてから再試行してください',
+  'storage.leftoverMounted':
+    '「{0}」内にファイルシステムがマウントされています。先にアンマウントしてください',
+  'storage.leftoverRecent':
+    '途中で停止したタスクが残したか、ほかのノードのタスクが使用中です。1 時間以内に変更されています',
+  'storage.leftoverReplaced':
+    '途中で停止したロールバックが移動したボリュームです。唯一のコピーの可能性があります',
+  'storage.leftoverSnapshot':
+    'ディスクが削除されたか名前が変更されたスナップショットです。名前が変更された qcow2 ディスクがまだ依存している可能性があります',
+  'storage.leftoverTemporary': '途中で停止したタスクが残した一時データです',
   'storage.loginOption':
     'マウントオプション「{0}」は使用できません。username、password、domain の各プロパティを使用してください。',
   'storage.longSnippet': '「{0}」のサイズは {1} バイトです。編集できるスニペットは {2} バイトまでです。',
@@ -139,7 +150,7 @@ export const storage = {
     'ボリューム「{0}」は、{1} {2} とは種類の異なるゲストのものです。別のゲストを選択してください。',
   'storage.recovered': '「{0}」を未使用ディスクとして {1} {2} に追加しました',
   'storage.renameUnfinished':
-    'ストレージ「{2}」で「{0}」から「{1}」への名前の変更が中断され、スナップショットを移動できません: {3}。ストレージを修復するか、名前が変更されたボリュームを削除してください',
+    'ストレージ「{2}」で「{0}」から「{1}」への名前の変更が途中で停止し、スナップショットを移動できません: {3}。ストレージを修復するか、名前が変更されたボリュームを削除してください',
   'storage.requiredOption': '必須オプション「{0}」は削除できません。',
   'storage.resized': '{0} の新しいサイズ: {1}',
   'storage.sameSize': '{0} はすでにこのサイズです',
