@@ -46,6 +46,7 @@ async function readPartitions(sectors: ReadonlyMap<number, Buffer>): Promise<[st
   const disk = diskOf(sectors);
   const parts: [string, number, number][] = [];
   for (const part of await partsOf({ ...disk, read: (offset, length) => disk.read(offset, length) })) {
+    if (!part.disk) throw new Error(`'${part.name}' cannot be read`);
     const mark = (await part.disk.read(0, 4)).readUInt32LE(0);
     parts.push([part.name, mark, part.disk.size / sector]);
   }
@@ -156,6 +157,38 @@ test('finds linear logical volumes in LVM metadata', () => {
   ]);
   // A volume that extends past the end of the disk is ignored.
   expect(volumesIn(own, id, 20 * mib)).toEqual([]);
+});
+
+test('reads a physical volume as LVM writes it, and lists a thin pool as unreadable', async () => {
+  const id = 'Pv0000000000000000000000000000001'.slice(0, 32);
+  const text = Buffer.from(
+    `${metadata
+      .replace('Pv0000-0000-0000-0000-0000-0000-000001', id)
+      .replace('data {', 'data {\nstatus = ["READ", "WRITE", "VISIBLE"]')}\0`,
+  );
+  const label = Buffer.alloc(sector);
+  label.write('LABELONE');
+  label.writeUInt32LE(32, 20);
+  label.write(`LVM2 001${id}`, 24);
+  label.writeBigUInt64LE(BigInt(mib), 72);
+  label.writeBigUInt64LE(4096n, 104);
+  const area = Buffer.alloc(sector);
+  area.write(' LVM2 x[5A%r0N*>', 4);
+  for (const [index, value] of [mib - 4096, sector, text.length].entries())
+    area.writeBigUInt64LE(BigInt(value), 32 + 8 * index);
+  const parts = await partsOf(
+    diskOf(
+      new Map([
+        [1, label],
+        [8, area],
+        [9, text],
+      ]),
+    ),
+  );
+  expect(parts.map(({ name, disk }) => [name, disk?.size])).toEqual([
+    ['pve-root', 16 * mib],
+    ['pve-data', undefined],
+  ]);
 });
 
 test('reads several slices as a single contiguous disk', async () => {

@@ -1,6 +1,6 @@
 /**
  * Finds the LVM2 logical volumes on a physical volume by parsing its metadata. Only linear volumes that are
- * entirely on this physical volume are supported. Thin, mirrored and multi-disk volumes are skipped. The
+ * entirely on this physical volume can be read. Thin, mirrored and multi-disk volumes are only listed. The
  * format is defined in lib/format_text/layout.h of lvm2.
  */
 import type { ServedDisk } from '../../storage/nbd/server.ts';
@@ -19,7 +19,8 @@ interface Section {
 export interface LogicalVolume {
   /** Volume group and volume name, such as `vg0-root`. */
   readonly name: string;
-  readonly slices: readonly Slice[];
+  /** Undefined if the volume cannot be read from this physical volume. */
+  readonly slices: readonly Slice[] | undefined;
 }
 
 /** Returns undefined if the disk is not a physical volume. Throws if the physical volume is corrupt. */
@@ -59,7 +60,8 @@ async function readMetadataText(disk: ServedDisk, area: number): Promise<string>
   const first = Math.min(size, areaSize - offset);
   const parts = [await disk.read(area + offset, first)];
   if (first < size) parts.push(await disk.read(area + sector, size - first));
-  return Buffer.concat(parts).toString('utf8');
+  // The size includes the NUL byte that terminates the text.
+  return Buffer.concat(parts).toString('utf8').replace(/\0$/, '');
 }
 
 /** Exported for tests. */
@@ -72,10 +74,12 @@ export function volumesIn(text: string, pvId: string, diskSize: number): Logical
   const extent = Number(group.extent_size) * sector;
   const begin = Number(own[1].pe_start) * sector;
   const lvs = isSection(group.logical_volumes) ? Object.entries(group.logical_volumes) : [];
-  return lvs.flatMap(([lv, section]) => {
-    const slices = isSection(section) ? slicesOf(section, own[0], begin, extent) : undefined;
+  return lvs.flatMap(([lv, section]): LogicalVolume[] => {
+    if (!isSection(section)) return [];
+    const slices = slicesOf(section, own[0], begin, extent);
     const isInside = slices?.every(({ offset, length }) => length > 0 && offset + length <= diskSize);
-    return slices && isInside ? [{ name: `${name}-${lv}`, slices }] : [];
+    const isVisible = Array.isArray(section.status) && section.status.includes('VISIBLE');
+    return isInside || isVisible ? [{ name: `${name}-${lv}`, slices: isInside ? slices : undefined }] : [];
   });
 }
 

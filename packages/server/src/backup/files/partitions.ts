@@ -9,6 +9,11 @@ import { SlicedDisk } from './sliced-disk.ts';
 export interface DiskPart {
   /** Partition number such as `1`, logical volume such as `vg0-root`, or `disk` for an unpartitioned disk. */
   readonly name: string;
+  /** Undefined for a logical volume that cannot be read, such as a thin volume. */
+  readonly disk: ServedDisk | undefined;
+}
+
+interface Partition extends DiskPart {
   readonly disk: ServedDisk;
 }
 
@@ -21,23 +26,25 @@ const gptProtectiveType = 0xee;
 export async function partsOf(disk: ServedDisk): Promise<DiskPart[]> {
   const table = await partitionsOf(disk);
   const parts = table.length === 0 ? [{ name: 'disk', disk }] : table;
-  const found: DiskPart[] = [];
+  const found = new Map<string, DiskPart>();
   for (const part of parts) {
-    const volumes = await logicalVolumes(part.disk).catch(() => undefined);
-    if (volumes === undefined) found.push(part);
-    else
-      for (const { name, slices } of volumes) found.push({ name, disk: new SlicedDisk(part.disk, slices) });
+    const volumes = (await logicalVolumes(part.disk).catch(() => undefined)) ?? [];
+    if (volumes.length === 0) found.set(part.name, part);
+    // Every physical volume of a group describes all of its logical volumes.
+    for (const { name, slices } of volumes)
+      if (!found.get(name)?.disk)
+        found.set(name, { name, disk: slices && new SlicedDisk(part.disk, slices) });
   }
-  return found;
+  return [...found.values()];
 }
 
-async function partitionsOf(disk: ServedDisk): Promise<DiskPart[]> {
+async function partitionsOf(disk: ServedDisk): Promise<Partition[]> {
   if (disk.size < 2 * sector) return [];
   const first = await disk.read(0, sector);
   if (first.readUInt16LE(510) !== 0xaa55 || isFileSystem(first)) return [];
   const entries = entriesIn(first);
   if (entries.some(({ type }) => type === gptProtectiveType)) return gptPartitions(disk);
-  const parts: DiskPart[] = [];
+  const parts: Partition[] = [];
   for (const [index, { type, start, count }] of entries.entries()) {
     if (extended.has(type)) parts.push(...(await logicalPartitions(disk, start)));
     else add(disk, parts, String(index + 1), start, count);
@@ -61,7 +68,7 @@ const entriesIn = (table: Buffer) =>
     };
   });
 
-function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, count: number): void {
+function add(disk: ServedDisk, parts: Partition[], name: string, start: number, count: number): void {
   const [offset, length] = [start * sector, count * sector];
   if (start === 0 || count === 0 || offset + length > disk.size || parts.length >= maxPartitions) return;
   parts.push({ name, disk: new SlicedDisk(disk, [{ offset, length }]) });
@@ -71,8 +78,8 @@ function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, c
  * Follows the chain of extended boot records. Each record describes one partition and points to the next
  * record.
  */
-async function logicalPartitions(disk: ServedDisk, begin: number): Promise<DiskPart[]> {
-  const parts: DiskPart[] = [];
+async function logicalPartitions(disk: ServedDisk, begin: number): Promise<Partition[]> {
+  const parts: Partition[] = [];
   let table = begin;
   for (let number = 5; number < 5 + maxPartitions && (table + 1) * sector <= disk.size; number++) {
     const data = await disk.read(table * sector, sector);
@@ -85,7 +92,7 @@ async function logicalPartitions(disk: ServedDisk, begin: number): Promise<DiskP
   return parts;
 }
 
-async function gptPartitions(disk: ServedDisk): Promise<DiskPart[]> {
+async function gptPartitions(disk: ServedDisk): Promise<Partition[]> {
   const header = await disk.read(sector, sector);
   if (header.toString('latin1', 0, 8) !== 'EFI PART') return [];
   const [place, count, size] = [
@@ -95,7 +102,7 @@ async function gptPartitions(disk: ServedDisk): Promise<DiskPart[]> {
   ];
   if (size < 128 || size > 4096 || place + count * size > disk.size) return [];
   const table = await disk.read(place, count * size);
-  const parts: DiskPart[] = [];
+  const parts: Partition[] = [];
   for (let index = 0; index < count; index++) {
     const entry = table.subarray(index * size, (index + 1) * size);
     if (entry.subarray(0, 16).every((byte) => byte === 0)) continue;

@@ -33,7 +33,12 @@ export const vmFiles: FileBrowser = {
       if (part === undefined) {
         const entries: BackupEntry[] = [];
         for (const { name, disk: content } of await partsOf(image))
-          entries.push({ name, type: 'disk', size: content.size, ...(await journalWarning(content)) });
+          entries.push({
+            name,
+            type: 'disk',
+            size: content?.size ?? 0,
+            ...(content ? await journalWarning(content) : {}),
+          });
         return entries;
       }
       const content = await requirePart(image, part);
@@ -91,6 +96,13 @@ const withDisk = async <T>(
 
 async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> {
   const found = (await partsOf(disk)).find((part) => part.name === name);
-  if (found) return found.disk;
+  if (found?.disk) return found.disk;
+  if (found)
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'backup.unsupportedLogicalVolume',
+      )`the logical volume '${name}' cannot be read, because it is not a linear volume on one partition of this disk. Restore the disk to get its files`,
+    );
   throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
 }
