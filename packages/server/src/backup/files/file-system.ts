@@ -22,11 +22,19 @@ export const sevenZip = (): string => (existsSync('/usr/lib/7zip/7z') ? '/usr/li
 /** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
 const noStreams = '-sns-';
 
+/**
+ * Without this option, 7-Zip searches a file system that it cannot read for any archive, and presents the files of
+ * that archive as those of the file system.
+ */
+const noSearch = '-t*:s0';
+
 /** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   if (await needsGrub(image)) return listByGrub(image, folder, signal);
   const prefix = folder === '' ? '' : `${folder}/`;
-  const includeArgs = folder === '' ? [] : [`-i!${prefix}*`];
+  // 7-Zip prints a line break in a name as `_`, but matches patterns against the real name.
+  const pattern = prefix.replaceAll('_', '?');
+  const includeArgs = folder === '' ? [] : [`-i!${pattern}*`];
   const found: FoundFile[] = [];
   const take = (blocks: Buffer) => {
     for (const { path, ...file } of parseListing(decodeName(blocks))) {
@@ -42,7 +50,7 @@ export async function listFolder(image: string, folder: string, signal: AbortSig
     take(pending.subarray(0, end));
     rest = pending.subarray(end);
   };
-  const args = [...includeArgs, `-x!${prefix}*/*`, '--', '/image'];
+  const args = [noSearch, ...includeArgs, `-x!${pattern}*/*`, '--', '/image'];
   await runOnImage(image, [sevenZip(), 'l', '-slt', '-ba', '-sccUTF-8', noStreams], args, { signal, onData });
   take(rest);
   return found;
@@ -63,7 +71,7 @@ export async function extract(
     'file' in target
       ? [['-so'], { stdout: target.file }]
       : [['-y', '-snld20', '-o/out'], { out: target.folder }];
-  const command = [sevenZip(), 'x', '-spd', noStreams, ...args, '--', '/image'];
+  const command = [sevenZip(), 'x', '-spd', noStreams, noSearch, ...args, '--', '/image'];
   await runOnImage(image, command, [path], { signal, ...output });
 }
 
