@@ -2,10 +2,15 @@
  * Reads files from XFS and btrfs, which 7-Zip does not support, by running GRUB's file system drivers in the
  * same sandbox.
  */
+import { fstat, write } from 'node:fs';
 import { mkdir, open, stat, utimes, writeFile } from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { decodeName, displayName, encodeName } from '../../util/file-name.ts';
 import type { FoundFile } from './file-system.ts';
 import { filesUnreadable, runOnImage } from './image-program.ts';
+import type { Slice } from './sliced-disk.ts';
+import { XfsImage } from './xfs-unwritten.ts';
 
 const program = '/usr/bin/grub-fstest';
 
@@ -89,8 +94,12 @@ export async function extractByGrub(
   target: { readonly file: number } | { readonly folder: string },
   signal: AbortSignal,
 ): Promise<void> {
-  if ('file' in target)
-    return runOnImage(image, [program, '/image', 'cat'], [grubPath(path)], { signal, stdout: target.file });
+  if ('file' in target) {
+    await runOnImage(image, [program, '/image', 'cat'], [grubPath(path)], { signal, stdout: target.file });
+    for await (const { ranges } of preallocatedFiles(image, [path], signal))
+      await writeZeros(target.file, ranges);
+    return;
+  }
   const hostPath = (file: string) => encodeName(`${target.folder}/${file}`);
   const files = new Map<string, FoundFile>();
   const links: string[] = [];
@@ -107,9 +116,41 @@ export async function extractByGrub(
   // `grub-fstest` copies only one file per invocation.
   const names = [...files.keys()].flatMap((file) => [grubPath(file), `/out/${file}`]);
   await runOnImage(image, [program, '/image', 'cp'], names, { signal, out: target.folder, namesPerRun: 2 });
+  for await (const { path: file, ranges } of preallocatedFiles(image, files.keys(), signal)) {
+    const output = await open(hostPath(file), 'r+');
+    await writeZeros(output.fd, ranges).finally(() => output.close());
+  }
   for (const [file, { size, time = 0 }] of files) {
     if ((await stat(hostPath(file))).size !== size)
       throw filesUnreadable(`'/${displayName(file)}' is incomplete`);
     await utimes(hostPath(file), time, time);
   }
+}
+
+/** Yields the files on XFS for which GRUB returns stale data instead of zeros. On btrfs, GRUB fails for such files. */
+async function* preallocatedFiles(image: string, paths: Iterable<string>, signal: AbortSignal) {
+  const file = await open(image, 'r');
+  try {
+    const xfs = await XfsImage.open(file, signal);
+    if (!xfs) return;
+    for (const path of paths) {
+      const ranges = await xfs.unwrittenRanges(path).catch((cause: unknown) => {
+        signal.throwIfAborted();
+        throw filesUnreadable(`'/${displayName(path)}': ${messageOf(cause)}`, cause);
+      });
+      if (ranges.length > 0) yield { path, ranges };
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+/** Overwrites the ranges without extending the file. */
+async function writeZeros(file: number, ranges: readonly Slice[]): Promise<void> {
+  const { size } = await promisify(fstat)(file);
+  const zeros = Buffer.alloc(1024 ** 2);
+  for (const { offset, length } of ranges)
+    for (let position = offset, end = Math.min(size, offset + length); position < end; )
+      position += (await promisify(write)(file, zeros, 0, Math.min(zeros.length, end - position), position))
+        .bytesWritten;
 }
