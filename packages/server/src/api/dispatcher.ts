@@ -58,6 +58,7 @@ export class FileReply {
     /** File name in the spool directory: `download-` followed by 32 hex digits. */
     readonly file: string,
     readonly fileName: string,
+    readonly warning?: string,
   ) {}
 }
 
@@ -335,9 +336,9 @@ export class Dispatcher {
       };
     }
     if (result instanceof FileReply) {
-      const { file, fileName } = result;
+      const { file, fileName, warning } = result;
       const contentType = 'application/octet-stream';
-      return { status: 200, reason: 'OK', contentType, body: Buffer.alloc(0), file, fileName };
+      return { status: 200, reason: 'OK', contentType, body: Buffer.alloc(0), file, fileName, warning };
     }
     return success(result, format);
   }

@@ -24,6 +24,8 @@ export interface HttpReply extends ReplyHeaders {
   /** Tells the gateway to forward the request to another node. */
   readonly forward?: Destination;
   readonly fileName?: string;
+  /** Warning about the content of a download, in printable ASCII. It is sent as a header. */
+  readonly warning?: string | undefined;
   /** Name of a spool file to send instead of the body. The file is deleted after it is sent. */
   readonly file?: string;
   /**

@@ -6,7 +6,7 @@ import { loginHeader } from '@ryokan/api/method.ts';
 import { onBehalfOfHeader } from '../cluster/rpc/local-call.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
 import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
-import { sendFile } from '../host/ipc/spooled-file.ts';
+import { sendFile, warningHeader } from '../host/ipc/spooled-file.ts';
 import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
 import { recordUnexpected, rejectOnCallbackError } from '../host/unexpected-errors.ts';
 import type { Dispatcher } from './dispatcher.ts';
@@ -192,7 +192,10 @@ async function handleHttpRequest(
   });
   if (response.destroyed) return;
   if (reply.file !== undefined)
-    return sendFile(spool, reply.file, response, { 'Content-Type': reply.contentType ?? 'text/plain' });
+    return sendFile(spool, reply.file, response, {
+      'Content-Type': reply.contentType ?? 'text/plain',
+      ...(reply.warning === undefined ? {} : { [warningHeader]: reply.warning }),
+    });
   const type = reply.stream ? 'text/event-stream' : (reply.contentType ?? 'text/plain');
   if (!reply.stream) {
     response.writeHead(reply.status, reply.reason, {

@@ -173,7 +173,11 @@ export interface BootTestOptions {
 /** Reads single files from a backup. `scratch` is a directory for temporary files and sockets. */
 export interface FileBrowser {
   list(scratch: string, location: PathInBackup): Promise<BackupEntry[]>;
-  extract(scratch: string, location: PathInBackup, target: ExtractTarget): Promise<void>;
+  extract(
+    scratch: string,
+    location: PathInBackup,
+    target: ExtractTarget,
+  ): Promise<Pick<BackupEntry, 'warning'>>;
 }
 
 export interface PathInBackup {

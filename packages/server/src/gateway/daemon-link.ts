@@ -20,6 +20,8 @@ export interface ReplyHead {
   /** Set if the call must be forwarded to another node. */
   readonly forward?: Destination;
   readonly fileName?: string;
+  /** Warning about the content of a download, in printable ASCII. It is sent as a header. */
+  readonly warning?: string | undefined;
   /** Spool file that contains the response body. See host/ipc/spooled-file.ts. */
   readonly file?: string;
   readonly setCookie?: string;

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { promisify } from 'node:util';
 import { gzip, type ZlibOptions } from 'node:zlib';
 import { type AnyText, Text } from '@ryokan/api/text.ts';
+import { warningHeader } from '../host/ipc/spooled-file.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import type { ReplyHead } from './daemon-link.ts';
 import type { NodeRelay } from './node-relay.ts';
@@ -47,10 +48,18 @@ export function baseHeaders(head: ReplyHead): Record<string, string> {
   if (head.contentType !== undefined) headers['Content-Type'] = head.contentType;
   if (head.retryAfter !== undefined) headers['Retry-After'] = String(head.retryAfter);
   if (head.setCookie !== undefined) headers['Set-Cookie'] = head.setCookie;
-  if (head.fileName !== undefined) {
-    headers['Content-Disposition'] = `attachment; filename="${head.fileName.replace(/[^\w.-]/g, '_')}"`;
-  }
+  if (head.fileName !== undefined) headers['Content-Disposition'] = attachment(head.fileName);
+  if (head.warning !== undefined) headers[warningHeader] = head.warning;
   return headers;
+}
+
+/** Clients that do not support `filename*` (RFC 6266) get the name with `_` for all special characters. */
+function attachment(name: string): string {
+  const plain = name.replace(/[^\w.-]/g, '_');
+  const encoded = Buffer.from(name)
+    .toString('latin1')
+    .replace(/[^\w.-]/g, (byte) => `%${Buffer.from(byte, 'latin1').toString('hex')}`);
+  return `attachment; filename="${plain}"${plain === name ? '' : `; filename*=UTF-8''${encoded}`}`;
 }
 
 export function sendReply(

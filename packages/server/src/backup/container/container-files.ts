@@ -24,8 +24,10 @@ const memoryLimitBytes = 2 * 1024 ** 3;
 /** A path in a container backup is the path in the container, such as `etc/motd`. */
 export const containerFiles: FileBrowser = {
   list: (_scratch, location) => list(location),
-  extract: (_scratch, location, target) =>
-    'file' in target ? extractFile(location, target.file) : extractFolder(location, target.archive),
+  async extract(_scratch, location, target) {
+    await ('file' in target ? extractFile(location, target.file) : extractFolder(location, target.archive));
+    return {};
+  },
 };
 
 async function list(location: PathInBackup): Promise<FoundFile[]> {

@@ -3,13 +3,15 @@
 import { chown, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { spooledName } from '../../host/ipc/spooled-file.ts';
 import { findUser, gatewayUser } from '../../host/process/users.ts';
 import { displayName, parentOf } from '../../util/file-name.ts';
 import { strategyFor } from '../strategies.ts';
 import type { BackupEntry, PathInBackup } from '../strategy.ts';
-import { folderArchive } from './folder-archive.ts';
+import { addTextFile, folderArchive } from './folder-archive.ts';
+
+const warningFile = 'RYOKAN-WARNING.txt';
 
 export interface NodeFolders {
   readonly run: string;
@@ -20,14 +22,14 @@ export const listBackupPath = (folders: NodeFolders, location: PathInBackup): Pr
   strategyFor(location.backup).files.list(folders.run, location);
 
 /**
- * Extracts a file, or a directory as an archive, into the spool directory. Returns its name in the spool and
- * the suggested download name.
+ * Extracts a file, or a directory as an archive, into the spool directory. Returns its name in the spool, the
+ * suggested download name, and a warning if the data may be out of date. An archive also contains that warning.
  */
 export async function saveBackupPath(
   folders: NodeFolders,
   { backup, place, signal }: PathInBackup,
   asTar: boolean,
-): Promise<{ readonly file: string; readonly fileName: string }> {
+): Promise<{ readonly file: string; readonly fileName: string; readonly warning: Text | undefined }> {
   const entries = await listBackupPath(folders, { backup, place: parentOf(place), signal });
   const entry = entries.find(({ name }) => name === basename(place));
   if (!entry || entry.type === 'disk' || entry.type === 'other')
@@ -43,11 +45,12 @@ export async function saveBackupPath(
     if (entry.type === 'folder') {
       const format = asTar ? 'tar' : 'zip';
       const archive = folderArchive(output, format);
-      await files.extract(folders.run, { backup, place, signal }, { archive });
+      const { warning } = await files.extract(folders.run, { backup, place, signal }, { archive });
+      if (warning) await addTextFile(archive, warningFile, `${warning}\n`);
       await archive.finish();
-      return { file, fileName: `${displayName(entry.name)}.${format}` };
+      return { file, fileName: `${displayName(entry.name)}.${format}`, warning };
     }
-    await files.extract(folders.run, { backup, place, signal }, { file: output.fd });
+    const { warning } = await files.extract(folders.run, { backup, place, signal }, { file: output.fd });
     // 7-Zip reports success even if it finds nothing to extract.
     const { size } = await output.stat();
     if (entry.type === 'file' && size !== entry.size)
@@ -57,7 +60,7 @@ export async function saveBackupPath(
           'backup.fileIncomplete',
         )`'${displayName(place)}' has ${entry.size} bytes, but ${size} were read from the backup. Download its folder or restore the whole disk instead.`,
       );
-    return { file, fileName: displayName(entry.name) };
+    return { file, fileName: displayName(entry.name), warning };
   } catch (error) {
     await rm(target, { force: true });
     throw error;

@@ -1,6 +1,7 @@
 /** Creates the tar or zip archive in which a directory of a backup is downloaded. */
 import { createReadStream } from 'node:fs';
 import { type FileHandle, lstat, readdir, readlink } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import { decodeName, encodeName } from '../../util/file-name.ts';
 import { tarEnd, tarPadding } from '../../util/tar.ts';
 import type { FileEntry } from '../container/pxar/file-entry.ts';
@@ -26,6 +27,27 @@ export function folderArchive(file: FileHandle, format: 'tar' | 'zip'): FolderAr
     },
     finish: () => file.writeFile(tarEnd),
   };
+}
+
+export function addTextFile(archive: FolderArchive, path: string, text: string): Promise<void> {
+  const bytes = Buffer.from(text);
+  const entry: FileEntry = {
+    path,
+    type: 'file',
+    size: bytes.length,
+    mode: 0o644,
+    uid: 0,
+    gid: 0,
+    time: { seconds: Math.floor(Date.now() / 1000), nanoseconds: 0 },
+    link: '',
+    device: { major: 0, minor: 0 },
+    xattrs: new Map(),
+  };
+  return archive.add({
+    entry,
+    ranges: [{ offset: 0, length: bytes.length }],
+    data: () => Readable.from([bytes]),
+  });
 }
 
 /**

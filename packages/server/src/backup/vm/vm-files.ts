@@ -53,17 +53,18 @@ export const vmFiles: FileBrowser = {
   async extract(scratch, { backup, place, signal }, target) {
     const { disk = '', part = '', path } = splitBackupPath(place);
     const extractTo = (output: Parameters<typeof extract>[2]) =>
-      withDisk(scratch, backup, disk, async (image) =>
-        withServedFile(scratch, await requirePart(image, part), signal, (served) =>
-          extract(served, path, output, signal),
-        ),
-      );
+      withDisk(scratch, backup, disk, async (image) => {
+        const content = await requirePart(image, part);
+        await withServedFile(scratch, content, signal, (served) => extract(served, path, output, signal));
+        return journalWarning(content);
+      });
     if ('file' in target) return extractTo(target);
     const folder = stagingPath(scratch);
     await mkdir(folder, { mode: 0o700 });
     try {
-      await extractTo({ folder });
+      const result = await extractTo({ folder });
       await addExtractedTree(target.archive, `${folder}/${path}`, basename(path), signal);
+      return result;
     } finally {
       await run('rm', ['--recursive', '--force', folder]);
     }

@@ -9,6 +9,9 @@ import { recordUnexpected } from '../unexpected-errors.ts';
 /** Returns a random name for a spool file. */
 export const spooledName = (): string => `download-${randomBytes(16).toString('hex')}`;
 
+/** Response header with a warning about the content of a download. */
+export const warningHeader = 'Ryokan-Warning';
+
 const namePattern = /^download-[0-9a-f]{32}$/;
 
 /** Sends a spool file as the response. Never throws, so an error aborts only this response. */

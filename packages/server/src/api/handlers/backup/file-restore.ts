@@ -36,10 +36,10 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
     }));
   });
   table.on(fileRestoreDownload, async ({ tar = false, ...params }, call) => {
-    const { file, fileName } = await inBackup(params, call, (location) =>
+    const { file, fileName, warning } = await inBackup(params, call, (location) =>
       saveBackupPath(paths, location, tar),
     );
-    return new FileReply(file, fileName);
+    return new FileReply(file, fileName, warning?.toString());
   });
 
   async function inBackup<T>(
