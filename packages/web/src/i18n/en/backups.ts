@@ -24,6 +24,9 @@ export const backups = {
   'backup.protect': 'Protect',
   'backup.protectHelp': 'A protected backup is not removed, neither manually nor by retention settings.',
   'backup.protected': 'Protected',
+  'backup.prune': 'Remove older backups',
+  'backup.pruneHelp':
+    'Afterward, backups of this guest are removed unless the retention settings keep them. Without retention settings, all are kept.',
   'backup.restore': 'Restore',
   'backup.restoreAs': 'Restore as',
   'backup.restoreDisk': 'A single disk',

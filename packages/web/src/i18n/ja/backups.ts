@@ -25,6 +25,9 @@ export const backups = {
   'backup.protect': '保護',
   'backup.protectHelp': '保護したバックアップは、手動でも保持ポリシーでも削除されません。',
   'backup.protected': '保護済み',
+  'backup.prune': '古いバックアップを削除',
+  'backup.pruneHelp':
+    '完了後、このゲストのバックアップのうち、保持ポリシーで保持されないものを削除します。保持ポリシーがない場合は、すべて保持します。',
   'backup.restore': 'リストア',
   'backup.restoreAs': 'リストア先',
   'backup.restoreDisk': '1 つのディスク',

@@ -23,6 +23,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
   const [mode, setMode] = useState<BackupMode>('snapshot');
   const [notes, setNotes] = useState('{{guestname}}');
   const [keep, setKeep] = useState(false);
+  const [prunes, setPrunes] = useState(true);
   const storage = chosen ?? storages[0]?.storage ?? '';
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
   return (
@@ -33,7 +34,12 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
       onClose={onClose}
       onSubmit={async () => {
         const text = notes.trim();
-        const options = { mode, protected: keep, ...(text ? { 'notes-template': text } : {}) };
+        const options = {
+          mode,
+          protected: keep,
+          remove: prunes,
+          ...(text ? { 'notes-template': text } : {}),
+        };
         trackTask(await api.call(backupRun, { node, vmid: String(vmid), storage, ...options }));
       }}
     >
@@ -73,6 +79,13 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
         help={t('backup.protectHelp')}
         value={keep}
         onChange={setKeep}
+      />
+      <CheckField
+        id="remove"
+        label={t('backup.prune')}
+        help={t('backup.pruneHelp')}
+        value={prunes}
+        onChange={setPrunes}
       />
     </FormDialog>
   );
