@@ -51,11 +51,12 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
   const [repeats, setRepeats] = useState(job ? job['repeat-missed'] === 1 : true);
   const [testsOnly, setTestsOnly] = useState(Boolean(Number(job?.['test-only'] ?? 0)));
   const [test, setTest] = useState<Test>((job?.['boot-test'] as Test | undefined) ?? 'off');
-  const [keep, setKeep] = useState<Readonly<Record<string, string>>>(() =>
-    Object.fromEntries(
-      Object.entries(job?.['prune-backups'] ?? {}).map(([key, value]) => [key, String(value)]),
-    ),
-  );
+  const [keep, setKeep] = useState<Readonly<Record<string, string>>>(() => {
+    const saved = Object.entries(job?.['prune-backups'] ?? {});
+    // Rules that are all 0 keep every backup. Dropping them would apply the retention of the storage.
+    if (saved.length > 0 && saved.every(([, count]) => !Number(count))) return { 'keep-all': '1' };
+    return Object.fromEntries(saved.map(([key, value]) => [key, String(value)]));
+  });
   const [copyTo, setCopyTo] = useState(String(job?.['copy-to'] ?? ''));
   // A job from the CLI may only verify, without a boot test. Its checkbox stays visible, so that saving keeps it.
   const offersTestsOnly =
@@ -117,7 +118,11 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
       />
       <div className="ry-form-grid ry-form-pairs">
-        <RetentionFields rules={rules} value={keep} onChange={setKeep} />
+        <RetentionFields
+          rules={rules}
+          value={keep}
+          onChange={({ 'keep-all': _all, ...counts }) => setKeep(counts)}
+        />
       </div>
       <Preview node={node} storage={storage} retention={retention} />
       {copyTargets.length > 0 ? (
