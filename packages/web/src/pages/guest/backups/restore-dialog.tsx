@@ -5,7 +5,7 @@ import { backupRestoreConfig, backupRestoreDisk } from '@ryokan/api/methods/back
 import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
-import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
 import { type GuestRef, guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
@@ -49,7 +49,10 @@ export default function RestoreDialog(props: {
 }) {
   const t = useT();
   const format = useFormat();
-  const { guest, state, volume, onClose } = props;
+  const { volume, onClose } = props;
+  // After a VMID is reused, the backup can be of another guest type. It can then only become a new guest.
+  const guest = { ...props.guest, type: isVmBackup(volume.volid) ? 'qemu' : 'lxc' } as const;
+  const state = guest.type === props.guest.type ? props.state : undefined;
   const { node, vmid } = guest;
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { rows } = useResources();
@@ -74,7 +77,7 @@ export default function RestoreDialog(props: {
   const sizes = useVolumeSizes(node, volume.volid, guest.type === 'lxc' && mode !== 'config');
   const ready = {
     new: Number(newid) >= 100 && !taken,
-    over: confirmed && !isRunning,
+    over: confirmed && !isRunning && keepDays.trim() !== '',
     config: confirmed && !isRunning,
     disk: disks.length > 0,
   }[mode];
