@@ -13,8 +13,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
+import type { Admission, Applicant } from './admission.ts';
 import { applicantApiVersion } from './features.ts';
-import type { Admission, Applicant } from './membership.ts';
 import { nodeConnectTimeoutMs, requestNode } from './rpc/node-request.ts';
 
 export interface JoinTarget {

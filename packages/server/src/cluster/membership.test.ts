@@ -26,7 +26,7 @@ test.each([
     };
     const membership = new Membership({ store, paths, settings: { node: 'pve1' } } as never);
     vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
-    await membership.leave(true);
+    await membership.leave({ force: true, writesAfterRemoval: async () => [] });
     expect(kept).toEqual(isKept ? ['ha/resources.cfg', 'storage.cfg'] : ['storage.cfg']);
   },
 );

@@ -4,22 +4,22 @@
  * call completes any interrupted step.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
-import { backUp } from '../config-store/backups.ts';
-import { EtcdClient } from '../config-store/etcd/client.ts';
-import { generationKey } from '../config-store/etcd/follower.ts';
-import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ownConnection } from '../config-store/etcd-connection.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
+import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import { clusterFiles } from '../host/paths.ts';
+import { type Admission, type Applicant, admitMember, waitForTrust } from './admission.ts';
 import type { MemberAddress } from './etcd/health.ts';
 import { memberAddresses } from './etcd/maintenance.ts';
 import type { EtcdMember } from './etcd/members.ts';
 import { EtcdProcess, type Links } from './etcd/process.ts';
+import { QuorumProbe } from './etcd/quorum-probe.ts';
 import { EtcdReconciler, type EtcdReconcilerOptions } from './etcd/reconciler.ts';
-import { isFormerMember, wasRemoved } from './former-member.ts';
+import { isFormerMember } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
+import { askToRemove, detachFromCluster, isClusterDocument, type LeaveOptions } from './leave.ts';
 import { changeMembers, markLeaving, setMember } from './member-changes.ts';
 import {
   addressesOf,
@@ -31,7 +31,6 @@ import {
   membersText,
   peerUrls,
   readMembers,
-  votersOf,
 } from './members-document.ts';
 import {
   clusterTls,
@@ -41,51 +40,23 @@ import {
   removeIdentity,
   storeTrusted,
 } from './pki/cluster-certificates.ts';
-import { readServedCertificate } from './pki/served-certificate.ts';
-import { hasReported, membersWithStaleTrust } from './pki/trust.ts';
-import { ForwardingTokens } from './rpc/forwarding-token.ts';
-import { requestNode } from './rpc/node-request.ts';
-
-/** The information that a node submits when it asks to join. */
-export interface Applicant extends Omit<Member, 'id' | 'leaving' | 'authority'> {
-  readonly name: string;
-  readonly authority: string;
-  /** A witness only votes and runs no guests. */
-  readonly isWitness?: boolean;
-}
-
-/** The cluster's response to a join request. */
-export interface Admission {
-  /** Name of the cluster. */
-  readonly cluster: string;
-  /** PEM bundle of the CAs that the new member must trust. */
-  readonly authorities: string;
-  /** Client URLs of the etcd members. */
-  readonly endpoints: readonly string[];
-}
-
-/** The identity that the node uses for its own calls to other nodes. Users are defined in access/. */
-const nodeCaller = { user: 'root@pam', remote: 'local' };
+import { membersWithStaleTrust } from './pki/trust.ts';
 
 /** The addresses, port and fingerprint that a node advertises. */
 export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
 
-/**
- * How long a newly admitted member waits to be trusted. The other members must first restart etcd, one at a
- * time.
- */
-const admissionTimeoutMs = 60_000;
 /** How long the caller waits for a removal. The removal continues after the timeout. */
 const removalTimeoutMs = 25_000;
 
 export class Membership {
   private readonly etcd: EtcdProcess;
   private readonly reconciler: EtcdReconciler;
-  private quorumProbe: { readonly client: EtcdClient; readonly connection: string } | undefined;
+  private readonly quorumProbe: QuorumProbe;
 
   constructor(private readonly parts: EtcdReconcilerOptions) {
     this.etcd = new EtcdProcess(parts.paths);
     this.reconciler = new EtcdReconciler(parts, this.etcd);
+    this.quorumProbe = new QuorumProbe(parts);
   }
 
   get members(): Members | undefined {
@@ -104,8 +75,7 @@ export class Membership {
 
   close(): void {
     this.reconciler.loop.close();
-    this.quorumProbe?.client.close();
-    this.quorumProbe = undefined;
+    this.quorumProbe.close();
   }
 
   /** True if etcd is running, even if it was left over from an interrupted attempt. */
@@ -148,43 +118,10 @@ export class Membership {
   }
 
   /** Adds a node or witness to the cluster. It can be called again to retry an interrupted join. */
-  async admit({ name, isWitness, ...applicant }: Applicant): Promise<Admission> {
-    const { store } = this.parts;
-    const members = this.requireMembers();
-    assertAllMembersHaveCa(members);
-    const present = allMembers(members).get(name);
-    if (present && present.authority !== applicant.authority && hasReported(store, name))
-      throw new RyokanError(
-        'exists',
-        msg(
-          'cluster.nodeExists',
-        )`The cluster already has a node named '${name}'. If that is a former installation of this machine, remove it first: 'pvecm delnode ${name}'`,
-      );
-    if (isWitness && members.witness && members.witness.name !== name)
-      throw new RyokanError(
-        'exists',
-        msg(
-          'cluster.witnessExists',
-        )`The cluster already has a witness, '${members.witness.name}'. Remove it first: 'pvecm delnode ${members.witness.name}'`,
-      );
-    await changeMembers(store, (now) => {
-      const ids = [...allMembers(now).values()].map(({ id }) => id);
-      const id = allMembers(now).get(name)?.id ?? Math.max(now.lastId ?? 0, ...ids) + 1;
-      const member = { ...applicant, id };
-      const added = isWitness
-        ? { witness: { ...member, name } }
-        : { nodes: { ...now.nodes, [name]: member } };
-      return { ...now, ...added, lastId: Math.max(id, now.lastId ?? 0) };
-    });
+  async admit(applicant: Applicant): Promise<Admission> {
+    const admission = await admitMember(this.parts.store, this.requireMembers(), applicant);
     void this.reconciler.loop.run();
-    const voters = votersOf(members).flatMap((voter) => allMembers(members).get(voter) ?? []);
-    return {
-      cluster: members.name,
-      authorities: [...allMembers(this.requireMembers()).values()]
-        .flatMap(({ authority = '' }) => authority)
-        .join(''),
-      endpoints: voters.flatMap(clientUrls),
-    };
+    return admission;
   }
 
   /**
@@ -220,7 +157,7 @@ export class Membership {
     uploadOwnData: (cluster: ConfigStore) => Promise<void>,
   ): Promise<void> {
     const { store, paths } = this.parts;
-    await this.waitForTrust(endpoints);
+    await waitForTrust(paths, endpoints);
     const connection = ownConnection(paths, endpoints);
     await withCluster(connection, clusterTls(paths), uploadOwnData);
     await store.join(connection);
@@ -232,7 +169,7 @@ export class Membership {
    */
   async withdraw(name: string, member: NodeAddress): Promise<void> {
     if (this.parts.store.isClustered) return;
-    await this.askToRemove({ [name]: member }).catch(() => undefined);
+    await askToRemove(this.parts, { [name]: member }).catch(() => undefined);
     await this.discardClusterState();
   }
 
@@ -278,73 +215,11 @@ export class Membership {
       );
   }
 
-  /**
-   * Makes this node standalone. The node keeps its guests and its current settings, and the cluster forgets
-   * the node and those guests. `force` skips contacting the other nodes, for when they are permanently gone.
-   * `recoverable` lists guests of other nodes whose config this node keeps. Returns the path of a backup of
-   * the previous config.
-   */
-  async leave(force: boolean, recoverable: ReadonlySet<number> = new Set()): Promise<string> {
-    const { store, settings } = this.parts;
-    const members = this.requireMembers();
-    const { [settings.node]: _self, ...others } = members.nodes;
-    const backup = await backUp(this.parts.paths, 'leave');
-    const asksOthers = Object.keys(others).length > 0 && !force;
-    const isMember = asksOthers && !(await wasRemoved(this.parts, others));
-    // The cluster may have recovered the HA guests of a removed node. HA would start them here a second time.
-    const dropsHa = !isMember && (asksOthers || store.removed !== undefined);
-    if (isMember) {
-      const before = store.removed;
-      // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
-      // local copies must survive.
-      await store.setRemoved(true);
-      try {
-        await this.askToRemove(others);
-      } catch (error) {
-        if (before === undefined) await store.setRemoved(false);
-        throw error;
-      }
-    }
-    await store.leave((path) =>
-      path.startsWith('ha/')
-        ? !dropsHa
-        : isOwn(path, store, settings.node) || recoverable.has(guestOfDocument(path)),
-    );
+  /** Makes this node standalone. Returns the path of a backup of the previous config. See leave.ts. */
+  async leave(options: LeaveOptions): Promise<string> {
+    const backup = await detachFromCluster(this.parts, this.requireMembers(), options);
     await this.discardClusterState();
     return backup;
-  }
-
-  /** Asks each of the given nodes in turn to remove this node, until one succeeds. */
-  private async askToRemove(nodes: Readonly<Record<string, NodeAddress>>): Promise<void> {
-    const { paths, store, settings } = this.parts;
-    const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
-    const url = `/api2/json/cluster/config/nodes/${settings.node}?with-guests=1`;
-    let reason = '';
-    for (const [name, node] of Array.from({ length: 4 }, () => Object.entries(nodes)).flat()) {
-      try {
-        const headers = { [forwardingTokenHeader]: forwardingTokens.issue(name, nodeCaller, 'DELETE', url) };
-        const identity = readServedCertificate(paths.pki);
-        const response = await requestNode(node, {
-          method: 'DELETE',
-          url,
-          headers,
-          identity,
-          timeout: 30_000,
-        });
-        if (response.status === 200) return;
-        reason = response.reason;
-      } catch (error) {
-        reason = messageOf(error);
-      }
-      // An earlier attempt may have succeeded even though its response was lost.
-      if (await wasRemoved(this.parts, nodes)) return;
-    }
-    throw new RyokanError(
-      'unavailable',
-      msg(
-        'cluster.cannotLeave',
-      )`The other nodes of the cluster did not confirm that this node leaves: ${reason}. If they are gone for good, use 'pvecm leave --force'`,
-    );
   }
 
   /**
@@ -414,31 +289,9 @@ export class Membership {
     await this.reconciler.loop.run();
   }
 
-  /** Checks for quorum with a linearizable read from etcd. quorum.ts caches the result. */
-  async hasQuorum(): Promise<boolean> {
-    const { endpoints, connection } = this.parts.store;
-    // This runs every second, so reuse the connection until the members or their certificates change.
-    if (this.quorumProbe?.connection !== connection) {
-      this.quorumProbe?.client.close();
-      this.quorumProbe = { client: new EtcdClient(endpoints, clusterTls(this.parts.paths)), connection };
-    }
-    const key = { key: generationKey(prefix), keys_only: true };
-    try {
-      await this.quorumProbe.client.request('/v3/kv/range', key, Date.now() + 1500);
-      return true;
-    } catch {
-      return false;
-    }
-  }
-
-  /** Waits until an etcd member accepts this node's certificate. */
-  private async waitForTrust(endpoints: readonly string[]): Promise<void> {
-    const client = new EtcdClient(endpoints, clusterTls(this.parts.paths));
-    try {
-      await client.request('/v3/kv/range', { key: generationKey(prefix) }, Date.now() + admissionTimeoutMs);
-    } finally {
-      client.close();
-    }
+  /** Asks etcd whether the cluster has quorum. quorum.ts caches the result. */
+  hasQuorum(): Promise<boolean> {
+    return this.quorumProbe.hasQuorum();
   }
 
   assertStandalone(): void {
@@ -469,39 +322,3 @@ export class Membership {
     return members;
   }
 }
-
-/** Returns true for documents that describe the cluster itself. */
-const isClusterDocument = (path: string): boolean =>
-  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
-    path,
-  );
-
-/**
- * Returns the VMID for the path of a guest config, VMID claim or guest firewall config. Returns NaN for other
- * documents.
- */
-const guestOfDocument = (path: string): number =>
-  Number(/^(?:vmlist|firewall|nodes\/[^/]+\/(?:qemu-server|lxc))\/(\d+)(?:\.fw|\.conf)?$/.exec(path)?.[1]);
-
-/**
- * Returns whether a node that leaves the cluster keeps this document. The node drops documents about the
- * cluster, other nodes and their guests.
- */
-function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
-  if (isClusterDocument(path)) return false;
-  const vmid = /^(?:vmlist\/|firewall\/)(\d+)(?:\.fw)?$/.exec(path)?.[1];
-  if (vmid !== undefined) return store.get(`vmlist/${vmid}`)?.text.trim().endsWith(` ${node}`) ?? false;
-  return !path.startsWith('nodes/') || path.startsWith(`nodes/${node}/`);
-}
-
-/**
- * Throws if any member lacks its own CA. Such a member runs an earlier version and would not trust the new
- * node.
- */
-function assertAllMembersHaveCa(members: Members): void {
-  const old = [...allMembers(members)].filter(([, { authority }]) => authority === undefined);
-  if (old.length > 0) throw new RyokanError('unsupported', upgradeFirst(old.map(([name]) => name)));
-}
-
-export const upgradeFirst = (names: readonly string[]): Text =>
-  msg('cluster.upgradeFirst')`Upgrade Ryokan on these nodes before another one joins: ${names.join(', ')}`;

@@ -218,9 +218,12 @@ export class NodeStore implements ConfigStore {
     await this.#copy.exclusively(() => this.#copy.replica.connect(connection));
   }
 
-  /** Makes the node standalone, keeping the local documents for which `keeps` returns true. */
-  async leave(keeps: (path: string) => boolean = () => true): Promise<void> {
-    await this.#copy.exclusively(() => this.#copy.replica.detach(keeps));
+  /**
+   * Makes the node standalone, keeping the local documents for which `keeps` returns true. `writes` are applied
+   * in the same transaction.
+   */
+  async leave(keeps: (path: string) => boolean = () => true, writes: readonly Write[] = []): Promise<void> {
+    await this.#copy.exclusively(() => this.#copy.replica.detach(keeps, writes));
     this.#copy.announce();
     await this.#etcd?.store.close();
     this.#etcd = undefined;

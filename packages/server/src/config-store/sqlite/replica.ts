@@ -169,11 +169,12 @@ export class Replica {
   }
 
   /** Makes the node standalone, keeping the documents for which `keeps` returns true. */
-  detach(keeps: (path: string) => boolean): void {
+  detach(keeps: (path: string) => boolean, writes: readonly Write[] = []): void {
     const documents = this.#tables.list();
     const revision = documents.reduce((highest, doc) => Math.max(highest, doc.revision), 0);
     const last = Math.max(revision, (this.state()?.base ?? 0) + (this.state()?.applied ?? 0)) + 1;
     for (const { path } of documents) if (!keeps(path)) this.#write(last, Date.now(), '', path, null);
+    for (const { path, text } of writes) this.#write(last, Date.now(), '', path, text);
     this.#meta.remove.run('replica');
     this.#meta.remove.run('connection');
   }

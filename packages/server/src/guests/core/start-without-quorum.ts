@@ -80,7 +80,7 @@ function mayRunElsewhere(rules: ConfigRules, vmid: number, risk: Text): RyokanEr
 }
 
 /** Returns the reason why another node could run this guest, or undefined if there is none. */
-async function riskOf(
+export async function riskOf(
   { store, settings, storage }: GuestServices,
   rules: ConfigRules,
   vmid: number,

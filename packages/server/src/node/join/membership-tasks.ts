@@ -9,6 +9,7 @@ import type { Services } from '../services.ts';
 import { assertChecksPassed, checkClusterCreation, checkNodeRemoval } from './change-checks.ts';
 import { type Links, selfOf } from './links.ts';
 import type { Check } from './preflight.ts';
+import { onbootResets } from './removed-node-guests.ts';
 
 export async function createCluster(
   services: Services,
@@ -44,7 +45,11 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
       () => undefined,
     ).services.keys(),
   ].map(vmidOf);
-  const backup = await membership.leave(force, recoverable);
+  const backup = await membership.leave({
+    force,
+    recoverable,
+    writesAfterRemoval: () => onbootResets(services, task),
+  });
   // Remove the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and
   // a recoverable guest could never start, because a standalone node cannot fence the lost node.
   for (const vmid of managed)
@@ -57,9 +62,13 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
 }
 
 /** Returns a node to standalone mode after its cluster has removed it, so that it can join a cluster again. */
-export async function leaveFormerCluster({ membership }: Services, task: TaskContext): Promise<void> {
+export async function leaveFormerCluster(services: Services, task: TaskContext): Promise<void> {
+  const { membership } = services;
   if (membership.removed === undefined) return;
-  const backup = await membership.leave(false);
+  const backup = await membership.leave({
+    force: false,
+    writesAfterRemoval: () => onbootResets(services, task),
+  });
   task.log(
     msg(
       'cluster.leftFormer',

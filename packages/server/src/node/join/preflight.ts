@@ -8,6 +8,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { type Applicant, upgradeFirst } from '../../cluster/admission.ts';
 import type { JoinClient, Preview } from '../../cluster/join-client.ts';
 import {
   addressesOf,
@@ -17,7 +18,6 @@ import {
   peerPort,
   votersOf,
 } from '../../cluster/members-document.ts';
-import { type Applicant, upgradeFirst } from '../../cluster/membership.ts';
 import { apiVersion } from '../../host/version.ts';
 import { probePort } from './port-probe.ts';
 

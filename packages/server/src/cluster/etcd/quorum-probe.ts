@@ -1,0 +1,35 @@
+/** Checks for quorum with a linearizable read from etcd. */
+import { EtcdClient } from '../../config-store/etcd/client.ts';
+import { generationKey } from '../../config-store/etcd/follower.ts';
+import { prefix } from '../../config-store/etcd-connection.ts';
+import { clusterTls } from '../pki/cluster-certificates.ts';
+import type { EtcdReconcilerOptions } from './reconciler.ts';
+
+const responseTimeoutMs = 1500;
+
+export class QuorumProbe {
+  private current: { readonly client: EtcdClient; readonly connection: string } | undefined;
+
+  constructor(private readonly parts: Pick<EtcdReconcilerOptions, 'store' | 'paths'>) {}
+
+  async hasQuorum(): Promise<boolean> {
+    const { endpoints, connection } = this.parts.store;
+    // This runs every second, so reuse the connection until the members or their certificates change.
+    if (this.current?.connection !== connection) {
+      this.current?.client.close();
+      this.current = { client: new EtcdClient(endpoints, clusterTls(this.parts.paths)), connection };
+    }
+    const key = { key: generationKey(prefix), keys_only: true };
+    try {
+      await this.current.client.request('/v3/kv/range', key, Date.now() + responseTimeoutMs);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  close(): void {
+    this.current?.client.close();
+    this.current = undefined;
+  }
+}

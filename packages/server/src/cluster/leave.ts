@@ -1,0 +1,121 @@
+/** Detaches this node's config from the cluster, and decides which documents the node keeps. */
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { backUp } from '../config-store/backups.ts';
+import type { ConfigStore, Write } from '../config-store/store.ts';
+import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
+import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
+import { wasRemoved } from './former-member.ts';
+import type { Members } from './members-document.ts';
+import { readServedCertificate } from './pki/served-certificate.ts';
+import { ForwardingTokens } from './rpc/forwarding-token.ts';
+import { requestNode } from './rpc/node-request.ts';
+
+type LeaveParts = Pick<EtcdReconcilerOptions, 'store' | 'paths' | 'settings'>;
+
+/** The identity that the node uses for its own calls to other nodes. Users are defined in access/. */
+const nodeCaller = { user: 'root@pam', remote: 'local' };
+
+export interface LeaveOptions {
+  /** Leaves without the consent of the other nodes, for when they are permanently gone. */
+  readonly force: boolean;
+  /** Guests of other nodes whose config this node keeps. */
+  readonly recoverable?: ReadonlySet<number>;
+  /** Called if the cluster has removed this node. The writes are applied atomically with the leave. */
+  readonly writesAfterRemoval: () => Promise<readonly Write[]>;
+}
+
+/**
+ * The node keeps its guests and its current settings, and the cluster forgets the node and those guests.
+ * Returns the path of a backup of the previous config.
+ */
+export async function detachFromCluster(
+  parts: LeaveParts,
+  members: Members,
+  { force, recoverable, writesAfterRemoval }: LeaveOptions,
+): Promise<string> {
+  const { store, paths, settings } = parts;
+  const { [settings.node]: _self, ...others } = members.nodes;
+  const backup = await backUp(paths, 'leave');
+  // Ask even before a forced leave. To a node that has just booted, its removal looks like a lost quorum.
+  const isConfirmed = await wasRemoved(parts, others);
+  const isRemoved = isConfirmed || store.removed !== undefined;
+  if (Object.keys(others).length > 0 && !force && !isConfirmed) {
+    // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
+    // local copies must survive.
+    await store.setRemoved(true);
+    try {
+      await askToRemove(parts, others);
+    } catch (error) {
+      if (!isRemoved) await store.setRemoved(false);
+      throw error;
+    }
+  }
+  // The cluster may have recovered the guests of a removed node. HA would start them here a second time.
+  const keeps = (path: string) =>
+    path.startsWith('ha/')
+      ? !isRemoved
+      : isOwn(path, store, settings.node) || recoverable?.has(guestOfDocument(path)) === true;
+  await store.leave(keeps, isRemoved ? await writesAfterRemoval() : []);
+  return backup;
+}
+
+/** Asks each of the given nodes in turn to remove this node, until one succeeds. */
+export async function askToRemove(
+  parts: LeaveParts,
+  nodes: Readonly<Record<string, NodeAddress>>,
+): Promise<void> {
+  const { paths, store, settings } = parts;
+  const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
+  const url = `/api2/json/cluster/config/nodes/${settings.node}?with-guests=1`;
+  let reason = '';
+  for (const [name, node] of Array.from({ length: 4 }, () => Object.entries(nodes)).flat()) {
+    try {
+      const headers = { [forwardingTokenHeader]: forwardingTokens.issue(name, nodeCaller, 'DELETE', url) };
+      const identity = readServedCertificate(paths.pki);
+      const response = await requestNode(node, {
+        method: 'DELETE',
+        url,
+        headers,
+        identity,
+        timeout: 30_000,
+      });
+      if (response.status === 200) return;
+      reason = response.reason;
+    } catch (error) {
+      reason = messageOf(error);
+    }
+    // An earlier attempt may have succeeded even though its response was lost.
+    if (await wasRemoved(parts, nodes)) return;
+  }
+  throw new RyokanError(
+    'unavailable',
+    msg(
+      'cluster.cannotLeave',
+    )`The other nodes of the cluster did not confirm that this node leaves: ${reason}. If they are gone for good, use 'pvecm leave --force'`,
+  );
+}
+
+/** Returns true for documents that describe the cluster itself. */
+export const isClusterDocument = (path: string): boolean =>
+  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
+    path,
+  );
+
+/**
+ * Returns the VMID for the path of a guest config, VMID claim or guest firewall config. Returns NaN for other
+ * documents.
+ */
+const guestOfDocument = (path: string): number =>
+  Number(/^(?:vmlist|firewall|nodes\/[^/]+\/(?:qemu-server|lxc))\/(\d+)(?:\.fw|\.conf)?$/.exec(path)?.[1]);
+
+/**
+ * Returns whether a node that leaves the cluster keeps this document. The node drops documents about the
+ * cluster, other nodes and their guests.
+ */
+function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
+  if (isClusterDocument(path)) return false;
+  const vmid = /^(?:vmlist\/|firewall\/)(\d+)(?:\.fw)?$/.exec(path)?.[1];
+  if (vmid !== undefined) return store.get(`vmlist/${vmid}`)?.text.trim().endsWith(` ${node}`) ?? false;
+  return !path.startsWith('nodes/') || path.startsWith(`nodes/${node}/`);
+}
