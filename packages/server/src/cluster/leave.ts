@@ -98,7 +98,7 @@ export async function askToRemove(
 
 /** Returns true for documents that describe the cluster itself. */
 export const isClusterDocument = (path: string): boolean =>
-  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
+  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-(trust|unconfirmed)\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
     path,
   );
 

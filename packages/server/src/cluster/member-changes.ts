@@ -11,6 +11,7 @@ import {
 } from './members-document.ts';
 import { authorityDigest } from './pki/cluster-certificates.ts';
 import { forgetTrust } from './pki/trust.ts';
+import { forgetUnconfirmed } from './unconfirmed-nodes.ts';
 
 /** Maximum number of removed nodes to remember. */
 const maxFormerMembers = 30;
@@ -65,7 +66,7 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
       removed: Object.fromEntries([...kept, ...added].slice(-maxFormerMembers)),
     };
   });
-  await store.commit([], names.map(forgetTrust));
+  await store.commit([], [...names.map(forgetTrust), ...names.map(forgetUnconfirmed)]);
 }
 
 /** Deletes the configs of guests that left the cluster with their node. */

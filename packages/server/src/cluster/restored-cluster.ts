@@ -23,6 +23,7 @@ import {
 import { readServedCertificate } from './pki/served-certificate.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
 import { requestNode } from './rpc/node-request.ts';
+import { confirmNodes } from './unconfirmed-nodes.ts';
 
 /**
  * Detaches a restored store from the cluster. Must run before the store is opened, because replicating from
@@ -139,5 +140,7 @@ export class RestoredCluster {
         }
       }),
     );
+    // A node responds only after it has claimed the guests that it runs.
+    await confirmNodes(store, [...this.notified]);
   }
 }

@@ -8,6 +8,7 @@ import { connect } from 'node:net';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addressesOf, readMembers } from '../cluster/members-document.ts';
+import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
@@ -62,6 +63,7 @@ export async function recoverGuests(
 ): Promise<number[]> {
   await assertRecoverable(services, recovery);
   const { store, settings } = services;
+  await confirmNodes(store, [recovery.source]);
   const recovered: number[] = [];
   for (const { type, vmid } of guestsOf(services, recovery.source)) {
     context.signal.throwIfAborted();

@@ -6,6 +6,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
+import { unconfirmedRestoreReason } from '../cluster/unconfirmed-nodes.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
@@ -45,6 +46,7 @@ export function preflight(
   try {
     const guest = loadGuest(services, vmid);
     return (
+      unconfirmedRestoreReason(services.store) ??
       permanentLockReason(guest) ??
       deviceProblem(services, guest, target.node) ??
       volumeProblem(services, guest, target.node, kind) ??
@@ -65,7 +67,8 @@ export function startObstacle(
   vmid: number,
   { node, readiness }: Target,
 ): AnyText | undefined {
-  if (!readiness) return undefined;
+  const restoreReason = unconfirmedRestoreReason(services.store);
+  if (restoreReason || !readiness) return restoreReason;
   try {
     return textIn(readiness, 'problem') ?? inactiveStorageProblem(loadGuest(services, vmid), node, readiness);
   } catch {

@@ -9,6 +9,7 @@ import { type Member, readMembers } from '../cluster/members-document.ts';
 import { readServedCertificate } from '../cluster/pki/served-certificate.ts';
 import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { requestNode } from '../cluster/rpc/node-request.ts';
+import { recordUnconfirmedNodes } from '../cluster/unconfirmed-nodes.ts';
 import { isForCluster, replacedByRestore } from '../config-store/backup-files.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -68,6 +69,7 @@ export async function correctRestoredOwners(paths: DataPaths, node: string, log:
       ...views.flatMap((view) => view ?? []),
       { node, isCurrent: true, guests: await movesInReplacedStore(host) },
     ]);
+    await recordUnconfirmedNodes(store, [node, ...views.flatMap((view) => view?.node ?? [])]);
   } finally {
     await store.close();
   }

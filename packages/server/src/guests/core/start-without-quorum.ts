@@ -8,6 +8,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
+import { unconfirmedRestoreReason } from '../../cluster/unconfirmed-nodes.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import { ConflictError } from '../../config-store/store.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
@@ -17,8 +18,8 @@ import { guestLabel, readGuest, type StoredGuest, writeGuest } from './guest-sto
 import { beginEpoch, haGuests } from './ha-start.ts';
 
 /**
- * Throws 'state' if quorum is known to be lost and the guest may be running on another node. `confirmed` means that
- * the user has ruled this out.
+ * Throws 'state' if the guest may be running on another node, because quorum is known to be lost or a config restore
+ * has not reached the majority. `confirmed` means that the user has ruled this out.
  */
 export async function assertNotRunningElsewhere(
   services: GuestServices,
@@ -26,6 +27,15 @@ export async function assertNotRunningElsewhere(
   vmid: number,
   confirmed: boolean,
 ): Promise<void> {
+  const restoreReason = confirmed ? undefined : unconfirmedRestoreReason(services.store);
+  if (restoreReason && (await riskOf(services, rules, vmid)))
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.waitsForRestore',
+      )`${guestLabel(rules.type)} ${vmid} cannot start yet, because ${restoreReason}`,
+      { context: { vmid } },
+    );
   if (!quorumLoss(services.paths)) return;
   if (haGuests(services.store).has(vmid))
     throw new RyokanError(

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import * as formerMember from '../../cluster/former-member.ts';
 import { Membership } from '../../cluster/membership.ts';
 import { openConfigStore } from '../../config-store/config-store.ts';
 import { dataPaths } from '../../host/paths.ts';
@@ -20,6 +21,7 @@ test.each([
   const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-removed-')));
   const store = openConfigStore(paths.configDb);
   onTestFinished(async () => {
+    vi.restoreAllMocks();
     await store.close();
     rmSync(paths.root, { recursive: true });
   });
@@ -40,11 +42,13 @@ test.each([
   };
   const parts = { store, paths, settings: { node: 'pve1' }, storage: { summary } };
   const membership = new Membership(parts as never);
-  vi.spyOn(store, 'removed', 'get').mockReturnValue(removed);
+  const mark = vi.spyOn(store, 'removed', 'get').mockReturnValue(removed);
+  vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(removed !== undefined);
   vi.spyOn(membership, 'members', 'get').mockReturnValue({ nodes: { pve1: {}, pve2: {} } } as never);
   vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
   const warn = vi.fn();
   await leave({ ...parts, membership } as never, { log() {}, warn } as never);
+  mark.mockRestore();
   const starting = Object.keys(disks).filter((vmid) =>
     store.get(configPath(vmid))?.text.includes('onboot: 1'),
   );
