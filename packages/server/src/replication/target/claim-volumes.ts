@@ -17,6 +17,7 @@ import {
   isOwnReplica,
   modifiedVolumes,
   orphanReason,
+  setAsideReason,
   setReplicaAside,
 } from './ownership.ts';
 import {
@@ -77,7 +78,10 @@ export async function claimVolumes(
   await mergeIncrement(services, job, task);
 }
 
-/** A guest has only one job per target, so the replica of another job with this VMID is a leftover. */
+/**
+ * Frees the names of replicas that the run must not update. A guest has only one job per target, so the replica of
+ * another job with this VMID is a leftover. The job's own replica may have been set aside in a failover.
+ */
 async function setOtherReplicasAside(
   services: GuestServices,
   job: string,
@@ -91,9 +95,11 @@ async function setOtherReplicasAside(
   };
   for (const id of localReplicaJobs(paths).filter((id) => id.startsWith(`${offer.vmid}-`))) {
     const replica = readReplica(paths, id);
-    if (!replica || (id === job && isOwnReplica(replica, claim))) continue;
+    if (!replica) continue;
+    const isOwn = id === job && isOwnReplica(replica, claim);
+    const reason = isOwn ? await setAsideReason(services, replica) : orphanReason(id);
+    if (!reason) continue;
     await mergeIncrement(services, id, task);
-    const reason = orphanReason(id);
     for (const volid of await setReplicaAside(services, replica, reason, { freeName: true }))
       warnSetAside(task, volid, reason);
     await removeReplicaMetadata(paths, id);

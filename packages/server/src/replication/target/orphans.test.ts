@@ -11,6 +11,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
+import { handOver } from '../../guests/core/ownership.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
@@ -203,4 +204,46 @@ test.each([
   const former = createStorageManager({ store, paths, log, node: 'pve1' });
   expect((await former.info(volid)).setAside === undefined).toBe(isMigration);
   expect(await fateOfData()).toBe('in place');
+});
+
+/** The guest fails over from pve1 to pve3, whose replica is from second 100. This node is pve2. */
+async function failOverToThirdNode(lastSync: number): Promise<void> {
+  const { store } = services;
+  const paths = dataPaths(join(services.paths.root, 'pve3'));
+  const storage = createStorageManager({ store, paths, log: services.log, node: 'pve3' });
+  await registerGuest(store, 'qemu', 'pve3', 100, `scsi0: ${volid}\n`, 'test');
+  await addJob('\nlocal: 100-1\n\ttarget pve3\n\tsource pve1\n');
+  const state = (lastSync: number) => JSON.stringify({ lastSync, volumes: [volid] });
+  await store.commit(
+    [],
+    [
+      { path: 'replication-state/100-0.json', text: state(lastSync) },
+      { path: 'replication-state/100-1.json', text: state(100) },
+    ],
+  );
+  await writeReplica(paths, '100-1', { vmid: 100, guest, moments: ['b'], volumes: [volid] });
+  await promoteReplica({ ...services, paths, storage, settings: { node: 'pve3' } } as never, 100, task);
+}
+
+test.each([
+  ['sets a newer replica aside', 101, ['scsi0'], 'set aside'],
+  ['updates an older replica in place', 99, [], 'in place'],
+])('%s after a failover to a third node', async (_title, lastSync, fresh, fate) => {
+  await failOverToThirdNode(lastSync);
+  expect(await receive()).toMatchObject({ fresh });
+  expect(await fateOfData()).toBe(fate);
+});
+
+test('keeps a newer replica when its job is removed after a failover to a third node', async () => {
+  await failOverToThirdNode(101);
+  expect(await endReplica(services, '100-0')).toBe(false);
+  expect(await fateOfData()).toBe('set aside');
+});
+
+test('uses a replica that was set aside as newer if the guest fails over to it next', async () => {
+  await failOverToThirdNode(101);
+  await handOver(services.store, { type: 'qemu', vmid: 100, from: 'pve3', to: 'pve2' }, 'test');
+  await promoteReplica(services, 100, task);
+  expect(await fateOfData()).toBe('in place');
+  expect(replicationState(services.store, '100-1').formerNode).toBe('pve3');
 });

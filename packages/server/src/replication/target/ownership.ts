@@ -25,6 +25,18 @@ export function isOwnReplica(replica: Replica, { uid, isFirstRun }: Claim): bool
   return !isFirstRun || !replica.volumes.some((volid) => isReplicaVolumeComplete(replica, volid));
 }
 
+/** Returns the reason with which a volume of the replica was set aside, as a failover does (newer-data.ts). */
+export async function setAsideReason(
+  services: GuestServices,
+  { volumes }: Replica,
+): Promise<Text | undefined> {
+  for (const volid of volumes) {
+    const record = (await volumeExists(services, volid)) && (await services.storage.info(volid)).setAside;
+    if (record) return record.reason;
+  }
+  return undefined;
+}
+
 /** Throws if a guest on this node uses the volume. */
 export function assertNotInUse(services: GuestServices, volid: string): void {
   const reason = findReference(services, volid, false, undefined);

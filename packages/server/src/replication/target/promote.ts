@@ -2,8 +2,6 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
@@ -14,9 +12,9 @@ import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
-import { isShared } from '../../storage/storage-config.ts';
-import { areDifferentGuests, replicationJobs } from '../jobs.ts';
-import { failoverReason, orphanReason, setReplicaAside } from './ownership.ts';
+import { areDifferentGuests } from '../jobs.ts';
+import { preserveNewerData } from './newer-data.ts';
+import { orphanReason, setReplicaAside } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
 import {
   isReplicaVolumeComplete,
@@ -64,36 +62,14 @@ async function promote(
       !replica.volumes.some(isUsed);
     await syncConfigWithReplica(services, { ...replica, isOrphaned }, task);
     if (isOrphaned) await setReplicaAside(services, replica, orphanReason(job));
-    else if (!replica.isTaken) await setFormerDisksAside(services, job, replica);
-    // The guest has returned to a replica that was set aside in its absence.
-    for (const { storage, name } of replica.isOrphaned
-      ? replica.volumes.filter(isUsed).map(parseVolumeId)
-      : [])
+    else if (!replica.isTaken) await preserveNewerData(services, job, replica);
+    // The replica may have been set aside as an orphan, or in an earlier failover to another node.
+    for (const { storage, name } of isOrphaned && !replica.isOrphaned
+      ? []
+      : replica.volumes.filter(isUsed).map(parseVolumeId))
       await new SetAsideRecords(store, services.settings.node, services.storage.config(storage)).drop(name);
   }
   await removeReplicaMetadata(paths, job);
-}
-
-/**
- * Records that the guest's disks on its failed node are set aside. They are newer than the replica, and the job
- * may never run again. That node applies the records when it returns.
- */
-async function setFormerDisksAside(
-  { store, settings, storage }: GuestServices,
-  id: string,
-  { vmid, volumes, guest }: Replica,
-): Promise<void> {
-  const former = replicationJobs(store).find((job) => job.id === id && job.target === settings.node)?.source;
-  if (former === undefined || former === settings.node) return;
-  // An older node would not drop a record together with its volume.
-  const members = readMembers(store);
-  if (members && !hasFeature(members.nodes[former] ?? {}, 'replica-set-aside')) return;
-  const time = Math.floor(Date.now() / 1000);
-  const record = { reason: failoverReason(vmid), time, ...(guest ? { guest } : {}) };
-  for (const volid of volumes) {
-    const config = storage.configs().find(({ storage: name }) => name === parseVolumeId(volid).storage);
-    if (config && !isShared(config)) await new SetAsideRecords(store, former, config).write(volid, record);
-  }
 }
 
 async function syncConfigWithReplica(

@@ -5,7 +5,14 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { findReference } from '../../guests/core/undo-volume.ts';
 import { isFirstRun, replicationState } from '../jobs.ts';
-import { assertNotInUse, isOwnReplica, modifiedVolumes, orphanReason, setReplicaAside } from './ownership.ts';
+import {
+  assertNotInUse,
+  isOwnReplica,
+  modifiedVolumes,
+  orphanReason,
+  setAsideReason,
+  setReplicaAside,
+} from './ownership.ts';
 import { mergeIncrement, type Replica, readReplica, removeReplicaMetadata, replicaLock } from './replica.ts';
 import { removeReplicaCheckpoint } from './tree-snapshots.ts';
 
@@ -40,6 +47,7 @@ export function endReplica(services: GuestServices, job: string, { keep = false 
 
 const isTouched = async (services: GuestServices, replica: Replica): Promise<boolean> =>
   replica.volumes.some((volid) => findReference(services, volid, false, undefined)) ||
+  (await setAsideReason(services, replica)) !== undefined ||
   (await modifiedVolumes(services, replica)).length > 0;
 
 /** Removes a volume of a job's own replica. Throws if a guest on this node uses the volume. */
