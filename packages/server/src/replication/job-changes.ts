@@ -6,7 +6,14 @@ import { replicationCfg } from '../config-store/documents/replication-config.ts'
 import { changeSections, type Section, withValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner, salvageGuest } from '../guests/core/guest-store.ts';
-import { type ReplicationJob, replicationJobs, requireReplicationJob } from './jobs.ts';
+import { identityOf } from '../guests/core/identity.ts';
+import {
+  deleteMarkedJob,
+  type ReplicationJob,
+  replicationJobs,
+  replicationState,
+  requireReplicationJob,
+} from './jobs.ts';
 import { templateText } from './source/volumes.ts';
 
 /** Values by their key in `replication.cfg`. Undefined values are ignored. */
@@ -28,8 +35,17 @@ export async function createReplicationJob(
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
   if (owner.node === target)
     throw new ParameterError({ target: msg('replication.sameNode')`The guest is on this node already` });
-  if (salvageGuest(store, owner.type, owner.node, vmid).file.properties.template === '1')
-    throw new ParameterError({ id: templateText(vmid) });
+  const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
+  if (properties.template === '1') throw new ParameterError({ id: templateText(vmid) });
+  // The job of a destroyed guest stays until its target is online. Without it, that node sets the replica aside.
+  // A migration's temporary job is marked for removal too, and must stay.
+  const isOfEarlierGuest = (job: ReplicationJob) =>
+    job.removal === 'full' &&
+    properties.lock !== 'migrate' &&
+    replicationState(store, job.id).uid !== identityOf(properties).uid;
+  for (const job of replicationJobs(store))
+    if (job.vmid === vmid && (job.id === id || job.target === target) && isOfEarlierGuest(job))
+      await deleteMarkedJob(store, job.id, author);
   await changeSections(store, replicationCfg, { author }, (sections) => {
     if (sections.some((section) => section.id === id))
       throw new RyokanError('exists', msg('replication.exists')`replication job '${id}' already exists`);

@@ -50,10 +50,15 @@ export async function changeReplicationState(
   }
 }
 
-/** Records in a guest's jobs that the guest is on `node`, so that a failover reverses a job toward that node. */
+/**
+ * Records in a guest's jobs that the guest is on `node`, so that a failover reverses a job toward that node. If a job
+ * is about to be reversed, `reverseJob` does this instead.
+ */
 export async function setJobSource(store: ConfigStore, vmid: number, node: string): Promise<void> {
   const isStale = (job: ReplicationJob) => job.vmid === vmid && job.target !== node && job.source !== node;
-  if (!replicationJobs(store).some(isStale)) return;
+  const awaitsReversal = (job: ReplicationJob) =>
+    job.vmid === vmid && job.target === node && job.source !== undefined && !job.removal;
+  if (replicationJobs(store).some(awaitsReversal) || !replicationJobs(store).some(isStale)) return;
   await changeSections(store, replicationCfg, { author: 'replication' }, (sections) => {
     const stale = replicationJobs(store).filter(isStale);
     return sections.map((section) =>

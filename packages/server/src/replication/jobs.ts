@@ -129,18 +129,18 @@ export const maxAttempts = 20;
 
 /**
  * Swaps a job's source and target after the guest has moved to the target node. `copy` describes the replica
- * that remains on the former source.
+ * that remains on the former source. The guest's other jobs get their new source in the same transaction, so that a
+ * second failover never finds the jobs half updated.
  *
  * If `copy` is omitted and the job is already reversed, nothing is changed. The former source may have
  * recorded its replica in the meantime, and that record must be kept.
  */
 export async function reverseJob(
   store: ConfigStore,
-  { id, target, source }: ReplicationJob,
+  job: ReplicationJob,
   copy?: Pick<ReplicationState, 'lastSync' | 'lastTry' | 'volumes' | 'uid'>,
 ): Promise<void> {
-  const reversed = (section: Section) =>
-    withValues(section, source === undefined ? { disable: ['1'] } : { target: [source], source: [target] });
+  const { id, vmid, target } = job;
   for (let attempt = 1; ; attempt++) {
     const document = store.get(replicationCfg);
     const sections = parseSections(document?.text ?? '');
@@ -148,7 +148,20 @@ export async function reverseJob(
       (section) => section.id === id && sectionValue(section, 'target') === target,
     );
     if (!copy && !isNotReversed) return;
-    const text = formatSections(sections.map((section) => (section.id === id ? reversed(section) : section)));
+    const others = replicationJobs(store).filter((other) => other.vmid === vmid && other.id !== id);
+    const source = copy ? job.source : freeFormerNode(job, others);
+    const reversed = (section: Section) => {
+      if (section.id === id)
+        return withValues(
+          section,
+          source === undefined
+            ? { disable: ['1'], source: undefined }
+            : { target: [source], source: [target] },
+        );
+      const isSibling = others.some((other) => other.id === section.id && other.target !== target);
+      return isSibling ? withValues(section, { source: [target] }) : section;
+    };
+    const text = formatSections(sections.map(reversed));
     const { duration, upid } = replicationState(store, id);
     const former = source === undefined ? {} : { formerNode: source };
     const state = { ...noState, duration, upid, ...former, ...copy };
@@ -164,6 +177,20 @@ export async function reverseJob(
       if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
     }
   }
+}
+
+/**
+ * Returns the node that a reversed job replicates to. If another job has that node as its target, an earlier move was
+ * recorded in only one of the two jobs, and the other job's source is the node that is left without a job.
+ */
+function freeFormerNode(
+  { source, target }: ReplicationJob,
+  others: readonly ReplicationJob[],
+): string | undefined {
+  const jobTo = (node: string | undefined) => others.find((other) => other.target === node && !other.removal);
+  const rival = jobTo(source);
+  if (!rival) return source;
+  return rival.source === target || jobTo(rival.source) ? undefined : rival.source;
 }
 
 /**
@@ -186,6 +213,12 @@ export async function deleteReplicationJob(store: ConfigStore, id: string, autho
     sections.filter((section) => section.id !== id),
   );
   await store.commit([], [{ path: statePath(id), text: null }], { author });
+}
+
+/** Deletes a job that is marked for removal. Does nothing if a new job has taken its ID in the meantime. */
+export async function deleteMarkedJob(store: ConfigStore, id: string, author: string): Promise<void> {
+  const isReplaced = replicationJobs(store).some((job) => job.id === id && !job.removal);
+  if (!isReplaced) await deleteReplicationJob(store, id, author);
 }
 
 /** Returns the time of a job's next run in ms since the epoch, or undefined if it will never run. */

@@ -11,7 +11,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { backgroundRun, GaveWayError } from './give-way.ts';
 import { changeReplicationState, isClusterMember, recordFailure, setJobSource } from './job-state.ts';
 import {
-  deleteReplicationJob,
+  deleteMarkedJob,
   noState,
   type ReplicationJob,
   replicationJobs,
@@ -147,7 +147,7 @@ async function removeCopy(services: GuestServices, job: ReplicationJob, task: Ta
   const { id, target, removal } = job;
   // There is no replica to remove if the guest has moved to the target node, or if that node has left the cluster.
   if (target === services.settings.node || !isClusterMember(services.store, target))
-    return deleteReplicationJob(services.store, id, task.user);
+    return deleteMarkedJob(services.store, id, task.user);
   const keep = removal === 'local';
   const path = `/nodes/${target}/replication/${id}/arrival${keep ? '?keep=1' : ''}`;
   // Older nodes always respond with null.
@@ -165,5 +165,5 @@ async function removeCopy(services: GuestServices, job: ReplicationJob, task: Ta
     );
   else if (!keep)
     task.log(msg('replication.removed')`removed the copy of guest ${job.vmid} on node '${target}'`);
-  await deleteReplicationJob(services.store, id, task.user);
+  await deleteMarkedJob(services.store, id, task.user);
 }

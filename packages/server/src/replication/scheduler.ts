@@ -5,6 +5,7 @@ import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { isClusterMember, overdueReason, recordFailure } from './job-state.ts';
 import {
+  deleteMarkedJob,
   deleteReplicationJob,
   nextSync,
   type ReplicationJob,
@@ -120,7 +121,7 @@ export class ReplicationScheduler {
     const { services } = this.parts;
     if (removal) await endReplica(services, id, { keep: removal === 'local' });
     else await markIfOrphaned(services, id);
-    await deleteReplicationJob(services.store, id, 'replication');
+    await (removal ? deleteMarkedJob : deleteReplicationJob)(services.store, id, 'replication');
   }
 
   private due(): ReplicationJob[] {
