@@ -125,6 +125,8 @@ export interface Move {
   readonly from: string;
   readonly to: string;
   readonly epoch: number;
+  /** True if `epoch` began with a move by HA. See `TakeOver` in cluster/fencing/fences.ts. */
+  readonly isArrival?: boolean;
 }
 
 export interface NodeLiveness {

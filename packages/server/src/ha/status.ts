@@ -56,6 +56,8 @@ export interface ServiceStatus {
   readonly maintenance_node?: string;
   /** Ryokan extension. The epoch in which a recovery gave the stopped guest to its node. */
   readonly unstarted_epoch?: number;
+  /** Ryokan extension. The epoch in which a move by HA brought the guest to its node, under that node's guard. */
+  readonly arrival_epoch?: number;
 }
 
 /**

@@ -2,7 +2,7 @@
  * Decides whether a fence still proves anything. A fence says that the guests in `guarded/NODE` did not run
  * on the node when the fence was written. It stops being true when the node runs a guest without a guard, for
  * example after it has booted while HA was disarmed. Two rules keep such a fence from being used:
- * - A fence covers only guest epochs that began before it (`confirm`).
+ * - A fence covers only guest epochs that began before it, or with a migration by HA (`confirm`).
  * - A node that runs guests without a guard deletes its keys (`withdraw`).
  */
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -18,6 +18,11 @@ export interface TakeOver {
   readonly to: string;
   /** The etcd key that is rewritten whenever the guest begins a new epoch. */
   readonly epochKey: string;
+  /**
+   * True if the guest's epoch began with a migration by HA. The incoming guest started under the guard, so a fence
+   * covers it even if the handover was committed later. The caller must make its move depend on that epoch.
+   */
+  readonly isArrival?: boolean | undefined;
 }
 
 export class Fences {
@@ -30,7 +35,7 @@ export class Fences {
    * Proves with a write that the guest cannot be running on `from`. Returns undefined on success, or the
    * reason why the guest must not be taken over.
    */
-  async confirm({ vmid, from, to, epochKey }: TakeOver): Promise<string | undefined> {
+  async confirm({ vmid, from, to, epochKey, isArrival }: TakeOver): Promise<string | undefined> {
     const fence = this.liveness.fences.get(from);
     if (!fence) return `node '${from}' is not fenced`;
     if (!this.liveness.guarded(from).has(vmid))
@@ -40,7 +45,9 @@ export class Fences {
       compare: [
         // Not the latest revision, which the takeover of the previous guest has just changed.
         { key: encode(keys.fence(from)), target: 'CREATE', result: 'EQUAL', create_revision: `${created}` },
-        { key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` },
+        ...(isArrival
+          ? []
+          : [{ key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` } as const]),
         // A fence of the target would be older than the new epoch, so the guest could not leave that node.
         unchanged(keys.fence(to), 0),
       ],

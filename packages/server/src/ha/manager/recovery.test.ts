@@ -109,3 +109,25 @@ it('recovers a guest that was handed to a node just after that node was fenced',
   };
   expect(await run(10)).toBe('started node1 [node1]');
 });
+
+it.each([
+  ['recovers a guest whose migration finished after its target was fenced', false, 'started node1 [node1]'],
+  ['does not trust that fence once the guest has begun another epoch', true, 'recovery node2 []'],
+])('%s', async (_title, hasNewEpoch, expected) => {
+  const { simulation, run } = await cluster('', true);
+  const { world } = simulation;
+  await run(30, 'power node2 off');
+  world.stop('vm:100', 'node3');
+  const moved = moveGuest(world.documents, 'vm:100', 'node3', 'node2');
+  if (!moved?.managerStatus) throw new Error('the guest did not move');
+  const { value, revision } = moved.managerStatus;
+  const status = hasNewEpoch
+    ? { state: 'started' as const, node: 'node2', arrival_epoch: (moved.epochs['vm:100'] ?? 0) - 1 }
+    : { state: 'migrate' as const, node: 'node3', target: 'node2' };
+  const service_status = { 'vm:100': { ...status, uid: 'x' } };
+  world.documents = {
+    ...moved,
+    managerStatus: { value: { ...value, service_status }, revision: revision + 1 },
+  };
+  expect(await run(10)).toBe(expected);
+});

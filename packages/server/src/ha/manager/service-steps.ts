@@ -107,8 +107,7 @@ export class ServiceSteps {
     const { nodes } = this.view;
     const { node, state } = status;
     if (!needsNode.has(state) || nodes.isOnline(node)) return false;
-    const { unstarted_epoch } = status;
-    if (nodes.isLost(node)) this.change(sid, 'fence', { ...inPlaceDetails(status), unstarted_epoch });
+    if (nodes.isLost(node)) this.change(sid, 'fence', { ...inPlaceDetails(status), ...epochDetails(status) });
     return true;
   }
 
@@ -295,6 +294,7 @@ export class ServiceSteps {
     this.change(sid, targetState(config), {
       ...persistentDetails(status),
       node: status.target ?? status.node,
+      arrival_epoch: this.view.env.epoch(sid),
     });
   }
 
@@ -306,7 +306,7 @@ export class ServiceSteps {
     if (!env.isFenced(status.node)) return;
     this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
     this.fenced.set(sid, status.node);
-    this.change(sid, 'recovery', { ...persistentDetails(status), unstarted_epoch: status.unstarted_epoch });
+    this.change(sid, 'recovery', { ...persistentDetails(status), ...epochDetails(status) });
   }
 
   /** Reassigns the services of fenced nodes to other nodes. */
@@ -351,8 +351,9 @@ export class ServiceSteps {
     to: string,
   ): Promise<boolean> {
     const { env } = this.view;
-    const move = { sid, from: status.node, to, epoch: env.epoch(sid) };
-    // A fence does not cover a guest that arrived after it, but a guest that never started there needs none.
+    const epoch = env.epoch(sid);
+    const move = { sid, from: status.node, to, epoch, isArrival: status.arrival_epoch === epoch };
+    // A fence does not cover a guest that was recovered to the node after it, but that guest never started there.
     const isUnstarted = status.unstarted_epoch === move.epoch;
     if (!(await env.takeOver(move)) && !(isUnstarted && (await env.reassign(move)))) return false;
     this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${to}'`);
@@ -461,6 +462,12 @@ function resumedState(config: ServiceConfig, { running }: Pick<ServiceStatus, 'r
 const inPlaceDetails = (status: ServiceStatus): ServiceDetails => ({
   ...persistentDetails(status),
   running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
+});
+
+/** Returns the status fields that a recovery needs if the service's epoch is newer than the fence. */
+const epochDetails = ({ unstarted_epoch, arrival_epoch }: ServiceStatus): ServiceDetails => ({
+  unstarted_epoch,
+  arrival_epoch,
 });
 
 /** Returns the status fields that carry over to the next state until they have been acted on. */

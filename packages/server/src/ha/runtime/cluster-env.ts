@@ -222,7 +222,7 @@ export class ClusterEnv implements Env {
    * is still fenced. The second moves the guest, provided that the guest's epoch is unchanged. If the node
    * comes back in between and starts the guest, the epoch changes and the second transaction fails.
    */
-  async takeOver({ sid, from, to, epoch }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
+  async takeOver({ sid, from, to, epoch, isArrival }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
     const { store } = this.services;
     const vmid = vmidOf(sid);
     const owner = guestOwner(store, vmid);
@@ -231,6 +231,7 @@ export class ClusterEnv implements Env {
       vmid,
       from,
       to,
+      isArrival,
       epochKey: `${prefix}/doc/${claimPath(vmid)}`,
     });
     if (refusal !== undefined) this.log('warning', `'${sid}' was not taken over: ${refusal}`);

@@ -60,8 +60,20 @@ export class GuardedEnv extends NodeEnv {
     return this.liveness.fences.has(node);
   }
 
-  override async takeOver({ sid, from, to, epoch }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
-    const refusal = await this.fences.confirm({ vmid: vmidOf(sid), from, to, epochKey: epochKey(sid) });
+  override async takeOver({
+    sid,
+    from,
+    to,
+    epoch,
+    isArrival,
+  }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
+    const refusal = await this.fences.confirm({
+      vmid: vmidOf(sid),
+      from,
+      to,
+      isArrival,
+      epochKey: epochKey(sid),
+    });
     if (refusal !== undefined) {
       this.log('warning', `'${sid}' was not taken over: ${refusal}`);
       return false;
