@@ -9,13 +9,17 @@ import { type ConfigStore, update } from '../config-store/store.ts';
 
 const path = 'priv/join-token.json';
 const tokenLifetimeMs = 3600_000;
+const maxClockDifferenceMs = 60_000;
 
-/** Maximum number of valid tokens. The oldest is dropped first. */
+/** Maximum number of stored tokens. They are dropped by order, because another node's clock may be wrong. */
 const maxTokens = 5;
 
 interface Stored {
   readonly digest: string;
+  /** Expiry in ms since the epoch, by the clock of `node`. */
   readonly until: number;
+  /** The node that created the token. Earlier versions omit it. */
+  readonly node?: string;
 }
 
 const digestOf = (token: string): string => createHash('sha256').update(token).digest('hex');
@@ -23,24 +27,36 @@ const digestOf = (token: string): string => createHash('sha256').update(token).d
 function readTokens(text = '[]'): readonly Stored[] {
   const stored = JSON.parse(text) as Stored | readonly Stored[];
   // Earlier versions stored a single token instead of a list.
-  const all = 'digest' in stored ? [stored] : stored;
-  return all.filter(({ until }) => until > Date.now());
+  return 'digest' in stored ? [stored] : stored;
 }
 
-export async function makeJoinToken(store: ConfigStore): Promise<string> {
+/** The upper limit keeps a clock that is behind from extending the lifetime. */
+function isCurrent({ until }: Stored): boolean {
+  const remainingMs = until - Date.now();
+  return remainingMs > 0 && remainingMs <= tokenLifetimeMs + maxClockDifferenceMs;
+}
+
+export async function makeJoinToken(store: ConfigStore, node: string): Promise<string> {
   // Use hex because a token that starts with a hyphen would be parsed as a command-line option.
   const token = randomBytes(24).toString('hex');
-  const stored: Stored = { digest: digestOf(token), until: Date.now() + tokenLifetimeMs };
+  const stored: Stored = { digest: digestOf(token), until: Date.now() + tokenLifetimeMs, node };
   await update(store, path, (text) => JSON.stringify([...readTokens(text), stored].slice(-maxTokens)));
   return token;
 }
 
-export function assertValidJoinToken(store: ConfigStore, token: string): void {
+export function assertValidJoinToken(store: ConfigStore, node: string, token: string): void {
   const digest = Buffer.from(digestOf(token));
-  const isValid = readTokens(store.get(path)?.text).some((entry) =>
+  const stored = readTokens(store.get(path)?.text).find((entry) =>
     timingSafeEqual(Buffer.from(entry.digest), digest),
   );
-  if (isValid) return;
+  if (stored && isCurrent(stored)) return;
+  if (stored?.node !== undefined && stored.node !== node)
+    throw new RyokanError(
+      'unauthenticated',
+      msg(
+        'cluster.joinTokenOfOtherNode',
+      )`This join token has expired, or the clocks of nodes '${stored.node}' and '${node}' differ. Synchronize their time, or run 'pvecm token' on '${node}'`,
+    );
   throw new RyokanError(
     'unauthenticated',
     msg(

@@ -87,3 +87,22 @@ it('runs a job at once if its last run was recorded by a clock that is ahead', (
   const job = { schedule: '*/15', isDisabled: false } as never;
   expect(nextSync(job, { ...noState, lastTry: Date.now() / 1000 + 86_400 })).toBe(0);
 });
+
+it.each([
+  ['ahead', -86_400],
+  ['behind', 86_400],
+])("measures the age of a replica by the majority's time if this node's clock is %s", (_title, offset) => {
+  const own = Math.floor(Date.now() / 1000);
+  const others = own + offset;
+  const texts: Record<string, string> = {
+    ...docs,
+    'cluster.json': JSON.stringify({ nodes: { pve1: {}, pve2: {}, pve3: {} } }),
+    'ha/manager_status': '{}',
+    'nodes/pve1/lrm_status': JSON.stringify({ timestamp: others }),
+    'nodes/pve2/lrm_status': JSON.stringify({ timestamp: others }),
+    'nodes/pve3/lrm_status': JSON.stringify({ timestamp: own }),
+    'replication-state/100-0.json': JSON.stringify({ ...state, lastSync: others - 300 }),
+  };
+  const skewed = { get: (path: string) => texts[path] && { path, text: texts[path] } } as ConfigStore;
+  expect(replicaAge(skewed, 100, 'pve2', [])).toBe(300_000);
+});

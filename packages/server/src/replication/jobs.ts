@@ -25,6 +25,7 @@ import {
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
+import { clusterTime } from '../ha/cluster-time.ts';
 
 export interface ReplicationJob {
   readonly id: string;
@@ -282,7 +283,8 @@ export function replicaAge(
 ): number | undefined {
   const { lastSync, volumes } = stateOfCopy(store, vmid, node) ?? noState;
   if (lastSync === 0 || !volids.every((volid) => volumes.includes(withoutBase(volid)))) return undefined;
-  return Math.max(0, Date.now() - lastSync * 1000);
+  // A run succeeds only if the clocks of its two nodes agree. This node's clock may be wrong all the same.
+  return Math.max(0, clusterTime(store) - lastSync * 1000);
 }
 
 /** Returns the state of the job that copies the guest to `node`, unless its replica is that of an earlier guest. */

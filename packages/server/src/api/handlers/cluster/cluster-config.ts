@@ -100,15 +100,19 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   table.on(clusterJoinToken, async () => {
     requireMembers(membership.members);
     const hostname = joinHostPort({ address: nodeAddress(settings), port: settings.port });
-    return { token: await makeJoinToken(store), hostname, fingerprint: certificate.fingerprint };
+    return {
+      token: await makeJoinToken(store, settings.node),
+      hostname,
+      fingerprint: certificate.fingerprint,
+    };
   });
   table.on(clusterAddNode, (params) => admit(services, params));
   table.on(clusterAdmit, ({ 'join-token': token, ...params }) => {
-    assertValidJoinToken(store, token);
+    assertValidJoinToken(store, settings.node, token);
     return admit(services, params);
   });
   table.on(clusterPreview, ({ 'join-token': token, addresses, port = 8006 }) => {
-    assertValidJoinToken(store, token);
+    assertValidJoinToken(store, settings.node, token);
     return previewForApplicant(services, splitList(addresses), port);
   });
   table.on(clusterIsRemovedNode, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
