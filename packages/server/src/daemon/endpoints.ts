@@ -19,6 +19,7 @@ import type { Daemon } from './assemble.ts';
 import { type BackgroundService, fromStarter, type Stop } from './background-service.ts';
 import { installGatewayFiles } from './gateway-files.ts';
 import { gatewayUrl, startGateway } from './gateway-process.ts';
+import { hasPeerTask } from './peer-tasks.ts';
 import { sweepSpool } from './recovery.ts';
 
 export function createDispatcher({ core, services, certificate, forwardingTokens }: Daemon): Dispatcher {
@@ -75,7 +76,7 @@ export async function runGateway({ core, services, certificate }: Daemon): Promi
   });
   const stopUpdates = store.watch(datacenterOptionsPath, () => gateway.update());
   const stopRenewals = certificate.watch({
-    canChange: () => services.quorum.hadQuorum && !hasTransfer(services),
+    canChange: () => services.quorum.hadQuorum && !hasPeerTask(services),
     reload: () => gateway.update(),
     announce: () => services.membership.announce(),
   });
@@ -85,12 +86,6 @@ export async function runGateway({ core, services, certificate }: Daemon): Promi
     return gateway.stop();
   };
 }
-
-/** Returns whether a task is running that fails if the nodes reject each other's requests for a moment. */
-const hasTransfer = ({ tasks }: DaemonServices): boolean =>
-  tasks
-    .list({ source: 'active', limit: 1000 })
-    .rows.some(({ type }) => /migr|repli|arriv|cluster/.test(type));
 
 /** Writes DATA/run/ready. Returns a function that removes it. */
 export function markReady({ paths, settings }: DaemonServices): Stop {

@@ -74,3 +74,11 @@ test("never replaces a user's certificate that is about to expire", async () => 
   await served.reconcile(users());
   expect(served.cert).toContain(own);
 });
+
+test('does not postpone a renewal once the served certificate is about to expire', async () => {
+  const served = await ServedCertificate.open(folder, 'pve1');
+  const old = served.fingerprint;
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 396 * 24 * 3600_000);
+  await served.reconcile(users(false)).finally(() => clock.mockRestore());
+  expect(published()).not.toBe(old);
+});

@@ -7,6 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
+import { expiresWithin } from './issuing.ts';
 import {
   isDueForRenewal,
   loadCertificate,
@@ -16,6 +17,8 @@ import {
 } from './node-certificate.ts';
 
 const checkIntervalMs = 10_000;
+/** From this time before its expiry, a certificate is replaced even if that makes a task fail. */
+const urgentBeforeExpiryMs = 2 * 24 * 3600_000;
 const servedFile = (folder: string): string => join(folder, 'served.pem');
 
 export function readServedCertificate(folder: string): NodeCertificate {
@@ -29,7 +32,7 @@ export function readServedCertificate(folder: string): NodeCertificate {
 
 export interface CertificateUsers {
   /**
-   * Returns whether the certificate can change now. The other nodes reject this node until they know the new
+   * Returns whether this is a good time to change the certificate. The other nodes reject this node until they know the new
    * fingerprint, which takes a moment and needs quorum.
    */
   canChange(): boolean;
@@ -84,7 +87,8 @@ export class ServedCertificate implements NodeCertificate {
     if (!stored) return;
     const isDue = isDueForRenewal(this.folder);
     if (isDue || stored.cert !== this.cert) {
-      if (!users.canChange()) return;
+      const isUrgent = expiresWithin(new X509Certificate(this.cert), urgentBeforeExpiryMs);
+      if (!isUrgent && !users.canChange()) return;
       this.current = isDue ? await loadCertificate(this.folder, this.node) : stored;
       users.reload();
     }
