@@ -154,3 +154,37 @@ describe('preflight checks', () => {
     expect(checkVotes(two, 'pve3', false)).toMatchObject({ state: 'ok' });
   });
 });
+
+it.each([
+  ['returns the HA settings and permissions of its guests when a node rejoins', { pve2: {} }, true],
+  ['does not transfer HA settings or the permissions of known users for a new node', {}, false],
+])('%s', (_title, removed, isReturned) => {
+  const users = 'user:ann@pve:1:0:::::\nuser:bob@pve:1:0:::::\ntoken:ann@pve!ci:0:1::\n';
+  const secrets = { 'priv/token.cfg': 'ann@pve!ci secret\n' };
+  const parts = {
+    node: 'pve2',
+    isRunning: () => false,
+    cluster: documents({
+      ...secrets,
+      'cluster.json': JSON.stringify({ nodes: {}, removed }),
+      'user.cfg': users,
+      'priv/shadow.cfg': 'ann:$5$ann:\nbob:$5$another:\n',
+      'ha/resources.cfg': 'ct: 200\n',
+      'ha/rules.cfg': 'node-affinity: web\n\tresources ct:200\n\tnodes pve1\n',
+    }),
+    own: documents({
+      ...secrets,
+      'vmlist/100': 'qemu pve2\n',
+      'user.cfg': `${users}acl:1:/vms/100:ann@pve,bob@pve,ann@pve!ci:PVEVMUser:\nacl:1:/pool/a:ann@pve:PVEAuditor:\n`,
+      'priv/shadow.cfg': 'ann:$5$ann:\nbob:$5$bob:\n',
+      'ha/resources.cfg': 'vm: 100\n\tmax_restart 3\n',
+      'ha/rules.cfg': 'node-affinity: web\n\tresources vm:100\n\tnodes pve1\n',
+    }),
+  };
+  const written = sharedDocuments(parts, planJoin(parts).renames)
+    .map(({ text }) => text)
+    .join('');
+  for (const setting of ['vm: 100\n\tmax_restart 3', 'ct:200,vm:100', ':/vms/100:ann@pve,ann@pve!ci:'])
+    expect(written.includes(setting), setting).toBe(isReturned);
+  expect(written).not.toContain('PVEAuditor');
+});

@@ -73,7 +73,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
       );
   if (own.get('firewall/cluster.fw'))
     notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
-  if (parseSections(own.get('ha/resources.cfg')?.text ?? '').length > 0)
+  if (!isRejoin(parts) && parseSections(own.get('ha/resources.cfg')?.text ?? '').length > 0)
     notes.push(
       msg(
         'join.haResources',
@@ -81,6 +81,10 @@ export function planJoin(parts: PlanParts): JoinPlan {
     );
   return { renames, blockers, conflicts, notes };
 }
+
+/** Returns whether the joining node is a former member of this cluster. */
+export const isRejoin = ({ node, cluster }: Pick<PlanParts, 'node' | 'cluster'>): boolean =>
+  readMembers(cluster)?.removed?.[node] !== undefined;
 
 const usersOf = (store: Documents): UserConfig => parseUserConfig(store.get('user.cfg')?.text ?? '');
 

@@ -18,7 +18,15 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import type { Write } from '../../config-store/store.ts';
 import { formatStorageConfig } from '../../storage/storage-config.ts';
-import { type Documents, isWithinNode, type PlanParts, type Renames, storagesOf } from './join-plan.ts';
+import {
+  type Documents,
+  isRejoin,
+  isWithinNode,
+  type PlanParts,
+  type Renames,
+  storagesOf,
+} from './join-plan.ts';
+import { rejoinedHaDocuments } from './rejoined-ha.ts';
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
 
@@ -39,6 +47,7 @@ export function sharedDocuments(parts: Parts, renames: Renames): Batch {
     ]),
     [approvalsPath, mergeApprovals(own, cluster, renames)],
     ...mergeAccess(parts, renames),
+    ...rejoinedHaDocuments(parts, renames),
   ];
   return merged.flatMap(([path, text]) =>
     text === undefined || text === (cluster.get(path)?.text ?? '') ? [] : [{ path, text }],
@@ -194,24 +203,33 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
     all.pools.set(id, pool);
   }
   const isAdded = new Set(added.map(([id]) => id));
+  const shadow = parseShadow(text(cluster, 'priv/shadow.cfg'));
+  const ownShadow = parseShadow(text(own, 'priv/shadow.cfg'));
+  const secrets = parseTokenSecrets(text(cluster, 'priv/token.cfg'));
+  const ownSecrets = parseTokenSecrets(text(own, 'priv/token.cfg'));
+  // A node that rejoins gets back only what its leave has removed: the permissions on its guests. The cluster may
+  // have revoked others since. An identical salted hash or token secret proves that the account came from here.
+  const isReturning = (path: string) => isRejoin(parts) && path.startsWith('/vms/');
+  const hasSamePassword = (name: string) => ownShadow.has(name) && ownShadow.get(name) === shadow.get(name);
+  const hasSameSecret = (id: string) => ownSecrets.has(id) && ownSecrets.get(id) === secrets.get(id);
   // In the pve realm, a cluster user with the same name may be a different person.
-  const keeps = (id: string) => isAdded.has(id) || (all.users.has(id) && !id.endsWith('@pve'));
+  const keeps = (id: string, path: string) =>
+    isAdded.has(id) ||
+    (all.users.has(id) &&
+      (!id.endsWith('@pve') || (isReturning(path) && hasSamePassword(id.slice(0, -'@pve'.length)))));
   const rolesOf = (flags: RoleFlags): RoleFlags =>
     new Map([...flags].map(([role, propagate]) => [renames.roles.get(role) ?? role, propagate]));
   for (const [path, entry] of mine.acl) {
     if (!isWithinNode(path, parts)) continue;
     const node = aclNode(all, renamePath(path, renames));
-    for (const [id, flags] of entry.users) if (keeps(id)) node.users.set(id, rolesOf(flags));
+    for (const [id, flags] of entry.users) if (keeps(id, path)) node.users.set(id, rolesOf(flags));
     for (const [id, flags] of entry.tokens)
-      if (isAdded.has(id.split('!')[0] ?? '')) node.tokens.set(id, rolesOf(flags));
+      if (isAdded.has(id.split('!')[0] ?? '') || (isReturning(path) && hasSameSecret(id)))
+        node.tokens.set(id, rolesOf(flags));
     for (const [id, flags] of entry.groups) node.groups.set(renames.groups.get(id) ?? id, rolesOf(flags));
   }
-  const shadow = parseShadow(text(cluster, 'priv/shadow.cfg'));
-  for (const [name, hash] of parseShadow(text(own, 'priv/shadow.cfg')))
-    if (isAdded.has(`${name}@pve`)) shadow.set(name, hash);
-  const secrets = parseTokenSecrets(text(cluster, 'priv/token.cfg'));
-  for (const [id, secret] of parseTokenSecrets(text(own, 'priv/token.cfg')))
-    if (isAdded.has(id.split('!')[0] ?? '')) secrets.set(id, secret);
+  for (const [name, hash] of ownShadow) if (isAdded.has(`${name}@pve`)) shadow.set(name, hash);
+  for (const [id, secret] of ownSecrets) if (isAdded.has(id.split('!')[0] ?? '')) secrets.set(id, secret);
   const factors = parseTfaConfig(text(cluster, 'priv/tfa.cfg'));
   for (const [id, entries] of Object.entries(parseTfaConfig(text(own, 'priv/tfa.cfg')).users))
     if (isAdded.has(id)) factors.users[id] = entries;
