@@ -61,6 +61,13 @@ export function useGuestConfig(guest: GuestRef): UseQueryResult<Config, Error> {
   return useCall(kindOf(guest).config, { node, vmid }) as UseQueryResult<Config, Error>;
 }
 
+export function useOfflineNodeNames(): string[] {
+  const { rows } = useResources();
+  return rows.flatMap(({ type, status, node }) =>
+    type === 'node' && status !== 'online' && node ? [node] : [],
+  );
+}
+
 export function useOnlineNodeNames(): string[] {
   const { rows } = useResources();
   return rows.flatMap(({ type, status, node }) =>

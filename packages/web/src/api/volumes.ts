@@ -27,7 +27,7 @@ export function useStorages(
 export function useVolumes(
   node: string,
   content: ContentType,
-): { volumes: readonly Volume[]; loaded: boolean; refetch: () => void } {
+): { volumes: readonly Volume[]; loaded: boolean; isError: boolean; refetch: () => void } {
   const { storages, loaded } = useStorages(node, content);
   return useQueries({
     queries: storages.map(({ storage }) => ({
@@ -41,6 +41,7 @@ export function useVolumes(
       loaded:
         loaded &&
         (results.every((result) => !result.isPending) || results.some((result) => result.data?.length)),
+      isError: results.some((result) => result.isError),
       refetch: () => {
         for (const result of results) void result.refetch();
       },

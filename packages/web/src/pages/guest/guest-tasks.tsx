@@ -1,7 +1,7 @@
 import { taskList } from '@ryokan/api/methods/node/tasks.ts';
 import { useQueries } from '@tanstack/react-query';
 import { useEffect } from 'react';
-import { useOnlineNodeNames } from '../../api/hooks.ts';
+import { useOfflineNodeNames, useOnlineNodeNames } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { callKey, invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
@@ -9,29 +9,34 @@ import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
 import type { GuestTabProps } from './guest-page.tsx';
+import { missingNodes } from './missing-nodes.ts';
+import { MissingNodesAlert } from './missing-nodes-alert.tsx';
 
 /** Task history of a guest. Each node keeps the tasks that it ran, so those of earlier nodes are added. */
 export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {
   const t = useT();
   const paramsFor = (name: string) => ({ node: name, vmid, source: 'all', limit: 500 }) as const;
   const answer = useCall(taskList, paramsFor(node));
-  const elsewhere = useQueries({
-    queries: useOnlineNodeNames()
-      .filter((name) => name !== node)
-      .map((name) => ({
-        queryKey: callKey(taskList, paramsFor(name)),
-        queryFn: ({ signal }: { signal: AbortSignal }) => api.call(taskList, paramsFor(name), { signal }),
-      })),
-    combine: (results) => results.flatMap((result) => result.data ?? []),
+  const others = useOnlineNodeNames().filter((name) => name !== node);
+  const results = useQueries({
+    queries: others.map((name) => ({
+      queryKey: callKey(taskList, paramsFor(name)),
+      queryFn: ({ signal }: { signal: AbortSignal }) => api.call(taskList, paramsFor(name), { signal }),
+    })),
   });
+  const elsewhere = results.flatMap((result) => result.data ?? []);
+  const missing = missingNodes(useOfflineNodeNames(), others, results);
   useEffect(() => onTaskEnd((task) => void (task.id === String(vmid) && invalidate(taskList))), [vmid]);
   return (
     <Loaded answer={answer}>
       {(tasks) => (
-        <TaskTable
-          tasks={[...tasks, ...elsewhere].sort((a, b) => b.starttime - a.starttime)}
-          label={t('tab.tasks')}
-        />
+        <>
+          <MissingNodesAlert nodes={missing} />
+          <TaskTable
+            tasks={[...tasks, ...elsewhere].sort((a, b) => b.starttime - a.starttime)}
+            label={t('tab.tasks')}
+          />
+        </>
       )}
     </Loaded>
   );

@@ -18,6 +18,7 @@ import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
+import { MissingNodesAlert } from '../missing-nodes-alert.tsx';
 import { GuestFindings } from './findings.tsx';
 import { type GuestBackup, refetchBackups, useGuestBackups } from './guest-backups.ts';
 
@@ -55,7 +56,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
   const { node, vmid } = guest;
   const [open, setOpen] = useState<Open>();
   const { storages, loaded: storagesLoaded } = useStorages(node, 'backup');
-  const { backups, loaded } = useGuestBackups(node, vmid);
+  const { backups, loaded, missing } = useGuestBackups(node, vmid);
   const running = useTasksOf(vmid, taskTypes);
   useEffect(
     () => onTaskEnd((task) => void ((task.node === node || task.id === String(vmid)) && refetchBackups())),
@@ -139,6 +140,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
   );
   return (
     <>
+      <MissingNodesAlert nodes={missing} />
       <DataTable<GuestBackup>
         label={t('tab.backups')}
         rows={backups}
