@@ -99,8 +99,9 @@ describe('cluster trust', () => {
 
   it('keeps only the five newest join tokens valid', async () => {
     const tokens: string[] = [];
-    for (let count = 0; count < 6; count++) tokens.push(await makeJoinToken(store));
-    for (const token of tokens.slice(1)) expect(() => assertValidJoinToken(store, token)).not.toThrow();
-    expect(() => assertValidJoinToken(store, tokens[0] ?? '')).toThrow('join token');
+    for (let count = 0; count < 6; count++) tokens.push(await makeJoinToken(store, 'pve1'));
+    for (const token of tokens.slice(1))
+      expect(() => assertValidJoinToken(store, 'pve1', token)).not.toThrow();
+    expect(() => assertValidJoinToken(store, 'pve1', tokens[0] ?? '')).toThrow('join token');
   });
 });

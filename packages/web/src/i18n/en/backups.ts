@@ -14,8 +14,6 @@ export const backups = {
   'backup.modeHelp.suspend': 'The guest is paused for a moment when the backup starts.',
   'backup.modeHelp.suspendCt':
     'The container is paused for a moment. Without space for a temporary copy, it is paused until the backup is complete.',
-  'guest.missingNodes':
-    'This list may be incomplete. These nodes are offline or could not be queried: {nodes}',
   'backup.noStorage': 'No storage accepts backups. Add the content type Backup to a storage.',
   'backup.none': 'No backups',
   'backup.noneBody':

@@ -14,8 +14,6 @@ export const backups = {
   'backup.modeHelp.suspend': 'バックアップの開始時にゲストを短時間だけ一時停止します。',
   'backup.modeHelp.suspendCt':
     'コンテナを短時間だけ一時停止します。一時コピーの空き容量がない場合は、バックアップが完了するまで一時停止します。',
-  'guest.missingNodes':
-    'この一覧は不完全な可能性があります。次のノードはオフラインか、情報を取得できませんでした: {nodes}',
   'backup.noStorage':
     'バックアップを保存できるストレージがありません。ストレージのコンテンツにバックアップを追加してください。',
   'backup.none': 'バックアップがありません',
