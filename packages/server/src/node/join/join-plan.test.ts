@@ -184,7 +184,12 @@ it.each([
   const written = sharedDocuments(parts, planJoin(parts).renames)
     .map(({ text }) => text)
     .join('');
-  for (const setting of ['vm: 100\n\tmax_restart 3', 'ct:200,vm:100', ':/vms/100:ann@pve,ann@pve!ci:'])
+  for (const setting of [
+    'vm: 100\n\tmax_restart 3',
+    'ct:200,vm:100',
+    ':/vms/100:ann@pve:',
+    ':/vms/100:ann@pve!ci:',
+  ])
     expect(written.includes(setting), setting).toBe(isReturned);
   expect(written).not.toContain('PVEAuditor');
 });

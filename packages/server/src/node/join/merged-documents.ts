@@ -211,7 +211,8 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
   // have revoked others since. An identical salted hash or token secret proves that the account came from here.
   const isReturning = (path: string) => isRejoin(parts) && path.startsWith('/vms/');
   const hasSamePassword = (name: string) => ownShadow.has(name) && ownShadow.get(name) === shadow.get(name);
-  const hasSameSecret = (id: string) => ownSecrets.has(id) && ownSecrets.get(id) === secrets.get(id);
+  const hasSameSecret = (id: string) =>
+    ownSecrets.get(id)?.equals(secrets.get(id) ?? Buffer.alloc(0)) === true;
   // In the pve realm, a cluster user with the same name may be a different person.
   const keeps = (id: string, path: string) =>
     isAdded.has(id) ||
