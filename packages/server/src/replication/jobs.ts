@@ -9,6 +9,7 @@ import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text, type TextsByProperty } from '@ryokan/api/text.ts';
+import { clusterTime } from '../cluster/cluster-time.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import {
   type JobSection,
@@ -25,7 +26,6 @@ import {
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
-import { clusterTime } from '../ha/cluster-time.ts';
 
 export interface ReplicationJob {
   readonly id: string;

@@ -1,7 +1,7 @@
 /** The current time according to the majority of the nodes, so that one wrong clock cannot decide a failover. */
-import { readMembers } from '../cluster/members-document.ts';
+
 import type { ConfigStore } from '../config-store/store.ts';
-import type { AgentStatus } from './status.ts';
+import { readMembers } from './members-document.ts';
 
 /** Agents report every 10 s, and nodes work together with clocks that are up to 30 s apart. */
 const toleranceMs = 60_000;
@@ -16,7 +16,7 @@ export function clusterTime(store: Pick<ConfigStore, 'get'>): number {
   if (!store.get('ha/manager_status')) return now;
   const times = Object.keys(readMembers(store)?.nodes ?? {})
     .flatMap((node) => store.get(`nodes/${node}/lrm_status`)?.text ?? [])
-    .map((text) => (JSON.parse(text) as AgentStatus).timestamp * 1000)
+    .map((text) => (JSON.parse(text) as { timestamp: number }).timestamp * 1000)
     .sort((a, b) => a - b);
   const median = times.length < 3 ? now : (times[Math.floor(times.length / 2)] ?? now);
   return Math.abs(median - now) > toleranceMs ? median : now;
