@@ -30,7 +30,7 @@ export const guest = {
   'console.waiting': 'Connection lost. Reconnecting…',
   'console.window': 'Open in new window',
   'guest.missingNodes':
-    'This list may be incomplete. These nodes are offline or could not be queried: {nodes}',
+    'This list may be incomplete. These nodes are offline or could not be queried: {{nodes}}',
   'guest.actionFailed': '{{action}} failed for {{name}}',
   'guest.migrate': 'Migrate',
   'guest.clone': 'Clone',

@@ -30,7 +30,7 @@ export const guest = {
   'console.waiting': '接続が切れました。再接続しています…',
   'console.window': '新しいウィンドウで開く',
   'guest.missingNodes':
-    'この一覧は不完全な可能性があります。次のノードはオフラインか、情報を取得できませんでした: {nodes}',
+    'この一覧は不完全な可能性があります。次のノードはオフラインか、情報を取得できませんでした: {{nodes}}',
   'guest.actionFailed': '{{name}} の{{action}}に失敗しました',
   'guest.migrate': 'マイグレーション',
   'guest.clone': 'クローン',
