@@ -103,3 +103,12 @@ describe.each([
     expect(attach).not.toThrow();
   });
 });
+
+test('a new disk does not take over the snapshot files that an interrupted removal has left', async () => {
+  const volid = await allocate('chain');
+  const driver = await services.storage.driver('chain');
+  await driver.snapshotCreate(parseVolumeId(volid).name, 'one');
+  await rm(await services.storage.path(volid));
+  expect(await driver.snapshotList(parseVolumeId(await allocate('chain')).name)).toEqual([]);
+  expect(await driver.leftovers?.()).toMatchObject([{ name: '100/snap-one-vm-100-disk-0.qcow2' }]);
+});

@@ -6,7 +6,8 @@ import type { StorageStatus, VolumeFormat } from '../driver.ts';
 
 /** Returns the lowest free disk number of a guest, given the file names that are in use. */
 export function freeDiskNumber(vmid: number, taken: Iterable<string>): number {
-  const pattern = new RegExp(`^(?:vm|base|subvol|basevol)-${vmid}-disk-(\\d+)(?:\\.|$)`);
+  // A new disk would take over the orphaned snapshot files of its name, which would then no longer be listed.
+  const pattern = new RegExp(`^(?:snap-.+-)?(?:vm|base|subvol|basevol)-${vmid}-disk-(\\d+)(?:\\.|$)`);
   const numbers = new Set<number>();
   for (const name of taken) {
     const match = pattern.exec(name);
