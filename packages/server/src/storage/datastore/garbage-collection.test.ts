@@ -87,3 +87,23 @@ test('verification does not quarantine a chunk that a backup has repaired in the
   await verify(opened);
   expect(repair && (await verify(await open(repair)))).toEqual([]);
 });
+
+test('waits for a running backup whose guest directory is a symbolic link', async () => {
+  const removed = await backUp(101, 'removed');
+  await mkdir(join(root, '.elsewhere'));
+  await symlink(join(root, '.elsewhere'), join(root, 'ct/100'));
+  const finish = await startBackup(100, 'running');
+  await removeSnapshot(root, removed.name);
+  await collectGarbage(root);
+  expect(await verify(await open(await finish()))).toEqual([]);
+});
+
+test('does not wait for a backup whose removal was interrupted', async () => {
+  const removed = await backUp(100, 'removed');
+  // The directory makes the removal fail just after the manifest is gone.
+  await mkdir(join(root, '.collect'));
+  await expect(removeSnapshot(root, removed.name)).rejects.toThrow(/EISDIR/);
+  await rm(join(root, '.collect'), { recursive: true });
+  await removed.store.requestGarbageCollection();
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
+});

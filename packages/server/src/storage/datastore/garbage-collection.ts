@@ -84,7 +84,8 @@ async function discardAbandonedBackups(root: string): Promise<string[]> {
     if ((await readActivity(folder)) !== 'abandoned') continue;
     // After the rename, the backup can no longer write its manifest. It may have done so just before.
     const fenced = `${folder}.abandoned`;
-    await rename(folder, fenced);
+    // A task may be removing the backup right now.
+    if (!(await rename(folder, fenced).then(() => true, ignoreMissing))) continue;
     if (await stat(join(fenced, manifestFile)).catch(ignoreMissing)) await rename(fenced, folder);
     else {
       await rm(fenced, { recursive: true });

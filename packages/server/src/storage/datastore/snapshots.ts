@@ -10,7 +10,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
-import { activityOf, heartbeatFile } from './heartbeat.ts';
+import { activityOf, expiredHeartbeat, heartbeatFile } from './heartbeat.ts';
 import {
   decodeManifest,
   encodeManifest,
@@ -195,8 +195,11 @@ export async function snapshotFolders(
 /** Removes a backup and requests garbage collection of its chunks. */
 export async function removeSnapshot(root: string, name: string): Promise<void> {
   const folder = join(root, name);
-  // Remove the manifest first, so that an interrupted removal never leaves something that looks like a valid
-  // backup.
+  // Otherwise an interrupted removal looks like a running backup of another program, and blocks garbage
+  // collection for days. Errors are ignored, because a backup must be removable from a full disk.
+  await writeFile(join(folder, heartbeatFile), expiredHeartbeat).catch(() => {});
+  // Remove the manifest before the other files, so that an interrupted removal never leaves something that looks
+  // like a valid backup.
   await rm(join(folder, manifestFile), { force: true });
   await new ChunkStore(root).requestGarbageCollection();
   await rm(folder, { recursive: true, force: true });
@@ -226,5 +229,8 @@ export async function protectSnapshot(root: string, name: string, isProtected: b
 
 async function foldersIn(path: string): Promise<string[]> {
   const entries: Dirent[] = (await readdir(path, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+  // The directory of a guest can be a symbolic link, and garbage collection must see the backups that run there.
+  const isFolder = (entry: Dirent) =>
+    entry.isDirectory() || (entry.isSymbolicLink() && /^\d+$/.test(entry.name));
+  return entries.filter(isFolder).map(({ name }) => name);
 }
