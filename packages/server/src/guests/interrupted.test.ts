@@ -12,12 +12,15 @@ import { createStorageManager } from '../storage/storage-manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { UndoTable, undoRecords } from '../tasks/undo.ts';
 import { assertNoBaseVolume } from './core/copy/base-volume.ts';
+import { moveStopped, moveVolume } from './core/copy/move.ts';
 import { makeTemplate } from './core/copy/template.ts';
+import { planCopy } from './core/copy/volume-copy.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { claimGuest, readGuest, writeGuest } from './core/guest-store.ts';
+import { claimGuest, readGuest, registerGuest, writeGuest } from './core/guest-store.ts';
 import { removeWithVolumes } from './core/removal.ts';
 import { guestUndos } from './guest-undos.ts';
 import { lxcDriver } from './lxc/driver.ts';
+import { removeVolumes } from './qemu/disks.ts';
 import { qemuDriver } from './qemu/driver.ts';
 
 const disks = { scsi0: 'vm-100-disk-0.raw', scsi1: 'vm-100-disk-1.raw', scsi2: 'vm-100-disk-2.raw' };
@@ -116,6 +119,65 @@ describe('guest removal', () => {
     await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
     expect(Object.keys(config())).toEqual(['scsi2']);
     expect(lines.at(-1)).toMatch(/VM 100 was only partly removed: the storage is offline.*Remove it again/);
+  });
+});
+
+describe('a volume that another guest has attached', { tags: ['safety'] }, () => {
+  const [attached = ''] = volumes;
+  const attach = (volid = attached, node = 'test1') =>
+    registerGuest(services.store, 'qemu', node, 101, `scsi0: ${volid},size=1M\n`, 'test');
+  const destroy = (volids = volumes) => removeWithVolumes(services, qemuDriver, 100, new Set(volids), task());
+  const warning = expect.stringMatching(/was kept because guest 101/);
+
+  test('is kept when its owner is destroyed', async () => {
+    await attach();
+    await destroy();
+    expect(await images()).toEqual([disks.scsi0]);
+    expect(lines).toContainEqual(warning);
+    expect(() => config()).toThrow(/does not exist/);
+  });
+
+  test('is kept when its owner deletes the disk', async () => {
+    await attach();
+    await removeVolumes(services, 100, volumes, task());
+    expect(await images()).toEqual([disks.scsi0]);
+  });
+
+  test('becomes an unused disk when its owner moves it with the delete option', async () => {
+    await attach();
+    const context = { ...task(), keep: () => {}, progress: () => {} };
+    const [disk] = qemuDriver.config.disksOf(config());
+    const request = { vmid: 100, disk: 'scsi0', storage: 'local', format: 'qcow2', delete: true };
+    await moveVolume(
+      services,
+      qemuDriver,
+      request,
+      {
+        plan: () => planCopy(services, qemuDriver, disk as never, request),
+        move: (copy) => moveStopped(services, qemuDriver, 100, copy, undefined, context),
+        limitFor: () => undefined,
+      },
+      context,
+    );
+    expect(await images()).toContain(disks.scsi0);
+    expect(config().unused0).toBe(attached);
+    expect(lines).toContainEqual(warning);
+  });
+
+  test('is not confused with a local volume of the same name on another node', async () => {
+    await attach(attached, 'test2');
+    await destroy();
+    expect(await images()).toBeUndefined();
+  });
+
+  test('still prevents the removal of a template with a linked clone', async () => {
+    const base = await services.storage.makeBase(attached);
+    const clone = await (await services.storage.driver('local')).linkedClone(
+      base.slice('local:'.length),
+      101,
+    );
+    await attach(`local:${clone}`);
+    await expect(destroy([base])).rejects.toThrow(/still in use by linked clone/);
   });
 });
 

@@ -1,10 +1,11 @@
 /** Cleans up the source node after the target node has taken over the guest. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
-import { removeVolumeIfExists } from '../guests/core/owned-volumes.ts';
+import { removeVolumeIfExists, withoutForeignReferences } from '../guests/core/owned-volumes.ts';
 import { setJobSource } from '../replication/job-state.ts';
 import { becomeReplica } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -33,7 +34,8 @@ export async function releaseSource(
   if (replica && !replica.isSeed)
     await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
   await setJobSource(services.store, origin.vmid, target);
-  await removeSourceVolumes(services, replica?.isSeed ? [...copied, ...replicated] : copied, task);
+  const sources = replica?.isSeed ? [...copied, ...replicated] : copied;
+  await removeSourceVolumes(services, withoutForeignReferences(services, origin.vmid, sources, task), task);
 }
 
 async function removeSourceVolumes(

@@ -7,6 +7,7 @@ import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
+import { withoutForeignReferences } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
@@ -112,6 +113,7 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),
         );
+        if (withoutForeignReferences(services, vmid, [volume], log).length === 0) continue;
         await services.storage.remove(volume, 'requested');
         log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }
@@ -127,10 +129,11 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
 
 export async function removeOldVolumes(
   services: GuestServices,
+  vmid: number,
   volids: readonly string[],
   task: TaskContext,
 ): Promise<void> {
-  for (const volid of volids) {
+  for (const volid of withoutForeignReferences(services, vmid, volids, task)) {
     try {
       await services.storage.remove(volid, 'requested');
       task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);

@@ -158,6 +158,6 @@ export async function commitRestore(
       liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
     });
   }
-  await removeOldVolumes(services, old, task);
+  await removeOldVolumes(services, vmid, old, task);
   if (!isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }

@@ -6,7 +6,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
-import { volumesOfGuest } from './owned-volumes.ts';
+import { volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
 import { removeWithVolumes } from './removal.ts';
 
 /** Destroys a local guest. The caller must hold the guest lock. */
@@ -41,7 +41,9 @@ export async function planDestroy(
 ): Promise<void> {
   const { store, settings } = services;
   const guest = salvageGuest(store, driver.type, settings.node, vmid);
-  for (const volid of await volumesToRemove(services, driver, guest, options, { warn: () => {} }))
+  const silent = { warn: () => {} };
+  const volumes = await volumesToRemove(services, driver, guest, options, silent);
+  for (const volid of withoutForeignReferences(services, vmid, volumes, silent))
     skipInDryRun(`removes the volume '${volid}'`);
   await removeGuest(store, driver.type, settings.node, vmid, author);
 }

@@ -2,12 +2,15 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
 import type { Volume } from '../../storage/manager.ts';
-import type { ConfigProperties } from './config/config-file.ts';
+import { isShared } from '../../storage/storage-config.ts';
+import { allProperties } from './config/config-change.ts';
+import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
+import { parseGuestPath } from './guest-store.ts';
 
 /**
  * Returns all volumes that a guest owns across all storages, except those that were set aside. Logs a warning for
@@ -69,3 +72,56 @@ export async function removeVolumeIfExists(
     throw error;
   }
 }
+
+type Services = Pick<GuestServices, 'store' | 'storage' | 'settings'>;
+
+/** Returns the volumes that no guest other than `vmid` uses, and logs a warning for each of the others. */
+export function withoutForeignReferences(
+  services: Services,
+  vmid: number,
+  volids: Iterable<string>,
+  context: Pick<ChangeContext, 'warn'>,
+): string[] {
+  return [...volids].filter((volid) => {
+    const reason = findForeignReference(services, vmid, volid);
+    if (reason) context.warn(reason);
+    return !reason;
+  });
+}
+
+/**
+ * Unlike in `findReference`, a linked clone does not count as a reference to its base image. The storage refuses to
+ * remove such an image, and that must fail the removal of the template. Unused disks do not count either, because
+ * they are not attached.
+ */
+function findForeignReference(
+  { store, storage, settings }: Services,
+  vmid: number,
+  volid: string,
+): Text | undefined {
+  const id = parseVolumeId(volid);
+  const config = storage.configs().find((candidate) => candidate.storage === id.storage);
+  const isSame = (word: string) => word.startsWith(`${id.storage}:`) && fileOf(word) === fileOf(volid);
+  // On a local storage, the same volume ID on another node refers to a different volume.
+  for (const { path, text } of store.list(
+    config && isShared(config) ? 'nodes/' : `nodes/${settings.node}/`,
+  )) {
+    const guest = parseGuestPath(path);
+    if (!guest || guest.vmid === vmid || !text.includes(fileOf(volid))) continue;
+    const { file, problems } = salvageConfigFile(text);
+    // The parser drops the lines that it cannot read, so search the raw text of a damaged config.
+    const values =
+      problems.length > 0
+        ? [text]
+        : allProperties(file)
+            .flatMap((section) => Object.entries(section))
+            .flatMap(([key, value]) => (/^(description|unused\d+)$/.test(key) ? [] : value));
+    if (values.some((value) => value.split(/[,=\s]/).some(isSame)))
+      return msg(
+        'task.volumeInUse',
+      )`volume '${volid}' was kept because guest ${guest.vmid} on node '${guest.node}' uses it`;
+  }
+  return undefined;
+}
+
+const fileOf = (volid: string): string => volid.replace(/^.*[:/]/, '');

@@ -12,7 +12,7 @@ import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, tryReadGuest, writeGuest } from './guest-store.ts';
-import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
+import { removeVolumeIfExists, volumeExists, withoutForeignReferences } from './owned-volumes.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
 /**
@@ -22,8 +22,8 @@ import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 export const settleRemovalUndo = 'guest.settle-removal';
 
 /**
- * Removes a guest's volumes and then the guest. The caller must hold the guest lock and must have checked
- * that the removal is allowed.
+ * Removes a guest's volumes, except those that another guest uses, and then the guest. The caller must hold the
+ * guest lock and must have checked that the removal is allowed.
  */
 export async function removeWithVolumes(
   services: GuestServices,
@@ -32,8 +32,9 @@ export async function removeWithVolumes(
   volumes: ReadonlySet<string>,
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
 ): Promise<void> {
-  context.undo(settleRemovalUndo, { vmid, volumes: [...volumes].join('\n') });
-  for (const volid of volumes) {
+  const removable = withoutForeignReferences(services, vmid, volumes, context);
+  context.undo(settleRemovalUndo, { vmid, volumes: removable.join('\n') });
+  for (const volid of removable) {
     if (await removeVolumeIfExists(services, volid, 'requested'))
       context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);

@@ -13,6 +13,7 @@ import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
 import { settleCopyUndo } from '../core/copy/undo-names.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { withoutForeignReferences } from '../core/owned-volumes.ts';
 import { assertSingleCloudInitDrive, createCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
@@ -220,8 +221,9 @@ export async function removeVolumes(
     const volume = await services.storage.info(volid).catch(() => undefined);
     if (volume?.vmid === vmid) own.push(volid);
   }
-  for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
-  for (const volid of own) {
+  const removable = withoutForeignReferences(services, vmid, own, context);
+  for (const volid of removable) context.undo(settleCopyUndo, { vmid, volid });
+  for (const volid of removable) {
     await services.storage.remove(volid, 'requested');
     context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
   }

@@ -9,6 +9,7 @@ import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { withoutForeignReferences } from '../owned-volumes.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
 import {
@@ -95,7 +96,7 @@ export async function moveVolume(
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
     // The disk has been moved to its new volume. A later failure must not roll back the move.
     task.keep();
-    if (!request.delete) return;
+    if (!request.delete || withoutForeignReferences(services, vmid, [source], task).length === 0) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source, 'requested');
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);

@@ -8,6 +8,7 @@ import { allProperties } from '../../core/config/config-change.ts';
 import type { GuestConfigFile } from '../../core/config/config-file.ts';
 import { settleCopyUndo } from '../../core/copy/undo-names.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { withoutForeignReferences } from '../../core/owned-volumes.ts';
 import { isVolumeKey, volumeOf } from '../config-change.ts';
 
 /** Returns the IDs of all volumes that any config section references and that the container owns. */
@@ -40,8 +41,9 @@ export async function removeVolumes(
     });
     if (volume?.vmid === vmid && !skipInDryRun(`removes the volume '${volid}'`)) own.push(volid);
   }
-  for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
-  for (const volid of own) {
+  const removable = withoutForeignReferences(services, vmid, own, context);
+  for (const volid of removable) context.undo(settleCopyUndo, { vmid, volid });
+  for (const volid of removable) {
     await services.storage.remove(volid, 'requested');
     context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
   }
