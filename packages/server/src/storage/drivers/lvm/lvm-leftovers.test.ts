@@ -7,7 +7,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createLvmDriver } from './lvm.ts';
+import { createLvmDriver, VolumeGroup } from './lvm.ts';
 import { leftoversIn } from './lvm-leftovers.ts';
 
 it('removes the volume of a killed allocation only with a disk of the same guest', async () => {
@@ -59,4 +59,37 @@ it('lists temporary volumes and orphaned snapshots, but no volume that an image 
     { name: left[1], kind: 'temporary' },
     { name: left[2], kind: 'snapshot', image: 'vm-200-disk-4.qcow2' },
   ]);
+});
+
+it('lists a partly zeroed disk as a leftover instead of a disk, and zeroes it again on removal', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-lvm-'));
+  onTestFinished(async () => {
+    vi.unstubAllEnvs();
+    vi.restoreAllMocks();
+    await rm(folder, { recursive: true });
+  });
+  const row = { lv_name: '%s', lv_tags: '', lv_attr: '-wi-------', lv_size: '4096', pool_lv: '' };
+  const programs = {
+    lvs: `printf '${JSON.stringify({ report: [{ lv: [row] }] })}' "$(cat ${folder}/name)"`,
+    lvrename: `for last; do :; done; echo "$last" > ${folder}/name`,
+    lvremove: `echo other > ${folder}/name`,
+    blkdiscard: `test -e ${folder}/zeroed; status=$?; echo "$2" >> ${folder}/zeroed; exit $status`,
+    lvmconfig: '',
+  };
+  for (const [name, script] of Object.entries(programs))
+    await writeFile(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  await writeFile(join(folder, 'name'), 'vm-200-disk-0');
+  vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
+  vi.spyOn(VolumeGroup.prototype, 'activateVolumes').mockResolvedValue();
+  const driver = createLvmDriver(
+    { storage: 'san', type: 'lvm', properties: { vgname: 'san', saferemove: '1' } },
+    { runFolder: folder, secret: () => undefined, exclusive: (_name, work) => work() },
+  );
+  await expect(driver.remove('vm-200-disk-0')).rejects.toThrow(/blkdiscard/);
+  expect(await driver.list()).toEqual([]);
+  const [{ name = '', vmid = 0 } = {}] = (await driver.leftovers?.()) ?? [];
+  expect(vmid).toBe(200);
+  await driver.removeLeftover?.(name);
+  expect(await readFile(join(folder, 'zeroed'), 'utf8')).toBe(`/dev/san/${name}\n`.repeat(2));
+  expect(await driver.leftovers?.()).toEqual([]);
 });

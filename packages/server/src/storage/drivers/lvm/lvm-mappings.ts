@@ -36,7 +36,7 @@ interface VolumeState {
 
 /** Returns the VMID in the name of an image, a snapshot layer or a temporary volume. */
 function ownerOf(name: string): number | undefined {
-  const vmid = /^(?:(?:tmp|new|old|snap)_)*(?:vm|base)-(\d+)-/.exec(name)?.[1];
+  const vmid = /^(?:(?:del|tmp|new|old|snap)_)*(?:vm|base)-(\d+)-/.exec(name)?.[1];
   return vmid === undefined ? undefined : Number(vmid);
 }
 

@@ -3,6 +3,7 @@
  * With the option `snapshot-as-volume-chain`, the volumes hold qcow2 images and each snapshot is a separate
  * volume (see lvm-layers.ts).
  */
+import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
 import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
@@ -29,7 +30,7 @@ import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
-import { leftoversIn } from './lvm-leftovers.ts';
+import { isBeingZeroed, leftoversIn } from './lvm-leftovers.ts';
 import { SharedMappings } from './lvm-mappings.ts';
 
 export const createLvmDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
@@ -147,15 +148,33 @@ export class VolumeGroup implements FlatBackend {
     const image = { name: file, path: this.path(file) };
     const layers = isQcow2(file) ? (await this.chains.companions(image)).map((path) => basename(path)) : [];
     const all = (await this.volumes()).map((row) => row.lv_name);
-    const own = [file, ...layers].filter((name) => all.includes(name));
+    let own = [file, ...layers].filter((name) => all.includes(name));
     // Zero the volumes, or the next guest that gets this space could read the old data.
     if (isOn(this.properties.saferemove)) {
+      own = await this.renameForZeroing(own);
       await this.activateVolumes(own);
       for (const name of own) await run('blkdiscard', ['--zeroout', this.path(name)]);
     }
     await this.exclusive(async () => {
       await this.removeVolumes(...own);
       if (this.layers) await this.removeStaged(file).catch(() => {});
+    });
+  }
+
+  /**
+   * Returns the new names. If zeroing is interrupted, the disk is then missing and its volumes are listed as
+   * leftovers. Under its own name, a partly zeroed disk would look intact.
+   */
+  private renameForZeroing(files: readonly string[]): Promise<string[]> {
+    return this.exclusive(async () => {
+      const names: string[] = [];
+      for (const file of files) {
+        // The suffix keeps the name apart from the leftover of an earlier disk with the same name.
+        const name = isBeingZeroed(file) ? file : `del_${file}_${randomBytes(4).toString('hex')}`;
+        if (name !== file) await this.renameVolume(file, name);
+        names.push(name);
+      }
+      return names;
     });
   }
 
