@@ -20,12 +20,14 @@ const documents = {
   'master-pubkey': (storage: string) => `priv/storage/${storage}.master.pem`,
 } satisfies Record<StorageSecret, unknown>;
 
+export const retainedKeyFolder = 'priv/backup-keys/';
+
 /**
  * Encryption keys are never deleted, because backups outlive both the key setting and the storage definition.
  * The path does not contain the storage ID, so that a storage added again under another ID finds its keys.
  */
 const retainedKeyPath = (fingerprint: string): string =>
-  `priv/backup-keys/${fingerprint.replaceAll(':', '').toLowerCase()}.enc`;
+  `${retainedKeyFolder}${fingerprint.replaceAll(':', '').toLowerCase()}.enc`;
 
 const secrets = Object.keys(documents) as StorageSecret[];
 
@@ -49,13 +51,20 @@ export function driverHost(
     runFolder: join(paths.root, 'run', 'storage', storage),
     stateFolder: join(paths.root, 'storage-state', storage),
     exclusive: (name, work) => withClusterLock(store, `storage-${name}`, work, { node }),
-    secret(name) {
-      const text = fresh[name] === undefined ? store.get(documents[name](storage))?.text : fresh[name];
-      return name === 'password' ? text?.replace(/^password=/, '').trimEnd() : (text ?? undefined);
-    },
+    secret: (name) =>
+      parseSecret(name, fresh[name] === undefined ? store.get(documents[name](storage))?.text : fresh[name]),
     retainedKey: (fingerprint) => store.get(retainedKeyPath(fingerprint))?.text,
   };
 }
+
+const parseSecret = (name: StorageSecret, text: string | null | undefined): string | undefined =>
+  name === 'password' ? text?.replace(/^password=/, '').trimEnd() : (text ?? undefined);
+
+/** Returns all secrets of a storage, with null for those that are not set. */
+export const storedSecrets = (store: Pick<ConfigStore, 'get'>, storage: string): SecretValues =>
+  Object.fromEntries(
+    secrets.map((name) => [name, parseSecret(name, store.get(documents[name](storage))?.text) ?? null]),
+  );
 
 /** Splits request parameters into secrets and plain values. */
 export function withoutSecrets<Values extends object>(
@@ -71,7 +80,7 @@ export function withoutSecrets<Values extends object>(
 }
 
 /** Returns the writes that save the secrets of a storage and retain its old and new encryption key. */
-export function secretWrites(store: ConfigStore, storage: string, fresh: SecretValues): Write[] {
+export function secretWrites(store: Pick<ConfigStore, 'get'>, storage: string, fresh: SecretValues): Write[] {
   const writes = new Map<string, string | null>();
   for (const name of secrets) {
     const value = fresh[name];

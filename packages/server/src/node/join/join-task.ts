@@ -20,6 +20,7 @@ import { type Documents, type JoinPlan, planJoin, type Renames } from './join-pl
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
 import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, joinMessages } from './preflight.ts';
 import { renameVolumes } from './rename-volumes.ts';
+import { storageSecretWrites } from './storage-secrets.ts';
 
 const withdrawJoin = 'cluster.withdraw-join';
 
@@ -137,6 +138,13 @@ async function importIntoCluster(
 ): Promise<void> {
   const { node } = settings;
   const parts = { node, own: store, cluster };
+  // The secrets come first, because a conflict between disk keys must stop the join before a guest is imported.
+  const secrets = storageSecretWrites(parts, renames);
+  const unchanged = secrets.map(({ path }) => ({ path, revision: cluster.get(path)?.revision ?? 0 }));
+  for (let at = 0; at < secrets.length; at += batchSize)
+    await cluster.commit(unchanged.slice(at, at + batchSize), secrets.slice(at, at + batchSize), {
+      author: 'join',
+    });
   for (const batch of ownDocuments(parts, renames)) {
     for (let at = 0; at < batch.length; at += batchSize) {
       const writes = batch.slice(at, at + batchSize);

@@ -7,7 +7,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigStore, update } from '../../config-store/store.ts';
+import { type ConfigStore, update, type Write } from '../../config-store/store.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { KeyFile } from '../driver.ts';
 
@@ -41,6 +41,32 @@ export async function keyFile(context: DiskKeyContext, vmid: number): Promise<Ke
     await writeFileAtomic(path, key, { mode: 0o600 });
   }
   return { id: keyId(vmid), path };
+}
+
+/**
+ * Returns the writes that add the keys of one config store to another, encrypted with the cluster key of the
+ * target. `conflicts` lists the VMIDs for which the target has a different key. These keys are not written.
+ */
+export function importDiskKeys(
+  source: Pick<ConfigStore, 'get' | 'list'>,
+  target: Pick<ConfigStore, 'get'>,
+): { writes: Write[]; conflicts: number[] } {
+  const bytes = (text: string) => Buffer.from(text, 'base64');
+  const sourceKey = source.get(clusterKeyPath)?.text;
+  if (sourceKey === undefined) return { writes: [], conflicts: [] };
+  const targetKey = target.get(clusterKeyPath)?.text ?? sourceKey;
+  const writes: Write[] = [{ path: clusterKeyPath, text: targetKey }];
+  const conflicts: number[] = [];
+  for (const { path, text } of source.list('priv/disk-keys/')) {
+    const vmid = Number(/\/(\d+)\.key$/.exec(path)?.[1]);
+    if (!vmid) continue;
+    const key = unseal(bytes(sourceKey), bytes(text), vmid);
+    const present = target.get(path)?.text;
+    if (present === undefined)
+      writes.push({ path, text: seal(bytes(targetKey), key, vmid).toString('base64') });
+    else if (!unseal(bytes(targetKey), bytes(present), vmid).equals(key)) conflicts.push(vmid);
+  }
+  return { writes, conflicts };
 }
 
 async function readOrCreate(
