@@ -21,3 +21,12 @@ export function serverUnreachableError(
     { cause },
   );
 }
+
+/** `what` names a feature of NFS storages that needs a mounted share. */
+export const needsNfsMountError = (storage: string, what: string): RyokanError =>
+  new RyokanError(
+    'unsupported',
+    msg(
+      'storage.nfsInUserSpace',
+    )`Storage '${storage}' does not support ${what}, as this node's kernel cannot mount NFS.`,
+  );

@@ -2,7 +2,10 @@
 
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { needsNfsMountError } from '../../../storage/errors.ts';
+import { isOn } from '../../../storage/storage-config.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import {
@@ -26,6 +29,14 @@ export async function assertVmSnapshotSupported(
     await assertSnapshotFormat(services, vmFormats, disk);
     if (!running) continue;
     const { driver } = await driverOf(services, disk.volid);
+    const { storage, type, properties: options } = services.storage.config(parseVolumeId(disk.volid).storage);
+    // QEMU would take an internal snapshot, which the nodes that mount the share do not see.
+    if (
+      type === 'nfs' &&
+      isOn(options['snapshot-as-volume-chain']) &&
+      driver.capabilities.liveSnapshot === 'qemu'
+    )
+      throw needsNfsMountError(storage, 'snapshot-as-volume-chain');
     if (driver.capabilities.liveSnapshot !== 'layers') continue;
     const problem = await layerProblem(services, disk.key, properties[disk.key] ?? '');
     if (problem) throw snapshotsUnsupportedError(problem);

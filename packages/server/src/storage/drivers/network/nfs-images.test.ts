@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { NfsClient, NfsError } from '../../nfs/client.ts';
 import { createNfsImagesDriver } from './nfs-images.ts';
 
@@ -52,4 +52,30 @@ test('does not report the file size as the disk size when the header cannot be r
 
 test('keeps a base image whose linked clone was created by a node that mounts the share', async () => {
   await expect(driver().remove('100/base-100-disk-0.qcow2')).rejects.toThrow('still in use');
+});
+
+const chained = () =>
+  createNfsImagesDriver({
+    storage: 'nas',
+    type: 'nfs',
+    properties: { export: '/srv', 'snapshot-as-volume-chain': '1' },
+  });
+
+test('refuses to change the snapshots or the name of a volume chain', async () => {
+  const name = '101/vm-101-disk-0.qcow2';
+  // Keeps a regression from running qemu-img against a server.
+  vi.stubEnv('PATH', '');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.spyOn(NfsClient.prototype, 'makeFolder').mockRejectedValue(new NfsError(5));
+  await expect(chained().snapshotCreate(name, 'two')).rejects.toThrow('snapshot-as-volume-chain');
+  await expect(chained().snapshotList(name)).rejects.toThrow('snapshot-as-volume-chain');
+  await expect(chained().rename(name, 102)).rejects.toThrow('snapshot-as-volume-chain');
+});
+
+test('removes the snapshot files of a volume chain with their image', async () => {
+  await chained().remove('101/vm-101-disk-0.qcow2');
+  expect(vi.mocked(NfsClient.prototype.remove).mock.calls.flat()).toEqual([
+    'images/101/vm-101-disk-0.qcow2',
+    'images/101/snap-one-vm-101-disk-0.qcow2',
+  ]);
 });

@@ -31,12 +31,13 @@ import type {
   StorageStatus,
   VolumeInfo,
 } from '../../driver.ts';
-import { serverUnreachableError } from '../../errors.ts';
+import { needsNfsMountError, serverUnreachableError } from '../../errors.ts';
 import { type ImageHeader, readImageHeaderOf } from '../../images/image-header.ts';
 import { freeDiskNumber } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
 import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
 import { NfsClient, type NfsEntry, NfsError } from '../../nfs/client.ts';
+import { isOn } from '../../storage-config.ts';
 import { stagingPrefix } from '../../uploads/staging.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { notFound } from '../dir/dir-files.ts';
@@ -52,6 +53,7 @@ export function kernelHasNfs(): boolean {
 export const createNfsImagesDriver = (config: StorageConfig): StorageDriver =>
   withVolumeRules(config.storage, new NfsImages(config));
 
+const chainOption = 'snapshot-as-volume-chain';
 const responseTimeoutMs = 5000;
 
 class NfsImages implements StorageDriver {
@@ -77,9 +79,11 @@ class NfsImages implements StorageDriver {
   private readonly server: string;
   private readonly folder: string;
   private readonly client: NfsClient;
+  private readonly isChained: boolean;
 
   constructor({ storage, properties }: StorageConfig) {
     this.storage = storage;
+    this.isChained = isOn(properties[chainOption]);
     this.server = properties.server ?? '';
     const folder = posix.resolve('/', properties.export ?? '');
     this.folder = folder === '/' ? '' : folder;
@@ -142,7 +146,8 @@ class NfsImages implements StorageDriver {
 
   async remove(name: string): Promise<void> {
     const { vmid } = parse(name);
-    await this.translateErrors(this.client.remove(`images/${name}`));
+    const layers = await this.layersOf(name);
+    for (const path of [`images/${name}`, ...layers]) await this.translateErrors(this.client.remove(path));
     await this.client.removeFolder(`images/${vmid}`).catch(() => {});
   }
 
@@ -183,6 +188,7 @@ class NfsImages implements StorageDriver {
   }
 
   async snapshotCreate(name: string, snapshot: string): Promise<void> {
+    if (this.isChained) throw needsNfsMountError(this.storage, chainOption);
     if ((await this.snapshotList(name)).includes(snapshot))
       throw snapshotExists({ name, path: '' }, snapshot);
     await imageSnapshot('create', this.urlOf(name), snapshot);
@@ -197,6 +203,7 @@ class NfsImages implements StorageDriver {
   }
 
   async snapshotList(name: string): Promise<string[]> {
+    await this.assertNoLayers(name);
     return [...(await imageDetails(this.urlOf(name), 'qcow2')).snapshots];
   }
 
@@ -207,6 +214,7 @@ class NfsImages implements StorageDriver {
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { format, vmid: owner } = parse(name);
+    await this.assertNoLayers(name);
     await this.translateErrors(this.client.makeFolder(`images/${vmid}`, 0o711));
     const renamed = await this.claim(`images/${name}`, vmid, format, options.name, options.onPlaced);
     await this.translateErrors(this.client.remove(`images/${name}`));
@@ -292,6 +300,20 @@ class NfsImages implements StorageDriver {
     return /^\.\.\/(\d+\/base-[^/]+)$/.exec(backing)?.[1];
   }
 
+  /** Returns the paths of an image's snapshot files, which nodes that mount the share create. */
+  private async layersOf(name: string): Promise<string[]> {
+    if (!this.isChained) return [];
+    const { vmid, file } = parse(name);
+    return (await this.entries(`images/${vmid}`))
+      .filter((entry) => entry.name.startsWith('snap-') && entry.name.endsWith(`-${file}`))
+      .map((entry) => `images/${vmid}/${entry.name}`);
+  }
+
+  /** This driver sees only internal snapshots, so it would report those of a volume chain as missing. */
+  private async assertNoLayers(name: string): Promise<void> {
+    if ((await this.layersOf(name)).length > 0) throw needsNfsMountError(this.storage, chainOption);
+  }
+
   private async entries(path: string): Promise<NfsEntry[]> {
     try {
       return await this.translateErrors(this.client.list(path));
@@ -317,12 +339,7 @@ class NfsImages implements StorageDriver {
 
   private missing(what: string): (...args: unknown[]) => Promise<never> {
     return async () => {
-      throw new RyokanError(
-        'unsupported',
-        msg(
-          'storage.nfsInUserSpace',
-        )`Storage '${this.storage}' does not support ${what}, as this node's kernel cannot mount NFS.`,
-      );
+      throw needsNfsMountError(this.storage, what);
     };
   }
 
