@@ -72,8 +72,8 @@ function parseSize(text: string): number {
 }
 
 /**
- * Throws 'state' if the owner's config still refers to the disk, because the guest could not start without
- * it. With `node`, only the guests of that node count.
+ * Throws 'state' if the owner's config refers to the disk or another guest has it attached, because that guest could
+ * not start without it. With `node`, only the guests of that node count.
  */
 export function assertVolumeUnused(
   store: ConfigStore,
@@ -82,15 +82,19 @@ export function assertVolumeUnused(
 ): void {
   if (vmid === undefined || (content !== 'images' && content !== 'rootdir')) return;
   for (const { path, text } of store.list(node === undefined ? 'nodes/' : `nodes/${node}/`)) {
-    if (!path.endsWith(`/${vmid}.conf`)) continue;
-    const line = text.split('\n').find((configLine) => configLine.split(/[\s,]+/).includes(volid));
+    const guest = Number(/\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path)?.[1]);
+    if (!guest || !text.includes(volid)) continue;
+    const line = text
+      .split('\n')
+      .filter((configLine) => guest === vmid || !/^(#|unused\d+:)/.test(configLine))
+      .find((configLine) => configLine.split(/[\s,=]+/).includes(volid));
     if (line === undefined) continue;
     const key = /^([^:\s]+):/.exec(line)?.[1] ?? '';
     throw new RyokanError(
       'state',
       msg(
         'storage.volumeInUse',
-      )`volume '${volid}' is used by guest ${vmid} as '${key}'. Detach it there first.`,
+      )`volume '${volid}' is used by guest ${guest} as '${key}'. Detach it there first.`,
     );
   }
 }

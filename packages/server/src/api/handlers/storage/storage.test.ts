@@ -277,6 +277,15 @@ describe('volumes', () => {
     expect(await volids()).toHaveLength(1);
   });
 
+  it('cannot be removed while a guest other than the owner has them attached', async () => {
+    await bed.call('POST', content, { vmid: 100, filename: 'vm-100-disk-0.raw', size: '1M' });
+    const config = 'mp0: volume=local:100/vm-100-disk-0.raw,mp=/data\n';
+    await bed.services.store.commit([], [{ path: 'nodes/pve1/lxc/200.conf', text: config }]);
+    const response = await bed.call('DELETE', `${content}/100/vm-100-disk-0.raw`);
+    expect(response.reason).toMatch(/is used by guest 200 as 'mp0'/);
+    expect(await volids()).toHaveLength(1);
+  });
+
   it('are marked as orphaned only if no guest references them under any name', async () => {
     const alias = { type: 'dir', storage: 'alias', path: join(bed.root, 'storage'), content: 'images' };
     await bed.call('POST', '/storage', alias);
