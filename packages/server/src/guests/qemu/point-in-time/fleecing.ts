@@ -114,6 +114,8 @@ export async function withFleecing<T>(
       for (const disk of disks) {
         const volid = await allocateFleecingImage(services, vmid, disk, options.scratch, task);
         scratch.push(volid);
+        // Undos run in reverse order, and a block device cannot be removed while QEMU has it open.
+        task.undo(stopFleecingUndo, { vmid });
         filters.push(await addFilter(services, vmid, qmp, disk.key, volid));
         images.set(disk.key, (await imageNode(qmp, disk.key)).name);
         const known = options.tracking && (await startDirtyBitmap(qmp, disk.key, options.tracking));
