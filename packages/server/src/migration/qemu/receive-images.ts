@@ -52,14 +52,12 @@ export async function receiveImages(
   });
   const exited = once(server, 'exit');
   exited.catch(() => {});
+  const failure = () =>
+    new RyokanError('failed', msg('migration.imagesFailed')`${program} ended: ${stderrText.trim()}`);
   const waitFor = async (done: () => boolean): Promise<void> => {
     while (!done()) {
       await sleep(pollIntervalMs, undefined, { signal: task.signal });
-      if (server.exitCode !== null)
-        throw new RyokanError(
-          'failed',
-          msg('migration.imagesFailed')`${program} ended: ${stderrText.trim()}`,
-        );
+      if (server.exitCode !== null || server.signalCode !== null) throw failure();
     }
   };
   try {
@@ -77,4 +75,5 @@ export async function receiveImages(
     await exited;
     rmSync(ready, { force: true });
   }
+  if (server.exitCode !== 0) throw failure();
 }
