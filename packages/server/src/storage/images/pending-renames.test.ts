@@ -71,3 +71,18 @@ test('blocks the old name while the rename cannot be finished, until the volume 
   await manager.remove(`chains:${to}`, 'requested');
   await manager.beforeCreate('chains', 100);
 });
+
+test('finishes the interrupted rename of a raw image, which has no layers', async () => {
+  const volid = await manager.allocate('chains', { vmid: 102, format: 'raw', size: 1024 ** 2 });
+  const commit = store.commit.bind(store);
+  const spy = vi.spyOn(store, 'commit').mockImplementation(async (conditions, writes, options) => {
+    if (writes.some(({ path, text }) => path.includes('/renames/') && text === null))
+      throw new Error('killed');
+    return commit(conditions, writes, options);
+  });
+  await expect(manager.rename(volid, 103, { withSnapshots: true })).rejects.toThrow('killed');
+  spy.mockRestore();
+  expect(store.list('nodes/')).toHaveLength(1);
+  await manager.beforeCreate('chains', 102);
+  expect(store.list('nodes/')).toEqual([]);
+});

@@ -339,6 +339,8 @@ class DirDriver implements StorageDriver {
   }
 
   private async followRename(name: string, to: string): Promise<void> {
+    // Only qcow2 images have layers.
+    if (!name.endsWith('.qcow2')) return;
     const path = this.path(name);
     // The directory is gone if all layers have left it, but their backing file names may still be the old ones.
     await makeFolder(this.layout.root, dirname(path), folderMode('images'));
