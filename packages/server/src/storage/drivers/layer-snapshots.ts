@@ -91,11 +91,11 @@ export class LayerSnapshots implements DirSnapshots {
       if (layer.snapshot !== undefined) await store.move(layer, store.layerPath(to, layer.snapshot));
     // Derive the former names from the present layers, because an interrupted call may have moved some of them.
     const layers = await store.layers(to);
-    const renamed = new Map<string | undefined, string>();
+    const renamed = new Map<string, string>();
     for (const { snapshot, path } of layers)
       if (snapshot !== undefined) renamed.set(basename(store.layerPath(from, snapshot)), basename(path));
     for (const { path, backing } of layers) {
-      const file = renamed.get(backing);
+      const file = renamed.get(basename(backing ?? ''));
       if (file !== undefined) await relinkImage(path, file);
     }
   }

@@ -5,7 +5,7 @@
 
 import type { Dirent, Stats } from 'node:fs';
 import { lstat, readdir, readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import {
   type FileContent,
   type FileName,
@@ -130,9 +130,9 @@ export class DirList {
   /** Returns the base of a linked clone, following the backing chain through any snapshot layers. */
   private async baseBelow(path: string, backing: string): Promise<ImageLocation | undefined> {
     let next: string | undefined = backing;
-    for (let depth = 0; next?.startsWith('snap-') && depth < maxChainLength; depth++) {
-      if (next.includes('/')) return undefined;
-      const layer = join(dirname(path), next);
+    // Other tools may have recorded a layer with its full path. Only the image's own directory is read.
+    for (let depth = 0; next && basename(next).startsWith('snap-') && depth < maxChainLength; depth++) {
+      const layer: string = join(dirname(path), basename(next));
       next = (await readImageHeader(layer, 'qcow2').catch(ignoreMissing))?.backingFile;
     }
     return next === undefined ? undefined : this.layout.baseOfBackingFile(next);
