@@ -11,7 +11,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { FoundFile } from '../files/file-system.ts';
 import type { FolderArchive } from '../files/folder-archive.ts';
-import { filesUnreadable } from '../files/image-program.ts';
+import { filesUnreadable, noSuchFile } from '../files/image-program.ts';
 import type { FileBrowser, PathInBackup } from '../strategy.ts';
 import { configFolder } from './archive-container.ts';
 import type { FileEntry } from './pxar/file-entry.ts';
@@ -38,11 +38,14 @@ async function list(location: PathInBackup): Promise<FoundFile[]> {
     const kind = type === 'file' || type === 'folder' ? type : type === 'symlink' ? 'link' : 'other';
     found.set(name, { name, type: kind, size, time: time.seconds });
   };
+  let exists = location.place === '';
   await scan(location, ({ entry }) => {
+    exists ||= entry.path === location.place ? entry.type === 'folder' : isWithin(entry.path, location.place);
     if (entry.path === '' || parentOf(entry.path) !== location.place) return;
     if (entry.type === 'hardlink') links.add(entry);
     else add(entry.path, entry);
   });
+  if (!exists) throw noSuchFile(location.place);
   await links.resolve(location, ({ entry }, paths) => {
     for (const path of paths) add(path, entry);
   });

@@ -122,6 +122,8 @@ test.each([
       const listed = await containerFiles.list(folder, { backup, place, signal });
       expect(listed.map(({ name, type, size }) => `${name} ${type} ${size}`).sort()).toEqual(expected.sort());
     }
+    const missing = containerFiles.list(folder, { backup, place: 'top/missing', signal });
+    await expect(missing).rejects.toMatchObject({ code: 'not-found' });
     const linked = files.filter((path) => fs.statSync(encodeName(`${root}/${path}`)).nlink > 1);
     for (const path of ['top/sparse', ...linked.slice(-3)]) {
       const content = fs.readFileSync(await download(backup, path));

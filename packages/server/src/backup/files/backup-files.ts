@@ -10,6 +10,7 @@ import { displayName, parentOf } from '../../util/file-name.ts';
 import { strategyFor } from '../strategies.ts';
 import type { BackupEntry, PathInBackup } from '../strategy.ts';
 import { addTextFile, folderArchive } from './folder-archive.ts';
+import { noSuchFile } from './image-program.ts';
 
 const warningFile = 'RYOKAN-WARNING.txt';
 
@@ -32,11 +33,7 @@ export async function saveBackupPath(
 ): Promise<{ readonly file: string; readonly fileName: string; readonly warning: Text | undefined }> {
   const entries = await listBackupPath(folders, { backup, place: parentOf(place), signal });
   const entry = entries.find(({ name }) => name === basename(place));
-  if (!entry || entry.type === 'disk' || entry.type === 'other')
-    throw new RyokanError(
-      'not-found',
-      msg('backup.noSuchFile')`'${displayName(place)}' is no file or folder in the backup`,
-    );
+  if (!entry || entry.type === 'disk' || entry.type === 'other') throw noSuchFile(place);
   const file = spooledName();
   const target = join(folders.spool, file);
   const { files } = strategyFor(backup);

@@ -1,10 +1,11 @@
 /** Tests reading small file system images with the real programs. */
-import { mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../host/process/exec.ts';
 import { extract, listFolder, sevenZip } from './file-system.ts';
+import { addExtractedTree, folderArchive } from './folder-archive.ts';
 
 const { signal } = new AbortController();
 let folder: string;
@@ -30,6 +31,45 @@ test('lists the files of an ext4 directory whose name has a line break', async (
   for (const name of ['a\nb/inside', 'axb/other']) await mkdir(join(tree, name), { recursive: true });
   await run('mke2fs', ['-q', '-t', 'ext4', '-d', tree, image, '4M']);
   expect(await listFolder(image, 'a_b', signal)).toMatchObject([{ name: 'inside' }]);
+  expect(await listFolder(image, 'a_b/inside', signal)).toEqual([]);
+});
+
+test('distinguishes a missing ext4 directory from an empty one', async () => {
+  const image = join(folder, 'empty');
+  await run('mke2fs', ['-q', '-t', 'ext4', image, '4M']);
+  expect(await listFolder(image, 'lost+found', signal)).toEqual([]);
+  for (const path of ['missing', 'lost+found/missing/deeper'])
+    await expect(listFolder(image, path, signal)).rejects.toMatchObject({ code: 'not-found' });
+});
+
+test('archives ext4 files with their owner and mode, and only lists devices and FIFOs', async () => {
+  const [image, tree, out] = [join(folder, 'owners'), join(folder, 'owned'), join(folder, 'owners-out')];
+  for (const path of [join(tree, 'srv/top'), out]) await mkdir(path, { recursive: true });
+  await writeFile(join(tree, 'srv/top/file'), 'data');
+  await chmod(join(tree, 'srv/top/file'), 0o662);
+  await run('mke2fs', ['-q', '-t', 'ext4', '-d', tree, image, '4M']);
+  const input = 'cd srv/top\nmknod null c 1 3\nmknod fifo p\nsif file uid 70000\nsif file gid 33\n';
+  await run('debugfs', ['-w', '-f', '-', image], { input });
+  const metadata = await extract(image, 'srv/top', { folder: out }, signal);
+  const file = await open(`${out}.tar`, 'w');
+  const archive = folderArchive(file, 'tar');
+  await addExtractedTree(archive, join(out, 'srv/top'), 'top', signal, metadata);
+  await archive.finish().finally(() => file.close());
+  const { stdout: listing } = await run('tar', ['--numeric-owner', '-tvf', `${out}.tar`]);
+  expect(listing).toMatch(/^-rw-rw--w- 70000\/33 .*top\/file$/m);
+  expect(listing).not.toMatch(/null|fifo/);
+  const { stdout } = await run('tar', ['-xOf', `${out}.tar`, './top/RYOKAN-NOT-EXTRACTED.txt']);
+  expect(stdout.trim().split('\n').sort()).toEqual(['top/fifo', 'top/null']);
+});
+
+test('lists a dangling link with a space in its name as one entry on XFS', async () => {
+  const [image, protofile] = [join(folder, 'xfs-link'), join(folder, 'link-protofile')];
+  await run('truncate', ['--size=320M', image]);
+  await writeFile(protofile, '/dev/null\n0 0\nd--755 0 0\na_b l--777 0 0 nowhere\nc l--777 0 0 nowhere\n$\n');
+  await run('mkfs.xfs', ['-q', '-K', '-p', protofile, image]);
+  // A protofile cannot have spaces in names.
+  await run('xfs_db', ['-x', '-c', 'path /', '-c', 'write u3.sfdir3.list[0].name #612062', image]);
+  expect((await listFolder(image, '', signal)).map(({ name }) => name)).toEqual(['a b', 'c']);
 });
 
 test('returns zeros for the preallocated space of a file on XFS', async () => {

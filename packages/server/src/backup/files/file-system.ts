@@ -3,9 +3,11 @@
  * data written by a guest.
  */
 import { existsSync } from 'node:fs';
-import { decodeName } from '../../util/file-name.ts';
+import { basename } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { decodeName, parentOf } from '../../util/file-name.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
-import { runOnImage } from './image-program.ts';
+import { noSuchFile, runOnImage } from './image-program.ts';
 
 export interface FoundFile {
   /** May contain any bytes; see util/file-name.ts. */
@@ -15,6 +17,19 @@ export interface FoundFile {
   /** Modification time in seconds since the epoch. */
   readonly time?: number;
 }
+
+/** The properties of a file that 7-Zip lists, but does not apply when it extracts the file. */
+export interface FileMetadata {
+  readonly uid: number;
+  readonly gid: number;
+  /** Permission bits. 7-Zip does not report setuid, setgid or the sticky bit. */
+  readonly mode: number;
+  /** True for a device, FIFO or socket, which 7-Zip extracts as an empty regular file. */
+  readonly isSpecial: boolean;
+}
+
+/** Returns the metadata for a path relative to an extracted directory, such as `/ssh/key`, or '' for the directory. */
+export type MetadataLookup = (path: string) => FileMetadata | undefined;
 
 /** Debian 13 has no `7zz`, and its /usr/bin/7z is a shell script, which cannot run in the sandbox. */
 export const sevenZip = (): string => (existsSync('/usr/lib/7zip/7z') ? '/usr/lib/7zip/7z' : '/usr/bin/7zz');
@@ -31,16 +46,36 @@ const noSearch = '-t*:s0';
 /** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   if (await needsGrub(image)) return listByGrub(image, folder, signal);
+  const found = await listChildren(image, folder, signal);
+  if (found.length > 0 || folder === '') return found;
+  // 7-Zip lists a missing directory like an empty one.
+  const siblings = await listChildren(image, parentOf(folder), signal);
+  if (siblings.some(({ name, type }) => name === basename(folder) && type === 'folder')) return [];
+  throw noSuchFile(folder);
+}
+
+async function listChildren(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   const prefix = folder === '' ? '' : `${folder}/`;
   // 7-Zip prints a line break in a name as `_`, but matches patterns against the real name.
   const pattern = prefix.replaceAll('_', '?');
   const includeArgs = folder === '' ? [] : [`-i!${pattern}*`];
   const found: FoundFile[] = [];
+  const args = [...includeArgs, `-x!${pattern}*/*`, '--', '/image'];
+  await forEachListed(image, args, signal, ({ path, metadata: _metadata, ...file }) => {
+    const name = path.slice(prefix.length);
+    if (path.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ ...file, name });
+  });
+  return found;
+}
+
+async function forEachListed(
+  image: string,
+  args: readonly string[],
+  signal: AbortSignal,
+  visit: (file: Listed) => void,
+): Promise<void> {
   const take = (blocks: Buffer) => {
-    for (const { path, ...file } of parseListing(decodeName(blocks))) {
-      const name = path.slice(prefix.length);
-      if (path.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ ...file, name });
-    }
+    for (const file of parseListing(decodeName(blocks))) visit(file);
   };
   // Parse the listing as it arrives, because it is many times larger than the result.
   let rest: Buffer = Buffer.alloc(0);
@@ -50,33 +85,56 @@ export async function listFolder(image: string, folder: string, signal: AbortSig
     take(pending.subarray(0, end));
     rest = pending.subarray(end);
   };
-  const args = [noSearch, ...includeArgs, `-x!${pattern}*/*`, '--', '/image'];
-  await runOnImage(image, [sevenZip(), 'l', '-slt', '-ba', '-sccUTF-8', noStreams], args, { signal, onData });
+  const command = [sevenZip(), 'l', '-slt', '-ba', '-sccUTF-8', noStreams, noSearch];
+  await runOnImage(image, command, args, { signal, onData });
   take(rest);
-  return found;
+}
+
+async function readMetadata(image: string, folder: string, signal: AbortSignal): Promise<MetadataLookup> {
+  const found = new Map<string, FileMetadata | undefined>();
+  await forEachListed(image, ['-spd', '--', '/image', folder], signal, ({ path, metadata }) => {
+    // A line break is listed as `_`, so two files can have the same listed path. Use only what is true for both.
+    const isAmbiguous = found.has(path) && !isDeepStrictEqual(found.get(path), metadata);
+    found.set(path, isAmbiguous ? undefined : metadata);
+  });
+  return (path) => found.get(`${folder}${path}`.replaceAll('\n', '_'));
 }
 
 /**
  * Writes a file's content to the file descriptor `target.file`, or extracts a directory recursively into
- * `target.folder`.
+ * `target.folder`. For a directory, returns the metadata that the extracted files lack, if it is available.
  */
 export async function extract(
   image: string,
   path: string,
   target: { readonly file: number } | { readonly folder: string },
   signal: AbortSignal,
-): Promise<void> {
-  if (await needsGrub(image)) return extractByGrub(image, path, target, signal);
+): Promise<MetadataLookup | undefined> {
+  if (await needsGrub(image)) {
+    await extractByGrub(image, path, target, signal);
+    return undefined;
+  }
   const [args, output] =
     'file' in target
       ? [['-so'], { stdout: target.file }]
       : [['-y', '-snld20', '-o/out'], { out: target.folder }];
   const command = [sevenZip(), 'x', '-spd', noStreams, noSearch, ...args, '--', '/image'];
   await runOnImage(image, command, [path], { signal, ...output });
+  return 'folder' in target ? readMetadata(image, path, signal) : undefined;
 }
 
 interface Listed extends Omit<FoundFile, 'name'> {
   readonly path: string;
+  /** Only for file systems with Unix permissions. */
+  readonly metadata?: FileMetadata;
+}
+
+function metadataIn(values: ReadonlyMap<string, string>): Pick<Listed, 'metadata'> {
+  const [, type = '', permissions] = /^([-dlbcps])([-rwxsStT]{9})$/.exec(values.get('Mode') ?? '') ?? [];
+  if (permissions === undefined) return {};
+  const mode = Number.parseInt(permissions.replace(/[-ST]/g, '0').replace(/[^0]/g, '1'), 2);
+  const id = (key: string) => Number(values.get(key)) >>> 0;
+  return { metadata: { uid: id('User ID'), gid: id('Group ID'), mode, isSpecial: 'bcps'.includes(type) } };
 }
 
 /** Parses a 7-Zip listing, which consists of blocks of `Key = value` lines separated by empty lines. */
@@ -105,6 +163,7 @@ export function parseListing(text: string): Listed[] {
         path,
         type,
         size: Number(values.get('Size') || 0),
+        ...metadataIn(values),
         ...(Number.isNaN(time) ? {} : { time: Math.floor(time / 1000) }),
       },
     ];

@@ -64,7 +64,7 @@ function marked(...numbers: readonly number[]): [number, Buffer][] {
 
 test('finds primary MBR partitions and follows the chain of logical partitions', async () => {
   const sectors = new Map([
-    [0, table([0x83, 2048, 100], [0x05, 4096, 9000], [0x83, 10 ** 9, 5])],
+    [0, table([0x83, 2048, 100], [0x05, 4096, 9000])],
     [4096, table([0x83, 8, 200], [0x05, 1000, 500])],
     [5096, table([0x82, 8, 300])],
     ...marked(2048, 4104, 5104),
@@ -74,6 +74,16 @@ test('finds primary MBR partitions and follows the chain of logical partitions',
     ['5', 4104, 200],
     ['6', 5104, 300],
   ]);
+});
+
+test('lists a partition that extends past the end of the disk as truncated', async () => {
+  const partsIn = (...entries: Entry[]) => partsOf(diskOf(new Map([[0, table(...entries)]])));
+  const truncated = { disk: undefined, isTruncated: true };
+  expect(await partsIn([0x83, 2048, 100], [0x83, 4096, 10 ** 6])).toMatchObject([
+    { name: '1' },
+    { name: '2', ...truncated },
+  ]);
+  expect(await partsIn([0x83, 10 ** 9, 5])).toMatchObject([{ name: 'disk' }, { name: '1', ...truncated }]);
 });
 
 test('finds GPT partitions and returns the whole disk if there is no partition table', async () => {

@@ -7,7 +7,11 @@ import { tarEnd, tarPadding } from '../../util/tar.ts';
 import type { FileEntry } from '../container/pxar/file-entry.ts';
 import type { TarMember } from '../container/pxar/tar-reader.ts';
 import { tarHeader } from '../container/pxar/tar-writer.ts';
+import type { FileMetadata, MetadataLookup } from './file-system.ts';
 import { ZipWriter } from './zip-writer.ts';
+
+/** File in a downloaded directory that lists the entries which could not be extracted. */
+export const notExtractedFile = 'RYOKAN-NOT-EXTRACTED.txt';
 
 export interface FolderArchive {
   /** The target of a hard link must have been added before. */
@@ -30,7 +34,7 @@ export function folderArchive(file: FileHandle, format: 'tar' | 'zip'): FolderAr
 }
 
 export function addTextFile(archive: FolderArchive, path: string, text: string): Promise<void> {
-  const bytes = Buffer.from(text);
+  const bytes = encodeName(text);
   const entry: FileEntry = {
     path,
     type: 'file',
@@ -52,36 +56,47 @@ export function addTextFile(archive: FolderArchive, path: string, text: string):
 
 /**
  * Adds the files that `extract` of file-system.ts has created at `source` to the archive, under the name
- * `path`. Symbolic links are not followed.
+ * `path`. Symbolic links are not followed. Devices, FIFOs and sockets are only listed in `notExtractedFile`.
  */
 export async function addExtractedTree(
   archive: FolderArchive,
   source: string,
   path: string,
   signal: AbortSignal,
+  metadataOf: MetadataLookup = () => undefined,
 ): Promise<void> {
-  signal.throwIfAborted();
-  const hostPath = encodeName(source);
+  const omitted: string[] = [];
+  const add = async (relative: string): Promise<void> => {
+    signal.throwIfAborted();
+    const hostPath = encodeName(source + relative);
+    const metadata = metadataOf(relative);
+    if (metadata?.isSpecial) return void omitted.push(`${path}${relative}\n`);
+    const entry = await entryOf(hostPath, path + relative, metadata);
+    const ranges = entry.size > 0 ? [{ offset: 0, length: entry.size }] : [];
+    await archive.add({ entry, ranges, data: () => createReadStream(hostPath, { signal }) });
+    if (entry.type !== 'folder') return;
+    for (const name of await readdir(hostPath, 'buffer')) await add(`${relative}/${decodeName(name)}`);
+  };
+  await add('');
+  if (omitted.length > 0) await addTextFile(archive, `${path}/${notExtractedFile}`, omitted.join(''));
+}
+
+async function entryOf(hostPath: Buffer, path: string, metadata?: FileMetadata): Promise<FileEntry> {
   const stats = await lstat(hostPath);
   const type = stats.isDirectory() ? 'folder' : stats.isSymbolicLink() ? 'symlink' : 'file';
   const size = stats.isFile() ? stats.size : 0;
   const link = type === 'symlink' ? decodeName(await readlink(hostPath, 'buffer')) : '';
-  const entry: FileEntry = {
+  return {
     path,
     type,
     size,
-    mode: stats.mode & 0o777,
-    uid: 0,
-    gid: 0,
+    mode: metadata?.mode ?? stats.mode & 0o777,
+    uid: metadata?.uid ?? 0,
+    gid: metadata?.gid ?? 0,
     time: { seconds: Math.floor(stats.mtimeMs / 1000), nanoseconds: 0 },
     // 7-Zip puts its output directory in front of absolute link targets.
     link: link.replace(/^\/out(?=\/)/, ''),
     device: { major: 0, minor: 0 },
     xattrs: new Map(),
   };
-  const ranges = size > 0 ? [{ offset: 0, length: size }] : [];
-  await archive.add({ entry, ranges, data: () => createReadStream(hostPath, { signal }) });
-  if (type !== 'folder') return;
-  for (const name of (await readdir(hostPath, 'buffer')).map(decodeName))
-    await addExtractedTree(archive, `${source}/${name}`, `${path}/${name}`, signal);
 }

@@ -8,14 +8,12 @@ import { promisify } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { decodeName, displayName, encodeName } from '../../util/file-name.ts';
 import type { FoundFile } from './file-system.ts';
+import { notExtractedFile } from './folder-archive.ts';
 import { filesUnreadable, runOnImage } from './image-program.ts';
 import type { Slice } from './sliced-disk.ts';
 import { XfsImage } from './xfs-unwritten.ts';
 
 const program = '/usr/bin/grub-fstest';
-
-/** File in a downloaded directory that lists the entries which could not be extracted. */
-const notExtractedFile = 'RYOKAN-NOT-EXTRACTED.txt';
 
 /** Magic strings of XFS and btrfs, with their offsets. */
 const signatures = [
@@ -49,8 +47,39 @@ export async function listByGrub(image: string, folder: string, signal: AbortSig
   };
   const found = parseGrubListings(await list('-l'), await list());
   if (!found) throw filesUnreadable(`the directory '/${displayName(folder)}' is missing or damaged`);
-  return found;
+  return withWholeLinkNames(image, folder, found, signal);
 }
+
+/**
+ * Repairs the names that `parseGrubListings` has split at spaces, by reading the directory on XFS. On btrfs there is
+ * no second source for them.
+ */
+async function withWholeLinkNames(
+  image: string,
+  folder: string,
+  found: FoundFile[],
+  signal: AbortSignal,
+): Promise<FoundFile[]> {
+  // Only the entries of the long listing have a time.
+  const exact = found.filter(({ time }) => time !== undefined);
+  if (exact.length === found.length) return found;
+  const file = await open(image, 'r');
+  try {
+    const names = await (await XfsImage.open(file, signal))?.namesIn(folder);
+    if (!names) return found;
+    const known = new Set(exact.map(({ name }) => name));
+    const links = names.filter((name) => !known.has(name) && isPlainName(name));
+    return [...exact, ...links.map((name) => ({ name, type: 'link' as const, size: 0 }))];
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw filesUnreadable(`'/${displayName(folder)}': ${messageOf(cause)}`, cause);
+  } finally {
+    await file.close();
+  }
+}
+
+/** A corrupt or malicious file system can contain arbitrary names. */
+const isPlainName = (name: string): boolean => name !== '.' && name !== '..' && !name.includes('/');
 
 /**
  * Combines the two listings of GRUB, neither of which is sufficient. Returns undefined if one is incomplete:
@@ -84,8 +113,7 @@ export function parseGrubListings(long: string, short: string): FoundFile[] | un
     found.push({ name, type, size: Number(size) || 0, time });
   }
   addLinksUpTo(names.length);
-  // A corrupt or malicious file system can contain arbitrary names.
-  return found.filter(({ name }) => name !== '.' && name !== '..' && !name.includes('/'));
+  return found.filter(({ name }) => isPlainName(name));
 }
 
 export async function extractByGrub(

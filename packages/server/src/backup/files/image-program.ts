@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import { encodeName } from '../../util/file-name.ts';
+import { displayName, encodeName } from '../../util/file-name.ts';
 
 const limits = { memory: 4 * 1024 ** 3, cpu: 600, withoutProc: true };
 
@@ -54,4 +54,10 @@ export const filesUnreadable = (reason: string, cause?: unknown): RyokanError =>
     {
       cause,
     },
+  );
+
+export const noSuchFile = (path: string): RyokanError =>
+  new RyokanError(
+    'not-found',
+    msg('backup.noSuchFile')`'${displayName(path)}' is no file or folder in the backup`,
   );

@@ -1,6 +1,6 @@
 /**
  * Finds the partitions and logical volumes on a disk. The guest controls this data, so every number is
- * checked against the disk size and invalid entries are skipped.
+ * checked against the disk size.
  */
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { logicalVolumes } from './lvm.ts';
@@ -9,12 +9,10 @@ import { SlicedDisk } from './sliced-disk.ts';
 export interface DiskPart {
   /** Partition number such as `1`, logical volume such as `vg0-root`, or `disk` for an unpartitioned disk. */
   readonly name: string;
-  /** Undefined for a logical volume that cannot be read, such as a thin volume. */
+  /** Undefined for a truncated partition, and for a logical volume that cannot be read, such as a thin volume. */
   readonly disk: ServedDisk | undefined;
-}
-
-interface Partition extends DiskPart {
-  readonly disk: ServedDisk;
+  /** True for a partition that extends past the end of the disk. */
+  readonly isTruncated?: boolean;
 }
 
 const sector = 512;
@@ -25,26 +23,27 @@ const gptProtectiveType = 0xee;
 /** Returns the partitions and logical volumes in partition table order. */
 export async function partsOf(disk: ServedDisk): Promise<DiskPart[]> {
   const table = await partitionsOf(disk);
-  const parts = table.length === 0 ? [{ name: 'disk', disk }] : table;
+  // The boot code of an unpartitioned disk can look like a table of partitions that do not fit.
+  const parts = table.some((part) => part.disk) ? table : [{ name: 'disk', disk }, ...table];
   const found = new Map<string, DiskPart>();
   for (const part of parts) {
-    const volumes = (await logicalVolumes(part.disk).catch(() => undefined)) ?? [];
+    const volumes = (part.disk && (await logicalVolumes(part.disk).catch(() => undefined))) ?? [];
     if (volumes.length === 0) found.set(part.name, part);
     // Every physical volume of a group describes all of its logical volumes.
     for (const { name, slices } of volumes)
       if (!found.get(name)?.disk)
-        found.set(name, { name, disk: slices && new SlicedDisk(part.disk, slices) });
+        found.set(name, { name, disk: slices && part.disk && new SlicedDisk(part.disk, slices) });
   }
   return [...found.values()];
 }
 
-async function partitionsOf(disk: ServedDisk): Promise<Partition[]> {
+async function partitionsOf(disk: ServedDisk): Promise<DiskPart[]> {
   if (disk.size < 2 * sector) return [];
   const first = await disk.read(0, sector);
   if (first.readUInt16LE(510) !== 0xaa55 || isFileSystem(first)) return [];
   const entries = entriesIn(first);
   if (entries.some(({ type }) => type === gptProtectiveType)) return gptPartitions(disk);
-  const parts: Partition[] = [];
+  const parts: DiskPart[] = [];
   for (const [index, { type, start, count }] of entries.entries()) {
     if (extended.has(type)) parts.push(...(await logicalPartitions(disk, start)));
     else add(disk, parts, String(index + 1), start, count);
@@ -68,18 +67,19 @@ const entriesIn = (table: Buffer) =>
     };
   });
 
-function add(disk: ServedDisk, parts: Partition[], name: string, start: number, count: number): void {
+function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, count: number): void {
   const [offset, length] = [start * sector, count * sector];
-  if (start === 0 || count === 0 || offset + length > disk.size || parts.length >= maxPartitions) return;
-  parts.push({ name, disk: new SlicedDisk(disk, [{ offset, length }]) });
+  if (start === 0 || count === 0 || parts.length >= maxPartitions) return;
+  if (offset + length > disk.size) parts.push({ name, disk: undefined, isTruncated: true });
+  else parts.push({ name, disk: new SlicedDisk(disk, [{ offset, length }]) });
 }
 
 /**
  * Follows the chain of extended boot records. Each record describes one partition and points to the next
  * record.
  */
-async function logicalPartitions(disk: ServedDisk, begin: number): Promise<Partition[]> {
-  const parts: Partition[] = [];
+async function logicalPartitions(disk: ServedDisk, begin: number): Promise<DiskPart[]> {
+  const parts: DiskPart[] = [];
   let table = begin;
   for (let number = 5; number < 5 + maxPartitions && (table + 1) * sector <= disk.size; number++) {
     const data = await disk.read(table * sector, sector);
@@ -92,7 +92,7 @@ async function logicalPartitions(disk: ServedDisk, begin: number): Promise<Parti
   return parts;
 }
 
-async function gptPartitions(disk: ServedDisk): Promise<Partition[]> {
+async function gptPartitions(disk: ServedDisk): Promise<DiskPart[]> {
   const header = await disk.read(sector, sector);
   if (header.toString('latin1', 0, 8) !== 'EFI PART') return [];
   const [place, count, size] = [
@@ -102,7 +102,7 @@ async function gptPartitions(disk: ServedDisk): Promise<Partition[]> {
   ];
   if (size < 128 || size > 4096 || place + count * size > disk.size) return [];
   const table = await disk.read(place, count * size);
-  const parts: Partition[] = [];
+  const parts: DiskPart[] = [];
   for (let index = 0; index < count; index++) {
     const entry = table.subarray(index * size, (index + 1) * size);
     if (entry.subarray(0, 16).every((byte) => byte === 0)) continue;

@@ -46,11 +46,17 @@ export class XfsImage {
 
   /** Returns the byte ranges of a file that must read as zeros. They may extend past its end. */
   async unwrittenRanges(path: string): Promise<Slice[]> {
-    return (await this.extentsOf(await this.resolve(path))).filter(({ isUnwritten }) => isUnwritten);
+    const extents = await this.extentsOf(await this.inode(await this.resolve(path)));
+    return extents.filter(({ isUnwritten }) => isUnwritten);
   }
 
-  /** Returns the inode at `path`. Follows symbolic links, as GRUB does. */
-  private async resolve(path: string): Promise<Buffer> {
+  /** Returns the names in a directory, which may include `.` and `..`. */
+  async namesIn(path: string): Promise<string[]> {
+    return [...(await this.entriesOf(await this.resolve(path))).keys()];
+  }
+
+  /** Returns the number of the inode at `path`. Follows symbolic links, as GRUB does. */
+  private async resolve(path: string): Promise<number> {
     const root = uint64(this.superblock, 56);
     const names = path.split('/');
     let current = root;
@@ -68,7 +74,7 @@ export class XfsImage {
         names.unshift(...target.split('/'));
       }
     }
-    return this.inode(current);
+    return current;
   }
 
   private async linkTarget(inode: Buffer): Promise<string> {

@@ -12,6 +12,7 @@ import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { extract, listFolder } from '../files/file-system.ts';
 import { addExtractedTree } from '../files/folder-archive.ts';
+import { noSuchFile } from '../files/image-program.ts';
 import { partsOf } from '../files/partitions.ts';
 import { hasPendingJournal } from '../files/pending-journal.ts';
 import { withServedFile } from '../files/served-file.ts';
@@ -55,15 +56,17 @@ export const vmFiles: FileBrowser = {
     const extractTo = (output: Parameters<typeof extract>[2]) =>
       withDisk(scratch, backup, disk, async (image) => {
         const content = await requirePart(image, part);
-        await withServedFile(scratch, content, signal, (served) => extract(served, path, output, signal));
-        return journalWarning(content);
+        const metadata = await withServedFile(scratch, content, signal, (served) =>
+          extract(served, path, output, signal),
+        );
+        return { metadata, result: await journalWarning(content) };
       });
-    if ('file' in target) return extractTo(target);
+    if ('file' in target) return (await extractTo(target)).result;
     const folder = stagingPath(scratch);
     await mkdir(folder, { mode: 0o700 });
     try {
-      const result = await extractTo({ folder });
-      await addExtractedTree(target.archive, `${folder}/${path}`, basename(path), signal);
+      const { metadata, result } = await extractTo({ folder });
+      await addExtractedTree(target.archive, `${folder}/${path}`, basename(path), signal, metadata);
       return result;
     } finally {
       await run('rm', ['--recursive', '--force', folder]);
@@ -98,6 +101,13 @@ const withDisk = async <T>(
 async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> {
   const found = (await partsOf(disk)).find((part) => part.name === name);
   if (found?.disk) return found.disk;
+  if (found?.isTruncated)
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'backup.truncatedPartition',
+      )`partition ${name} cannot be read, because it extends past the end of the disk. Restore the disk and repair its partition table`,
+    );
   if (found)
     throw new RyokanError(
       'unsupported',
@@ -105,5 +115,5 @@ async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> 
         'backup.unsupportedLogicalVolume',
       )`the logical volume '${name}' cannot be read, because it is not a linear volume on one partition of this disk. Restore the disk to get its files`,
     );
-  throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
+  throw noSuchFile(name);
 }

@@ -235,6 +235,8 @@ export const backup = {
     'このファイルシステムは読み取れません。対応しているのは ext2 から ext4、XFS、btrfs、NTFS、FAT、APFS、HFS+、SquashFS です。代わりに、バックアップから仮想マシンを起動してください (live-restore)。',
   'backup.unsupportedLogicalVolume':
     '論理ボリューム「{0}」は、このディスクの 1 つのパーティションに収まるリニアボリュームではないため、読み取れません。ファイルが必要な場合はディスクをリストアしてください',
+  'backup.truncatedPartition':
+    'パーティション {0} はディスクの末尾を超えているため、読み取れません。ディスクをリストアし、パーティションテーブルを修復してください',
   'backup.triesSuspend': '代わりにモード「suspend」を使用します',
   'backup.unpackFailed':
     'バックアップが破損しているため展開できません: {0}。別のバックアップをリストアしてください。',
