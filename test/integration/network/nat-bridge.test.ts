@@ -216,6 +216,20 @@ describe.sequential('NAT bridge', () => {
     expect(await ping('guest', '198.51.100.1')).toBe(0);
   });
 
+  test('enables forwarding on an uplink whose default route appears late', async () => {
+    // This is the state after a boot on which DHCP has not answered yet.
+    await lab.inside('node', 'ip', 'route', 'delete', 'default');
+    await lab.inside('node', 'sh', '-c', 'echo 0 > /proc/sys/net/ipv4/conf/uplink/forwarding');
+    await lab.inside('node', 'nft', 'flush', 'ruleset');
+    await lab.call('node', 'restoreNatBridge');
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(false);
+    await lab.inside('node', 'ip', 'route', 'add', 'default', 'via', '198.51.100.1');
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(true);
+    await lab.call('node', 'restoreNatBridge');
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(false);
+    expect(await ping('guest', '198.51.100.1')).toBe(0);
+  });
+
   test('leaves nothing behind when it is removed', async () => {
     await lab.inside('node', 'ip', 'link', 'set', 'guestport', 'nomaster');
     await lab.call('node', 'removeNatBridge', 'vmbr0');
