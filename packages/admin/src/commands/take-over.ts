@@ -2,7 +2,8 @@
  * Implements `ryokan take-over`, which the Debian package runs when it is installed. It removes the units and
  * command links of a checkout, because they would hide those of the package. It needs no running systemd.
  */
-import { rm } from 'node:fs/promises';
+import { lstatSync } from 'node:fs';
+import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
@@ -11,21 +12,34 @@ import { pathsOf } from '../node-settings.ts';
 import { execStartWords, nodeUnits, unitFolder, writeDataDropIns } from '../systemd.ts';
 import { note, Problem, parseOptions } from '../terminal.ts';
 
+const packageUnitFolder = '/usr/lib/systemd/system';
+
 export async function takeOver(args: string[]): Promise<number> {
   parseOptions(args, {});
   if (!isPackaged()) throw new Problem("only the Debian package runs 'take-over'");
   unlinkCommands();
+  await replaceCheckoutUnits(unitFolder);
+  return 0;
+}
+
+/** Removes the units of a checkout from `folder`. A unit that was enabled stays enabled. */
+export async function replaceCheckoutUnits(folder: string): Promise<void> {
   for (const name of nodeUnits) {
-    const path = join(unitFolder, name);
+    const path = join(folder, name);
     const unit = readTextIfPresent(path);
     // A unit that the administrator wrote is a deliberate override.
     if (unit === undefined || !/^# Written by '(?:\.\/)?ryokan install-service'/.test(unit)) continue;
     // Units of cf882228 pass the data folder as an option. `up` has stored their other options in that folder.
     const words = execStartWords(unit);
     if (words.includes('--data')) await writeDataDropIns(pathsOf(words[words.indexOf('--data') + 1]).root);
-    await rm(join(unitFolder, 'multi-user.target.wants', name), { force: true });
+    // If the package was installed before, deb-systemd-helper takes a missing link to mean that the
+    // administrator has disabled the unit.
+    const link = join(folder, 'multi-user.target.wants', name);
+    if (lstatSync(link, { throwIfNoEntry: false })) {
+      await rm(link);
+      await symlink(join(packageUnitFolder, name), link);
+    }
     await rm(path);
     note(`replaced ${path} with the unit of the package`);
   }
-  return 0;
 }
