@@ -1,8 +1,9 @@
 /** Writes systemd units from the templates in packaging/. The units run the built program directly. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
-import { installedPath } from '@ryokan/server/host/install-layout.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { installedPath, isPackaged } from '@ryokan/server/host/install-layout.ts';
+import { defaultDataDir } from './node-settings.ts';
 
 export const isSystemdRunning = (): boolean => existsSync('/run/systemd/system');
 
@@ -48,6 +49,18 @@ export const dataDropIn = (dataDir: string): string =>
     `Environment=${quote(`RYOKAN_DATA=${dataDir}`)}`,
     '',
   ].join('\n');
+
+/** Returns the data folder of the installed service, or undefined if no service is installed. */
+export function serviceDataDir(folder = unitFolder): string | undefined {
+  const unit = readTextIfPresent(join(folder, 'ryokan.service'));
+  if (unit === undefined && !isPackaged()) return undefined;
+  // Units of cf882228 pass the data folder as an option.
+  const words = execStartWords(unit ?? '');
+  if (words.includes('--data')) return words[words.indexOf('--data') + 1];
+  const dropIn = readTextIfPresent(join(folder, 'ryokan.service.d', 'data.conf')) ?? '';
+  const quoted = /^Environment="RYOKAN_DATA=(.*)"$/m.exec(dropIn)?.[1];
+  return quoted?.replace(/\\(.)|%(%)/g, '$1$2') ?? defaultDataDir;
+}
 
 /** Returns the words of the ExecStart line of a unit that `install-service` wrote. */
 export function execStartWords(unit: string): string[] {

@@ -3,10 +3,12 @@
  * stored in the data folder, as `up` stores them, so the units only need to know that folder.
  */
 import { rm } from 'node:fs/promises';
+import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { firstStartMarker, readReady, runningDaemon } from '../node-settings.ts';
-import { isSystemdRunning, nodeUnits, writeDataDropIns, writeUnit } from '../systemd.ts';
+import { firstStartMarker, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
+import { stopDaemon } from '../stop-daemon.ts';
+import { isSystemdRunning, nodeUnits, serviceDataDir, writeDataDropIns, writeUnit } from '../systemd.ts';
 import { Problem } from '../terminal.ts';
 import { checkUp, printLoginHelp, setUpNode, upOptions } from './up.ts';
 
@@ -14,18 +16,45 @@ import { checkUp, printLoginHelp, setUpNode, upOptions } from './up.ts';
 export async function checkInstallService(args: readonly string[]) {
   if (upOptions(args).detach) throw new Problem('a service does not take --detach', 2);
   if (!isSystemdRunning()) throw new Problem("systemd does not run this machine; use 'ryokan up --detach'");
-  return checkUp(args, { mayBeRunning: true });
+  return checkServiceNode(args, serviceDataDir());
+}
+
+/**
+ * Throws if the service, which uses `currentDataDir`, cannot run the node that `args` describe. In the result,
+ * `former` is the node that the service leaves, if any.
+ */
+export async function checkServiceNode(args: readonly string[], currentDataDir: string | undefined) {
+  const { data } = upOptions(args);
+  const paths = pathsOf(data);
+  const current = pathsOf(currentDataDir ?? paths.root);
+  const former = current.root === paths.root ? undefined : current;
+  if (former && data === undefined && !process.env.RYOKAN_DATA) {
+    throw new Problem(
+      `the service runs the node in ${former.root}; add '--data ${former.root}', or name another folder with --data to switch to the node there`,
+    );
+  }
+  // The service shuts down only the guests of its own node, so the next reboot would kill these.
+  const guests = former ? runningVmids(former) : [];
+  if (guests.length > 0) {
+    throw new Problem(
+      `the service cannot leave ${current.root} while guests run there (${guests.join(' ')}); shut them down with 'ryokan shutdown-guests --data ${current.root}'`,
+    );
+  }
+  return { ...(await checkUp(args, [paths, current])), former };
 }
 
 export async function installService(args: string[]): Promise<number> {
   const plan = await checkInstallService(args);
-  const { paths } = plan;
+  const { paths, former } = plan;
   await setUpNode(plan);
   await rm(firstStartMarker, { force: true });
   if (!isPackaged()) for (const name of nodeUnits) await writeUnit(name);
   await writeDataDropIns(paths.root);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', ...nodeUnits]);
+  // The former node may run outside the service and hold the port.
+  const formerDaemon = former && runningDaemon(former);
+  if (formerDaemon) await stopDaemon(formerDaemon);
   // Returns when the node is ready. The service replaces a node that `up` has started.
   await run('systemctl', ['restart', 'ryokan.service']).catch(() => undefined);
   const daemon = runningDaemon(paths);

@@ -55,13 +55,16 @@ export function upOptions(args: readonly string[]) {
 /** Rollback steps, which run in reverse order if a later step fails. */
 type Undos = Array<() => Promise<void>>;
 
-/** Throws if the node cannot start with these arguments. Otherwise returns what `up` needs to start it. */
-export async function checkUp(args: readonly string[], { mayBeRunning = false } = {}) {
+/**
+ * Throws if the node cannot start with these arguments. Otherwise returns what `up` needs to start it.
+ * `replaced` lists the nodes whose daemons the caller will stop first.
+ */
+export async function checkUp(args: readonly string[], replaced: readonly DataPaths[] = []) {
   const options = upOptions(args);
   const paths = pathsOf(options.data);
   checkNodeProgram();
   checkDataFolder(paths);
-  if (!mayBeRunning) checkNotRunning(paths);
+  if (!replaced.some(({ root }) => root === paths.root)) checkNotRunning(paths);
   const { 'config-folder': configFolder, watchdog } = options;
   const settings = {
     ...decideSettings(options, storedSettings(paths)),
@@ -70,7 +73,9 @@ export async function checkUp(args: readonly string[], { mayBeRunning = false } 
   };
   assertConfigDbIntact(paths);
   // A running node holds its own port. Port 0 then checks the address alone.
-  const holdsPort = mayBeRunning && runningDaemon(paths) && storedSettings(paths)?.port === settings.port;
+  const holdsPort = replaced.some(
+    (node) => runningDaemon(node) && storedSettings(node)?.port === settings.port,
+  );
   await checkListen(settings.listen, holdsPort ? 0 : settings.port);
   const spaceWarning = await checkSpace(paths);
   return { options, paths, settings, spaceWarning };
