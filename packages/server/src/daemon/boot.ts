@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeStartall } from '@ryokan/api/methods/node/nodes.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { nodeOption } from '../config-store/documents/datacenter-options.ts';
+import { isShuttingDown } from '../ha/kept-running.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import type { Daemon } from './assemble.ts';
 
@@ -32,7 +33,11 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   const delay = Number(nodeOption(services.store, services.settings.node, 'startall-onboot-delay') ?? 0);
   await sleep(delay * 1000);
   if (services.guests.size === 0) return;
-  const start = () => services.tasks.start(nodeStartall, { node: services.settings.node }, 'root@pam');
+  const start = async () => {
+    // A shutdown may have begun during the delay or the wait for quorum.
+    if (isShuttingDown(services.paths)) return;
+    await services.tasks.start(nodeStartall, { node: services.settings.node }, 'root@pam');
+  };
   // The other nodes may still be booting. Without quorum, only guests that cannot run on any other node are
   // started (see guests/core/start-without-quorum.ts).
   const hasQuorum = await services.quorum.waitForQuorum(bootQuorumTimeoutMs);

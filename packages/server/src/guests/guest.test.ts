@@ -14,6 +14,7 @@ import { guestOwner, registerGuest } from './core/guest-store.ts';
 import { settleRemovalUndo } from './core/removal.ts';
 import { loadGuest, withLockedGuest } from './guest.ts';
 import { guestUndos } from './guest-undos.ts';
+import { startInOrder } from './startup-order.ts';
 
 let folder: string;
 let services: GuestServices;
@@ -111,4 +112,17 @@ describe('an unknown VMID', () => {
     await undos.run({ name: settleCopyUndo, args: { vmid: 100, volid } });
     expect(await readdir(join(images, '..'), { recursive: true })).not.toContain('100/vm-100-disk-0.raw');
   });
+});
+
+test('starts no more guests once the node has begun to shut down', async () => {
+  for (const vmid of [100, 101])
+    await registerGuest(services.store, 'qemu', 'test1', vmid, 'onboot: 1\n', 'test');
+  let attempts = 0;
+  const beforeStart = () => Promise.reject(new Error(`attempt ${++attempts}`));
+  await startInOrder(
+    { ...services, beforeStart },
+    { only: undefined, force: false, hasShutdownBegun: () => attempts > 0 },
+    { ...task, progress: ignore, rollBack: async () => {} },
+  );
+  expect(attempts).toBe(1);
 });

@@ -44,6 +44,8 @@ export interface BulkStart {
   readonly only: ReadonlySet<number> | undefined;
   /** Also start guests that do not have `onboot` set. */
   readonly force: boolean;
+  /** Returns true if the remaining guests must stay stopped, because nothing would shut them down. */
+  readonly hasShutdownBegun?: () => boolean;
 }
 
 export async function startInOrder(
@@ -60,6 +62,8 @@ export async function startInOrder(
   ).filter(({ vmid }) => !haGuests(services.store).has(vmid));
   for (const [done, guest] of wanted.entries()) {
     task.signal.throwIfAborted();
+    if (options.hasShutdownBegun?.())
+      return task.warn(msg('guest.bulkStartEnded')`The node is shutting down, so no more guests are started`);
     const { label, lifecycle } = guestDrivers[guest.type];
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
     if (lifecycle.isRunning(services.paths, guest.vmid)) continue;

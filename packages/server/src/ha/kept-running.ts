@@ -10,10 +10,12 @@ import type { ManagerStatus } from './status.ts';
 const shutdownMarker = (paths: DataPaths): string => join(paths.run, 'ha-shutdown');
 
 /** Records whether the node is shutting down. The agent's status shows that only later, and only with quorum. */
-export function setShuttingDown(paths: DataPaths, isShuttingDown: boolean): void {
-  if (isShuttingDown) writeFileSync(shutdownMarker(paths), '');
+export function setShuttingDown(paths: DataPaths, isOn: boolean): void {
+  if (isOn) writeFileSync(shutdownMarker(paths), '');
   else rmSync(shutdownMarker(paths), { force: true });
 }
+
+export const isShuttingDown = (paths: DataPaths): boolean => existsSync(shutdownMarker(paths));
 
 export function guestsKeptRunning({
   store,
@@ -23,7 +25,7 @@ export function guestsKeptRunning({
   readonly paths: DataPaths;
 }): Set<number> {
   const text = store.get(haPaths.managerStatus)?.text;
-  if (text === undefined || existsSync(shutdownMarker(paths)) || quorumLoss(paths)) return new Set();
+  if (text === undefined || isShuttingDown(paths) || quorumLoss(paths)) return new Set();
   const { disarm, service_status } = JSON.parse(text) as ManagerStatus;
   if (disarm) return new Set();
   const { services } = readConfiguration({ resources: store.get(haPaths.resources)?.text }, () => undefined);
