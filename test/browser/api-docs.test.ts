@@ -95,3 +95,23 @@ test('shows the list and an operation without overflow on a phone, in dark mode 
   await page.getByRole('link', { name: /upload/ }).waitFor();
   expect(problems).toEqual([]);
 });
+
+test('a tab that was opened before an upgrade reloads when its scripts are gone', async () => {
+  const { page } = await open('/api-docs');
+  // Make this tab look like one of an earlier build, whose scripts the node no longer has.
+  await page.evaluate(
+    "document.querySelector('script[type=module][src]').setAttribute('src', '/assets/earlier.js')",
+  );
+  await page.route('**/assets/*.js', (route) => route.fulfill({ status: 404 }));
+  await page.route(`${node.url}/`, async (route) => {
+    await page.unroute('**/assets/*.js');
+    await route.continue();
+  });
+  const reloaded = page.waitForEvent('load');
+  await page.evaluate(
+    `history.pushState(null, '', '/node/${node.name}/network'); dispatchEvent(new PopStateEvent('popstate'))`,
+  );
+  await reloaded;
+  await page.getByRole('table').first().waitFor();
+  expect(await page.locator('script[src="/assets/earlier.js"]').count()).toBe(0);
+});

@@ -1,4 +1,4 @@
-/** Installs the Debian package on a minimal system, and over a checkout of release cf882228. */
+/** Installs the Debian package on a minimal system and over a checkout of release cf882228, and upgrades it under HA. */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -8,8 +8,10 @@ import { withDebian13 } from '../support/debian13/system.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../support/images/tiny-guest.ts';
 import { oldRelease, releaseCommits } from '../support/node/old-release.ts';
-import { buildPackages } from '../support/package/debian-packages.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { buildNextVersion, buildPackages } from '../support/package/debian-packages.ts';
 import {
+  guestStatus,
   installPackages,
   serialLogArguments,
   tinyGuestHistory,
@@ -92,5 +94,53 @@ test('takes over the service of a checkout of cf882228 with a running VM', async
     await system.reboot();
     await waitForBoots(system, 2);
     expect(await tinyGuestHistory(system)).toEqual({ boots: 2, shutdowns: 1 });
+  });
+}, 1_800_000);
+
+/** Logs the time and value of each byte that the guard sends. The first is the timeout, and `V` disarms. */
+const recordingWatchdog = `require('net').createServer((socket) => socket.on('data', (bytes) => {
+  for (const byte of bytes) require('fs').appendFileSync('/run/watchdog.log', Date.now() + ' ' + byte + '\\n');
+})).listen('/run/watchdog.sock')`;
+
+test('an upgrade keeps an HA guest running and its watchdog armed', async () => {
+  await buildNextVersion(packages);
+  await withDebian13({ root: 'node', systemd: true, mounts: { '/packages': packages } }, async (system) => {
+    await system.run(['systemd-run', '--quiet', 'node', '--eval', recordingWatchdog]);
+    await system.shell(`
+      ip link add cluster0 up type bridge; ip address add 192.0.2.10/24 dev cluster0
+      ${installPackages}
+      touch /run/watchdog.log
+      ryokan install-service --watchdog /run/watchdog.sock
+      pvecm create test --link0 192.0.2.10
+      qm create 100 --memory 32
+      ha-manager add vm:100`);
+    const runningPid = (except?: number) =>
+      waitFor(
+        async () => {
+          const { pid } = await guestStatus(system, 'qemu/100');
+          return pid === except ? undefined : pid;
+        },
+        { timeout: 180, every: 1000, what: 'HA to start the VM' },
+      );
+    const keepalives = async () =>
+      (await system.shell('cat /run/watchdog.log')).split('\n').map((line) => line.split(' ').map(Number));
+    const pid = await runningPid();
+    await expect.poll(async () => (await keepalives()).length, { timeout: 60_000 }).toBeGreaterThan(2);
+    const timeoutMs = 1000 * Number((await keepalives())[0]?.[1]);
+    const start = Date.now();
+
+    // The guard stops the guests 9 s after the last heartbeat, so a lapse would show by the end of the wait.
+    await system.shell('dpkg --install /packages/next.deb; sleep 20');
+
+    expect(await guestStatus(system, 'qemu/100')).toMatchObject({ status: 'running', pid });
+    const end = Date.now();
+    const sent = (await keepalives()).filter(([time = 0]) => time >= start);
+    expect(sent.map(([, byte = 0]) => String.fromCharCode(byte)).join('')).not.toMatch(/[VR]/);
+    const times = [start, ...sent.map(([time = 0]) => time), end];
+    expect(Math.max(...times.slice(1).map((time, index) => time - Number(times[index])))).toBeLessThan(
+      timeoutMs,
+    );
+    await system.run(['kill', '-KILL', String(pid)]);
+    await runningPid(pid);
   });
 }, 1_800_000);

@@ -4,6 +4,7 @@
  * @module-tag safety
  */
 import { readFile, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { hasLegacyFirmware } from '../../../packages/server/src/guests/qemu/firmware/efi-disk.ts';
@@ -22,9 +23,16 @@ test('copies the variables to a 4 MB disk once and keeps the old disk unchanged'
     const source = join(node.dataDir, 'old-vars.raw');
     await writeFile(source, old);
     const efidisk0 = `local:0,format=raw,import-from=${source}`;
-    await node.cli('qm', 'create', '100', '--memory', '128', '--bios', 'ovmf', '--efidisk0', efidisk0);
-    for (const action of ['start', 'stop', 'start', 'stop'])
-      await admin.run('POST', `${vm}/status/${action}`);
+    const firmware = ['--bios', 'ovmf', '--efidisk0', efidisk0, '--serial0', 'socket'];
+    await node.cli('qm', 'create', '100', '--memory', '128', ...firmware);
+    await admin.run('POST', `${vm}/status/start`);
+    // The boot manager runs only if the firmware has accepted the variable store.
+    let output = '';
+    const serial = connect(join(node.dataDir, 'run/qemu/100.serial0'));
+    serial.on('data', (chunk) => (output += chunk)).on('error', () => {});
+    await expect.poll(() => output, { timeout: 180_000, interval: 500 }).toContain('BdsDxe');
+    serial.destroy();
+    for (const action of ['stop', 'start', 'stop']) await admin.run('POST', `${vm}/status/${action}`);
 
     const config = await admin.get<Record<string, string>>(`${vm}/config`);
     expect(config.efidisk0).toBe('local:100/vm-100-disk-1.raw,efitype=4m,size=528K');
