@@ -102,7 +102,7 @@ const recordingWatchdog = `require('net').createServer((socket) => socket.on('da
   for (const byte of bytes) require('fs').appendFileSync('/run/watchdog.log', Date.now() + ' ' + byte + '\\n');
 })).listen('/run/watchdog.sock')`;
 
-test('an upgrade keeps an HA guest running and its watchdog armed', async () => {
+test('an upgrade keeps an HA guest running and hands it to the new guard', async () => {
   await buildNextVersion(packages);
   await withDebian13({ root: 'node', systemd: true, mounts: { '/packages': packages } }, async (system) => {
     await system.run(['systemd-run', '--quiet', 'node', '--eval', recordingWatchdog]);
@@ -135,7 +135,10 @@ test('an upgrade keeps an HA guest running and its watchdog armed', async () => 
     expect(await guestStatus(system, 'qemu/100')).toMatchObject({ status: 'running', pid });
     const end = Date.now();
     const sent = (await keepalives()).filter(([time = 0]) => time >= start);
-    expect(sent.map(([, byte = 0]) => String.fromCharCode(byte)).join('')).not.toMatch(/[VR]/);
+    // The old guard disarms the watchdog, and the new one arms it again with its timeout.
+    const commands = sent.filter(([, byte]) => byte !== 0);
+    expect(commands.map(([, byte]) => byte)).toEqual(['V'.charCodeAt(0), timeoutMs / 1000]);
+    process.stdout.write(`without a guard for ${Number(commands[1]?.[0]) - Number(commands[0]?.[0])} ms\n`);
     const times = [start, ...sent.map(([time = 0]) => time), end];
     expect(Math.max(...times.slice(1).map((time, index) => time - Number(times[index])))).toBeLessThan(
       timeoutMs,
