@@ -27,7 +27,8 @@ afterAll(async () => {
 // The machine's disks are discarded, so its logs are the only evidence of a failure.
 beforeEach(({ onTestFailed }) =>
   onTestFailed(async () => {
-    const logs = 'journalctl --no-pager -n 80; tail -n 20 /var/lib/ryokan/log/{qemu,lxc}/*.log; true';
+    const logs =
+      'journalctl -n 400 | grep -v qemu-ga | tail -n 60; tail -n 20 /var/lib/ryokan/log/{qemu,lxc}/*.log; true';
     console.error(await machine.run(logs).catch(String));
   }),
 );

@@ -16,6 +16,8 @@ import { type RawQemu, startRawQemu } from '../vm/raw-qemu.ts';
 
 const suite = 'trixie';
 const rootSizeMiB = 8192;
+/** The agent logs each poll, which takes a large share of an emulated CPU. */
+const agentPollIntervalMs = 3000;
 const productPackages = () => readPackageList(join(projectRoot, 'packaging/debian-packages.txt'), '13');
 const basePackages = ['systemd-sysv', 'udev', 'dbus', 'iproute2', 'kmod', 'apparmor', 'qemu-guest-agent'];
 /** The cloud kernel has no USB drivers, so use the one that hosts run. */
@@ -111,10 +113,15 @@ export class DebianMachine {
       memory: 3072,
       args: [
         // The Debian 13 kernel panics on QEMU 7.2's emulation of cmpxchg16b.
-        ...['-cpu', 'max,-cx16'],
+        ...['-cpu', 'max,-cx16,-la57'],
+        // Node.js changes page permissions all the time, and each change stalls all emulated CPUs.
+        ...['-smp', '1'],
         ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd')],
         // KVM on an emulated CPU is the slowest way to run guests, so only the test of KVM loads it.
-        ...['-append', 'root=/dev/vda rw console=ttyS0 modprobe.blacklist=kvm_amd'],
+        ...[
+          '-append',
+          'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 modprobe.blacklist=kvm_amd',
+        ],
         ...disk(join(image, 'root.ext4')),
         ...disk(checkout),
         ...['-device', 'qemu-xhci'],
@@ -153,7 +160,7 @@ export class DebianMachine {
    * `timeout` is in seconds.
    */
   run(script: string, timeout = 120): Promise<string> {
-    return runInGuest(this.#qemu.agentPath, script, timeout);
+    return runInGuest(this.#qemu.agentPath, script, timeout, agentPollIntervalMs);
   }
 
   /** Plugs an emulated tablet with the IDs 0627:0001 into the machine. */

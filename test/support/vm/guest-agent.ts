@@ -60,7 +60,12 @@ interface ExecStatus {
  * Runs a shell script in the guest and returns its output. Rejects with the output if the script fails.
  * `timeout` is in seconds.
  */
-export async function runInGuest(path: string, script: string, timeout: number): Promise<string> {
+export async function runInGuest(
+  path: string,
+  script: string,
+  timeout: number,
+  every = 500,
+): Promise<string> {
   const args = { path: '/bin/bash', arg: ['-c', `exec 2>&1\n${script}`], 'capture-output': true };
   const { pid } = (await guestAgent(path, 'guest-exec', 30, args)) as { pid: number };
   const end = await waitFor(
@@ -68,7 +73,7 @@ export async function runInGuest(path: string, script: string, timeout: number):
       const status = (await guestAgent(path, 'guest-exec-status', 30, { pid })) as ExecStatus;
       return status.exited ? status : undefined;
     },
-    { timeout, every: 500, what: `the end of '${script}'` },
+    { timeout, every, what: `the end of '${script}'` },
   );
   const output = Buffer.from(end['out-data'] ?? '', 'base64').toString();
   if (end.exitcode !== 0) throw new Error(`'${script}' ended with ${end.exitcode}: ${output}`);
