@@ -21,6 +21,7 @@ import {
   type LayerStore,
   type Moved,
 } from '../layer-snapshots.ts';
+import { snapshotNameIn } from './lvm-snapshot-names.ts';
 
 /** Volume group operations needed by the layers. All names are logical volume names. */
 export interface LayerVolumes {
@@ -46,21 +47,27 @@ const swapPrefix = /^(?:new|old)_/;
 
 const stem = (file: string): string => file.replace(/\.qcow2$/, '');
 
-/** Returns the snapshot name if the volume `name` is a snapshot of `image`. */
-const snapshotIn = (name: string, image: string): string | undefined => {
-  const start = `snap_${stem(image)}_`;
-  return name.startsWith(start) && name.endsWith('.qcow2') ? stem(name).slice(start.length) : undefined;
-};
+/**
+ * Returns the snapshot name if the volume `name` is a snapshot of `image`. Without the `names` of all volumes, the
+ * snapshots of an image with a longer name match too.
+ */
+function snapshotIn(name: string, image: string, names: Iterable<string> = []): string | undefined {
+  if (!name.endsWith('.qcow2') || !name.startsWith(`snap_${stem(image)}_`)) return undefined;
+  const images = [...names].filter((other) => other.endsWith('.qcow2'));
+  const stems = images.map((other) => stem(other.replace(swapPrefix, '')));
+  return snapshotNameIn(stem(name), stem(image), stems);
+}
 
 export class VolumeLayers implements LayerStore {
   constructor(private readonly group: LayerVolumes) {}
 
   async layers({ path }: SnapshotImage): Promise<Layer[]> {
     const image = basename(path);
-    const volumes = await this.volumesOf(image);
+    const { volumes, names } = await this.settledVolumes(image);
     await this.group.activateVolumes(volumes.map((row) => row.lv_name));
+    const own = volumes.filter(({ lv_name: name }) => name === image || snapshotIn(name, image, names));
     const layers: Layer[] = [];
-    for (const { lv_name: name, lv_time: born } of volumes) {
+    for (const { lv_name: name, lv_time: born } of own) {
       const snapshot = snapshotIn(name, image);
       const volumePath = join(dirname(path), name);
       const header = await readImageHeader(volumePath, 'qcow2');
@@ -72,15 +79,26 @@ export class VolumeLayers implements LayerStore {
         ...(snapshot === undefined ? {} : { snapshot }),
         ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
       });
+      // A backing layer belongs to this image, even if its name also fits an image with a longer name.
+      const backing = volumes.find((row) => row.lv_name === basename(header.backingFile ?? ''));
+      if (backing && !own.includes(backing)) own.push(backing);
     }
     return layers;
   }
 
-  /** Returns the volumes of an image and its snapshots, after finishing any interrupted swap. */
-  async volumesOf(image: string): ReturnType<LayerVolumes['volumes']> {
+  /**
+   * Returns the volumes that an image and its snapshots may consist of, and the names of all volumes, after finishing
+   * any interrupted swap.
+   */
+  async settledVolumes(
+    image: string,
+  ): Promise<{ volumes: Awaited<ReturnType<LayerVolumes['volumes']>>; names: string[] }> {
     await this.settle(image);
-    const volumes = await this.group.volumes();
-    return volumes.filter(({ lv_name: name }) => name === image || snapshotIn(name, image) !== undefined);
+    const all = await this.group.volumes();
+    const volumes = all.filter(
+      ({ lv_name: name }) => name === image || snapshotIn(name, image) !== undefined,
+    );
+    return { volumes, names: all.map((row) => row.lv_name) };
   }
 
   layerPath({ path }: SnapshotImage, snapshot: string): string {
@@ -150,11 +168,7 @@ export class VolumeLayers implements LayerStore {
   async companions({ path }: SnapshotImage): Promise<string[]> {
     const image = basename(path);
     const names = [...(await this.names())];
-    // The snapshots of `vm-100-data_old.qcow2` also look like snapshots of `vm-100-data.qcow2`.
-    const longer = names.filter((name) => name.startsWith(`${stem(image)}_`) && name.endsWith('.qcow2'));
-    const isSnapshot = (file: string) =>
-      snapshotIn(file, image) !== undefined && longer.every((other) => snapshotIn(file, other) === undefined);
-    const isOwn = (file: string) => file === image || isSnapshot(file);
+    const isOwn = (file: string) => file === image || snapshotIn(file, image, names) !== undefined;
     return names
       .filter((name) => name !== image && isOwn(name.replace(swapPrefix, '')))
       .map((name) => join(dirname(path), name));

@@ -16,6 +16,7 @@ import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
 import { type LogicalVolume, logicalVolumeInfo, VolumeGroup } from './lvm.ts';
 import { leftoversIn } from './lvm-leftovers.ts';
+import { snapshotNameIn } from './lvm-snapshot-names.ts';
 
 export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new ThinPool(config, host));
@@ -131,15 +132,17 @@ class ThinPool extends VolumeGroup {
 }
 
 /** Snapshots in a thin pool. Each is an independent volume that can outlive its origin. */
-class ThinSnapshots implements FlatSnapshots {
+export class ThinSnapshots implements FlatSnapshots {
   constructor(private readonly pool: ThinPool) {}
 
   async list(file: string): Promise<string[]> {
-    const start = snapshotOf(file, '');
-    return (await this.pool.volumes())
-      .filter((row) => row.lv_name.startsWith(start))
+    const rows = await this.pool.volumes();
+    const images = rows.map(({ lv_name: name }) =>
+      name.startsWith(restoredPrefix) ? name.slice(restoredPrefix.length) : name,
+    );
+    return rows
       .sort((a, b) => Number(a.thin_id) - Number(b.thin_id))
-      .map((row) => row.lv_name.slice(start.length));
+      .flatMap((row) => snapshotNameIn(row.lv_name, file, images) ?? []);
   }
 
   async create(file: string, snapshot: string): Promise<void> {

@@ -208,7 +208,9 @@ export class VolumeGroup implements FlatBackend {
 
   async prepare(file: string): Promise<void> {
     // Opening a qcow2 image also opens its backing chain.
-    const layers = isQcow2(file) ? await withOperationCache(() => this.chains.volumesOf(file)) : [];
+    const layers = isQcow2(file)
+      ? (await withOperationCache(() => this.chains.settledVolumes(file))).volumes
+      : [];
     await this.activateVolumes([...new Set([file, ...layers.map((row) => row.lv_name)])]);
   }
 
