@@ -15,7 +15,8 @@ test('flushes the copied data of each disk before QEMU removes its backing file,
     if (command === 'query-blockstats')
       return keys.map((key) => ({ 'node-name': `drive-${key}`, parent: { 'node-name': `image-${key}` } }));
     if (command === 'query-jobs') return [...statuses].map(([id, status]) => ({ id, status }));
-    if (command === 'human-monitor-command') steps.push(String(args['command-line']));
+    if (command === 'blockdev-reopen')
+      steps.push(`flush ${(args.options as Record<string, string>[])[0]?.['node-name']}`);
     if (command === 'job-finalize') detach(String(args.id));
     if (command !== 'block-stream') return {};
     if (args['auto-finalize'] === false) statuses.set(String(args['job-id']), 'pending');
@@ -25,10 +26,6 @@ test('flushes the copied data of each disk before QEMU removes its backing file,
   const qmp = { execute, onEvent: () => () => {} } as unknown as QmpClient;
   await streamDisks(qmp, keys, undefined, {});
   expect(steps).toEqual(
-    keys.flatMap((key) => [
-      `qemu-io image-${key} flush`,
-      `detach restore-${key}`,
-      `qemu-io image-${key} flush`,
-    ]),
+    keys.flatMap((key) => [`flush image-${key}`, `detach restore-${key}`, `flush image-${key}`]),
   );
 });

@@ -1,11 +1,8 @@
 /** Copies the backup below the overlays of a running VM into the overlays, and then detaches it from them. */
 
 import { finalize, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
-import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
+import { flushNode, imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-
-/** A flush can take a long time on slow storage. */
-const flushTimeoutMs = 600_000;
 
 /** `rate` is the limit for all disks together, in bytes per second. */
 export async function streamDisks(
@@ -28,16 +25,8 @@ export async function streamDisks(
   for (const job of jobs) {
     // Finalizing removes the backing file from the image header. The tables that map the copied clusters must reach
     // the disk before that. Otherwise a crash would turn the restored data into zeros, and a resume could not repair it.
-    await flush(qmp, job.device);
+    await flushNode(qmp, job.device);
     await finalize(qmp, job);
-    await flush(qmp, job.device);
+    await flushNode(qmp, job.device);
   }
 }
-
-/** QMP has no flush command. */
-const flush = (qmp: QmpClient, node: string) =>
-  qmp.execute(
-    'human-monitor-command',
-    { 'command-line': `qemu-io ${node} flush` },
-    { timeout: flushTimeoutMs },
-  );

@@ -7,7 +7,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { QmpClient } from './client.ts';
+import { type QmpClient, QmpError } from './client.ts';
 
 /** A block node and its children. */
 export interface BlockNode {
@@ -61,11 +61,19 @@ const flushTimeoutMs = 600_000;
 
 /**
  * Writes an image's cached qcow2 tables to its storage. Stream and commit jobs do not, so a crash would lose the
- * data that they have copied. QMP has no flush command.
+ * data that they have copied. Rejects if the flush fails.
+ *
+ * QMP has no flush command, and the monitor's `qemu-io NODE flush` discards errors. `blockdev-reopen` flushes and
+ * reports a failure before it validates the new options (`bdrv_reopen_multiple` in QEMU's block.c). The options
+ * here are invalid on purpose, so that the node stays unchanged. Their rejection means that the flush succeeded.
  */
 export async function flushNode(qmp: QmpClient, name: string): Promise<void> {
-  const command = { 'command-line': `qemu-io ${name} flush` };
-  await qmp.execute('human-monitor-command', command, { timeout: flushTimeoutMs });
+  const invalid = { 'node-name': name, driver: 'null-co', discard: 'ignore', 'detect-zeroes': 'unmap' };
+  try {
+    await qmp.execute('blockdev-reopen', { options: [invalid] }, { timeout: flushTimeoutMs });
+  } catch (error) {
+    if (!(error instanceof QmpError && error.message.includes('detect-zeroes'))) throw error;
+  }
 }
 
 /** Returns the names of a node and all its descendants, parents first. */
