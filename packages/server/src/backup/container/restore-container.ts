@@ -83,6 +83,7 @@ async function restoreVolumes(
     ...newValues(services, toCreate, options, task),
     ...withSavedVolumeOptions(changes, properties),
   };
+  warnOfMissingRoot(file.properties.rootfs, wanted.rootfs, task);
   const { hookscript } = toCreate;
   if (hookscript !== undefined && task.user === 'root@pam' && (await scriptDigest(services, hookscript)))
     await approveScript(services, hookscript);
@@ -118,6 +119,21 @@ async function restoreVolumes(
         return undefined;
       }),
   };
+}
+
+/**
+ * Warns if a root file system that was a directory or device of the node is restored to a volume. If `wanted` is
+ * undefined, the container gets a volume of the default size.
+ */
+function warnOfMissingRoot(saved: string | undefined, wanted: string | undefined, task: TaskContext): void {
+  const root = saved === undefined ? undefined : salvageVolume('rootfs', saved);
+  if (!root || volumeKind(root) === 'volume') return;
+  if (wanted !== undefined && volumeKind(parseVolume('rootfs', wanted)) !== 'volume') return;
+  task.warn(
+    msg(
+      'backup.rootNotIncluded',
+    )`rootfs: '${root.volume}' was not a storage volume, and Ryokan does not back up such a root file system. Check the new root volume, and copy the missing files into it`,
+  );
 }
 
 /** A volume that is only given another storage or size keeps its other options, above all `backup=1`. */

@@ -16,6 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { backupGuest } from '../backup-guest.ts';
 import { archiveContainer } from '../container/archive-container.ts';
 import { restoredMounts } from '../container/replaced-mounts.ts';
+import { containerRestorer } from '../container/restore-container.ts';
 import { backupState, liveRestoreArchives, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { restoreConfig } from './restore-config.ts';
@@ -155,6 +156,22 @@ test.for([false, true])(
     expect(await readdir(bed.services.paths.lxcRun)).not.toContain('100.mount');
   },
 );
+
+test.each([
+  ['/srv/root', true],
+  ['local:100/vm-100-disk-0.raw', false],
+])('a restore of the root %s into a new volume warns that its files are missing: %s', async (root, warns) => {
+  await register('lock: create\n');
+  const warnings: string[] = [];
+  const source = { blob: async () => Buffer.from(`rootfs: ${root}\n`), name: 'backup' };
+  const options = { source, changes: { rootfs: 'absent:1' }, limit: {} };
+  const context = { ...task, warn: (line: unknown) => void warnings.push(String(line)) };
+  // The storage does not exist, so the restore ends before it needs root to unpack.
+  await expect(
+    containerRestorer.restoreVolumes(bed.services, 100, options as never, context),
+  ).rejects.toThrow('absent');
+  expect(warnings.join().includes('was not a storage volume')).toBe(warns);
+});
 
 test('does not write an empty backup of a container whose root is a directory of the node', async () => {
   await register('rootfs: /nonexistent/root\n');

@@ -204,6 +204,8 @@ export const backup = {
   'backup.restoringForTest': '「{0}」を一時ゲスト {1} としてネットワークなしでリストアしています',
   'backup.rootMount':
     '{0}: ノードのディレクトリやデバイスをリストアできるのは root@pam だけのため、除外しました',
+  'backup.rootNotIncluded':
+    'rootfs: 「{0}」はストレージのボリュームではなかったため、Ryokan ではバックアップされません。新しいルートボリュームを確認し、足りないファイルをコピーしてください',
   'backup.rootNotVolume':
     'CT {0}: ルートファイルシステムはストレージのボリュームではないため、バックアップされません。ノード上でそのファイルをバックアップしてください',
   'backup.rootPath': 'パスを指定してファイルをリストアできるのは root だけです。',
