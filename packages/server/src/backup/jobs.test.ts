@@ -1,7 +1,7 @@
-/** Tests how the selection of a backup job follows changes. */
+/** Tests how the selection and the last run of a backup job follow changes. */
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
-import { jobs } from '../tasks/jobs.ts';
+import { claimRun, jobs, lastRun, nextRun, requireJob } from '../tasks/jobs.ts';
 import { purgeFromBackupJobs, updateBackupJob } from './jobs.ts';
 
 async function storeWith(...selections: string[]): Promise<MemoryStore> {
@@ -24,3 +24,18 @@ test('a new selection mode drops the exclusions of the previous one', async () =
   await updateBackupJob(store, 'job0', { vmid: '100,101' }, [], 'test');
   expect(selectionsIn(store)).toEqual(['vmid 100,101']);
 });
+
+test.each([
+  ['enabled 0', { enabled: true }, false],
+  ['enabled 1', { enabled: true, comment: 'nightly' }, true],
+])(
+  'after a job with "%s" is changed by %j, its past runs count as missed: %s',
+  async (line, change, missed) => {
+    const store = await storeWith(`all 1\n\t${line}`);
+    const job = requireJob(store, 'vzdump', 'job0');
+    await claimRun(store, job, Date.now() - 3 * 86_400_000, 'pve2');
+    await updateBackupJob(store, 'job0', change, [], 'test');
+    const due = nextRun(job, (lastRun(store, job, 'pve2') ?? 0) * 1000) ?? 0;
+    expect(due < Date.now() - 60_000).toBe(missed);
+  },
+);

@@ -16,7 +16,16 @@ import {
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
-import { changeJob, claimRun, createJob, jobs, removeJob } from '../tasks/jobs.ts';
+import {
+  changeJob,
+  claimRun,
+  createJob,
+  isEnabled,
+  jobs,
+  nodesWithLastRun,
+  removeJob,
+  requireJob,
+} from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
 import { vmidsIn } from './job-selection.ts';
 import { reportMissed, reportRun } from './report.ts';
@@ -58,7 +67,13 @@ export async function updateBackupJob(
     assertJobComplete(changed);
     return changed;
   };
+  const wasEnabled = isEnabled(requireJob(store, jobSectionType, id));
+  const now = Date.now();
   await changeJob(store, jobSectionType, id, edit, author);
+  // The runs that were due while the job was disabled must not count as missed at the next start of a node.
+  const job = requireJob(store, jobSectionType, id);
+  if (!wasEnabled && isEnabled(job))
+    for (const node of nodesWithLastRun(store, job)) await claimRun(store, job, now, node);
 }
 
 /** Removes a destroyed guest from the `vmid` and `exclude` lists of all jobs. Removes a job that listed only this guest. */

@@ -91,6 +91,12 @@ export function lastRun(store: ConfigStore, job: Section, node?: string): number
   return text === undefined ? undefined : Number.parseInt(text, 10);
 }
 
+/** Returns the nodes that have recorded a last run of a job that runs on every node. */
+export function nodesWithLastRun(store: ConfigStore, job: Section): string[] {
+  const folder = `${statePath(job)}/`;
+  return store.list(folder).map(({ path }) => path.slice(folder.length));
+}
+
 /** Tries to claim the run that is due at `due` (in ms). Returns true if this node should perform it. */
 export async function claimRun(
   store: ConfigStore,
