@@ -31,6 +31,7 @@ import { vmidsIn } from './job-selection.ts';
 import { reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
+import { reportInterruptedRuns, waitForRun } from './unfinished-runs.ts';
 
 /** Section type of a backup job in `jobs.cfg`. */
 export const jobSectionType = 'vzdump';
@@ -155,10 +156,15 @@ export function backupJobType(services: BackupServices): JobType {
       const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
       // A job that selects no guest on any node still runs, so that it ends with a warning.
       if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params)) return;
-      const { status } = await tasks.wait(await tasks.start(backupRun, params, 'root@pam'));
+      const upid = await tasks.start(backupRun, params, 'root@pam');
+      const status = await waitForRun(services, {
+        upid,
+        options: { ...recipientsOf(job), 'job-id': job.id },
+      });
       // A run sends its own notification, unless its worker dies.
       if (status === String(workerEnded)) throw new Error(status);
     },
+    recover: () => reportInterruptedRuns(services),
     async failed(job, error) {
       if (isForOtherNode(job)) return;
       const outcome = { results: [], warnings: [], problem: messageOf(error) };

@@ -1,9 +1,11 @@
 /** Tests backup notifications by inspecting the messages in the outbox. */
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { createLogger } from '../host/log.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
+import { JobScheduler } from '../tasks/job-scheduler.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupJobType } from './jobs.ts';
 import { reportMissed, reportRun } from './report.ts';
@@ -112,4 +114,25 @@ test('reports a job whose worker died or whose node does not exist', async () =>
   }
   const reasons = (await sent()).map(({ event }) => /worker process|'gone'/.exec(event.text)?.[0]);
   expect(reasons.sort()).toEqual(["'gone'", 'worker process']);
+});
+
+test.each([
+  ['the worker process ended unexpectedly', [{ severity: 'error', fields: { 'job-id': 'nightly' } }]],
+  ['OK', []],
+])('after a restart, reports a scheduled run that ended with "%s" as %j', async (status, events) => {
+  // The first daemon never sees the end of the run.
+  const wait = vi.fn(() => new Promise(() => {}));
+  Object.assign(services, { tasks: { start: async () => 'UPID', wait } });
+  void backupJobType(services).start({ type: 'vzdump', id: 'nightly', lines: [['all', '1']] });
+  await vi.waitFor(() => expect(wait).toHaveBeenCalled(), { timeout: 4000 });
+  Object.assign(services, { tasks: { get: () => ({}), wait: async () => ({ status }) } });
+  const type = backupJobType(services);
+  const recover = vi.spyOn(type, 'recover');
+  for (const expected of [events, []]) {
+    const scheduler = new JobScheduler(services.store, [type], createLogger('test'));
+    scheduler.open();
+    await recover.mock.results.at(-1)?.value;
+    scheduler.close();
+    expect((await sent()).map(({ event }) => event)).toMatchObject(expected);
+  }
 });

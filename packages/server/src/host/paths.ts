@@ -11,6 +11,7 @@
  *     nat-bridge.json         NAT bridge to restore at the next start
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full
+ *     backup-runs/            scheduled backups in progress, so that a crash can be reported
  *     drivers/                external storage drivers
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node

@@ -18,6 +18,8 @@ export interface JobType {
   readonly node?: string;
   /** Starts a run. It may resolve before the run finishes. */
   start(job: Section): Promise<unknown>;
+  /** Called once at startup, before any run starts, to report runs that a crash has interrupted. */
+  recover?(): Promise<unknown>;
   /** Called if a due run could not be claimed, for example without a quorum, or if `start` rejected. */
   failed?(job: Section, error: unknown): Promise<unknown>;
   /**
@@ -49,6 +51,12 @@ export class JobScheduler {
   }
 
   open(): void {
+    for (const type of this.types)
+      type
+        .recover?.()
+        .catch((error: unknown) =>
+          this.log.error({ err: error }, 'an interrupted job could not be reported'),
+        );
     this.stopWatch = this.store.watch(jobsCfg, () => this.reload());
     this.reload();
     const missed = this.known.flatMap((job) => {
