@@ -5,6 +5,7 @@ import { hasUnfinishedTask } from '../../core/guest-lock.ts';
 import { connectQmp } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { cleanUpAfter, isRunning, runningVms } from './process.ts';
+import { wakeFromSleep } from './wake-from-sleep.ts';
 
 export const vmRuntime: GuestRuntime = {
   type: 'qemu',
@@ -15,6 +16,7 @@ export const vmRuntime: GuestRuntime = {
     try {
       const { status } = await qmp.execute<{ status: string }>('query-status');
       if (status === 'paused' && !hasUnfinishedTask(paths, 'qemu', vmid)) await qmp.execute('cont');
+      await wakeFromSleep(qmp, status);
       await qmp.execute('system_powerdown');
     } finally {
       qmp.close();

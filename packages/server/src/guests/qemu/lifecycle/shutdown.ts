@@ -13,6 +13,7 @@ import type { QmpClient } from '../qmp/client.ts';
 import { endProcess, hasAgent, withQmp } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
+import { wakeFromSleep } from './wake-from-sleep.ts';
 
 /** Default time that a guest gets to shut down. */
 const defaultTimeoutSeconds = 180;
@@ -92,6 +93,7 @@ async function requestShutdown(
     task.log(msg('qemu.resumingToShutDown')`the guest is paused; resuming it so that it can shut down`);
     await qmp.execute('cont');
   }
+  await wakeFromSleep(qmp, state.status);
   if (hasAgent(services, vmid) && (await requestAgentShutdown(services, vmid, qmp, task))) return;
   await qmp.execute('system_powerdown');
 }
