@@ -56,6 +56,9 @@ export async function removeNodes(qmp: QmpClient, names: readonly string[]): Pro
   }
 }
 
+/** First QEMU major version that can safely reopen a node that uses an I/O thread. Earlier versions may abort. */
+export const minReopenQemuVersion = 9;
+
 /** A flush can take a long time on slow storage. */
 const flushTimeoutMs = 600_000;
 
@@ -68,6 +71,13 @@ const flushTimeoutMs = 600_000;
  * here are invalid on purpose, so that the node stays unchanged. Their rejection means that the flush succeeded.
  */
 export async function flushNode(qmp: QmpClient, name: string): Promise<void> {
+  const isOldQemu = qmp.greeting.version.qemu.major < minReopenQemuVersion;
+  if (isOldQemu && (await qmp.execute<unknown[]>('query-iothreads')).length > 0) {
+    // An unreported error is a smaller risk than a crash of the running VM.
+    const command = { 'command-line': `qemu-io ${name} flush` };
+    await qmp.execute('human-monitor-command', command, { timeout: flushTimeoutMs });
+    return;
+  }
   const invalid = { 'node-name': name, driver: 'null-co', discard: 'ignore', 'detect-zeroes': 'unmap' };
   try {
     await qmp.execute('blockdev-reopen', { options: [invalid] }, { timeout: flushTimeoutMs });

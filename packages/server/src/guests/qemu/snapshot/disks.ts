@@ -17,6 +17,7 @@ import { disksOf } from '../copy/guest-disks.ts';
 import { parseDrive, vmFormats } from '../drive-value.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
+import { minReopenQemuVersion } from '../qmp/block-graph.ts';
 
 /** Throws 'unsupported' if the VM cannot be snapshotted right now. The error names the responsible disk. */
 export async function assertVmSnapshotSupported(
@@ -42,12 +43,6 @@ export async function assertVmSnapshotSupported(
     if (problem) throw snapshotsUnsupportedError(problem);
   }
 }
-
-/**
- * First QEMU major version that can safely replace an image's file node while the disk uses an I/O thread.
- * Earlier versions occasionally abort.
- */
-const minReopenQemuVersion = 9;
 
 /**
  * Returns the reason why a disk's backing chain cannot be changed while the VM runs, or undefined if it can.
