@@ -1,5 +1,14 @@
 /** @module-tag safety */
-import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -29,6 +38,10 @@ describe('VM migration', () => {
 
   test('live-migrates a VM on shared storage', async () => {
     await first.cli('qm', 'create', '100', '--memory', '64', '--scsi0', 'shared:1', '--name', 'mover');
+    // QEMU 10 sends at least 32 KiB every 100 ms, so no bandwidth limit slows the migration of empty memory enough.
+    writeFileSync(join(shared, 'memory'), randomBytes(16 * 1024 ** 2));
+    const loader = `-device loader,file=${join(shared, 'memory')},addr=0x1000000,force-raw=on`;
+    await first.cli('qm', 'set', '100', '--args', loader);
     await first.cli('qm', 'start', '100');
     await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow('Use online migration');
     await expect(first.cli('qm', 'migrate', '100', 'pve9')).rejects.toThrow("no such node 'pve9'");
