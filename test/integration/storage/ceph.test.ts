@@ -46,11 +46,8 @@ const createDriver = (options: Record<string, string> = {}): StorageDriver => {
   );
 };
 
-it(
-  'stores disks, snapshots and linked clones in a pool',
-  () => checkDiskLifecycle(storageSubject(createDriver, async () => {})),
-  60_000,
-);
+it('stores disks, snapshots and linked clones in a pool', () =>
+  checkDiskLifecycle(storageSubject(createDriver, async () => {})));
 
 driverConformance('rbd', async () => storageSubject(createDriver, async () => {}), [twoNodeChecks]);
 
@@ -73,7 +70,7 @@ it('stores the data of a linked clone in the data pool and measures a single ima
   await expect(driver.info(base)).rejects.toMatchObject({ code: 'not-found' });
   // A missing pool does not prove that the image is gone.
   await expect(createDriver({ pool: 'typo' }).info(base)).rejects.toThrow(/pool 'typo'/);
-}, 60_000);
+});
 
 it('names the cluster in the path of a kernel device', async () => {
   const driver = createDriver({ krbd: '1' });
@@ -112,7 +109,7 @@ it('fences a client that still has the disk open and lets the next client write 
   expect(clientOutput).toContain('write failed');
   await run('qemu-io', ['-f', 'raw', '-c', 'read -P 2 0 4k', uri]);
   await driver.remove(disk);
-}, 60_000);
+});
 
 it('encrypts the snapshots and clones of an encrypted disk with the key of the guest that owns them', async () => {
   const store = new MemoryStore();
@@ -150,7 +147,7 @@ it('encrypts the snapshots and clones of an encrypted disk with the key of the g
   // The raw data in the pool must not contain the plaintext that the guest wrote.
   const bytes = await io({ source: image.source, format: 'raw' }, `read -v ${5 * mib} 512`);
   expect(bytes).not.toContain('41 41 41 41');
-}, 60_000);
+});
 
 it('reports the storage as offline when the cluster does not respond', async () => {
   const driver = createDriver();
@@ -160,4 +157,4 @@ it('reports the storage as offline when the cluster does not respond', async () 
     code: 'state',
     message: expect.stringContaining('offline'),
   });
-}, 60_000);
+});

@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { machine } from 'node:os';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { freePort } from '../node/node.ts';
@@ -70,6 +71,8 @@ crash_dir = ${folder}
 mon_data = ${folder}/mon
 mgr_data = ${folder}/mgr
 osd_data = ${folder}/osd
+# Debian 13 builds Ceph with a relative default for this path.
+osd_class_dir = /usr/lib/${machine()}-linux-gnu/rados-classes
 osd_objectstore = memstore
 memstore_device_bytes = 2147483648
 osd_crush_chooseleaf_type = 0
