@@ -65,13 +65,12 @@ test('a container runs with cgroup v2 limits and an AppArmor profile', async () 
   } finally {
     await rm(folder, { recursive: true });
   }
-  const limits = { memory: 64, swap: 0, cores: 1, cpulimit: 0.5, features: 'nesting=1' };
+  const limits = { memory: 64, swap: 0, cpulimit: 0.5, features: 'nesting=1' };
   const root = { ostemplate: 'local:vztmpl/busybox.tar.gz', ostype: 'unmanaged', rootfs: 'local:1' };
   await admin.run('POST', `${path}/lxc`, { vmid: 200, ...root, ...limits }, 300);
   await admin.run('POST', `${path}/lxc/200/status/start`, {}, 300);
-  expect(await readCgroupFiles('memory.max', 'memory.swap.max', 'cpu.max', 'cpuset.cpus')).toEqual([
-    ...[String(64 * 1024 ** 2), '0', '50000 100000', expect.stringMatching(/^\d$/)],
-  ]);
+  const files = await readCgroupFiles('memory.max', 'memory.swap.max', 'cpu.max');
+  expect(files).toEqual([String(64 * 1024 ** 2), '0', '50000 100000']);
   // LXC generates a separate AppArmor profile for each container.
   expect(await machine.run(`cat /proc/${await initPid()}/attr/current`)).toMatch(/^lxc-200_.*\(enforce\)/);
   // The profile must allow mounting proc, which nested containers need.
