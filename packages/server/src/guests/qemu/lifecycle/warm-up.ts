@@ -26,7 +26,7 @@ const vmid = 100;
 const typicalConfig = `agent: 1
 balloon: 512
 boot: order=scsi0;ide2;net0
-cores: 2
+cores: 1
 cpu: x86-64-v2-AES
 ide2: none,media=cdrom
 memory: 1024
