@@ -68,7 +68,7 @@ test('lists a dangling link with a space in its name as one entry on XFS', async
   await writeFile(protofile, '/dev/null\n0 0\nd--755 0 0\na_b l--777 0 0 nowhere\nc l--777 0 0 nowhere\n$\n');
   await run('mkfs.xfs', ['-q', '-K', '-p', protofile, image]);
   // A protofile cannot have spaces in names.
-  await run('xfs_db', ['-x', '-c', 'path /', '-c', 'write u3.sfdir3.list[0].name #612062', image]);
+  await run('xfs_db', ['-x', image], { input: 'path /\nwrite u3.sfdir3.list[0].name #612062\n' });
   expect((await listFolder(image, '', signal)).map(({ name }) => name)).toEqual(['a b', 'c']);
 });
 
@@ -79,7 +79,7 @@ test('returns zeros for the preallocated space of a file on XFS', async () => {
   // The type `r` preallocates space, but leaves the size of the file at 0.
   await writeFile(protofile, '/dev/null\n0 0\nd--755 0 0\ndb r--644 0 0 1000000\n$\n');
   await run('mkfs.xfs', ['-q', '-K', '-p', protofile, image]);
-  await run('xfs_db', ['-x', '-c', 'path /db', '-c', 'write core.size 1000000', image]);
+  await run('xfs_db', ['-x', image], { input: 'path /db\nwrite core.size 1000000\n' });
   const file = await open(join(folder, 'file'), 'w');
   await extract(image, 'db', { file: file.fd }, signal).finally(() => file.close());
   await mkdir(out);
