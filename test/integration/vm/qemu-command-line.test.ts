@@ -35,6 +35,7 @@ const skippedCases: Record<string, string> = {
   'disk-scsi-block': 'needs a SCSI device',
   ...(existsSync('/usr/bin/swtpm') ? {} : casesWith('tpm-tis,', 'swtpm is not installed')),
   ...(virtiofsd ? {} : casesWith('vhost-user-fs-pci,', 'virtiofsd is not installed')),
+  ...(existsSync('/dev/dri') ? {} : { 'vga-virtio-gl': 'needs the render node of a graphics card' }),
   ...(existsSync(glModule) ? {} : { 'vga-virtio-gl': 'this QEMU has no virtio-gpu-gl' }),
 };
 
