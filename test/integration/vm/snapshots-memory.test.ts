@@ -71,7 +71,7 @@ describe('snapshot with memory', () => {
     expect(log.join('\n')).toMatch(/the guest was paused for \d+ ms/);
     expect(await section('warm')).toMatchObject({
       vmstate: 'local:320/vm-320-state-warm.raw',
-      runningmachine: expect.stringMatching(/^pc-q35-\d+\.\d+$/),
+      runningmachine: expect.stringMatching(/^pc-q35-\d+\.\d+(\+pve\d+)?$/),
       runningcpu: expect.stringMatching(/^max|^kvm64/),
     });
     expect(await states()).toEqual(['vm-320-state-warm.raw']);
