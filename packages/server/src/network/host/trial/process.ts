@@ -5,7 +5,7 @@
  * comes back with the old config.
  */
 import { rmSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -13,7 +13,7 @@ import { readTextIfPresent } from '../../../host/files.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { uptime } from '../../../host/process/procfs.ts';
-import { writeSystemFile } from '../../../host/system-files.ts';
+import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { definitionsIn } from '../definition.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
@@ -209,6 +209,8 @@ class Trial {
     await this.unmountConfig();
     await run('mount', ['--bind', file, interfacesPath()]);
     this.mounted = true;
+    // ifreload fails without this directory, which Debian 13 no longer ships. It also reports a failure to create it.
+    await mkdir(systemFile('iproute2/rt_tables.d'), { recursive: true }).catch(() => {});
     while (remainingMs() > 0) {
       try {
         await run('ifreload', ['-a'], { timeout: Math.max(1, Math.round(remainingMs())) });
