@@ -64,7 +64,7 @@ const flushTimeoutMs = 600_000;
 
 /**
  * Writes an image's cached qcow2 tables to its storage. Stream and commit jobs do not, so a crash would lose the
- * data that they have copied. Rejects if the flush fails.
+ * data that they have copied. Rejects if the flush fails, except on an old QEMU with I/O threads.
  *
  * QMP has no flush command, and the monitor's `qemu-io NODE flush` discards errors. `blockdev-reopen` flushes and
  * reports a failure before it validates the new options (`bdrv_reopen_multiple` in QEMU's block.c). The options
