@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QmpClient } from '../qmp/client.ts';
 
-/** Linux and Windows ignore the power button while they resume, and QEMU cannot tell when they are done. */
+/** An estimate. A guest may ignore the power button while it resumes, and QEMU cannot tell when it is done. */
 const defaultResumeTimeMs = 10_000;
 
 export async function wakeFromSleep(
