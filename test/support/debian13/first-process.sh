@@ -73,7 +73,7 @@ mount -t tmpfs -o ro,size=4k tmpfs dev/.containers
 if [ -z "$cgroup" ]; then
   device 660 loop-control c 10 237
   for number in $(seq 0 63); do device 660 "loop$number" b 7 "$number"; done
-  mount --rbind /sys/fs/cgroup sys/fs/cgroup
+  hierarchies=$(awk '$2 ~ "^/sys/fs/cgroup" { print $3, $4, $2 }' /proc/self/mounts)
 else
   echo 0 >"$cgroup/cgroup.procs"
   mount -o remount,bind,ro sys
@@ -107,6 +107,12 @@ if [ -n "$cgroup" ]; then
     echo ready
     exec env -i container=other setpriv --bounding-set -sys_time,-sys_module,-sys_rawio /usr/lib/systemd/systemd'
 fi
-echo ready
+# LXC creates its groups below the group of PID 1, which must therefore be the root of each hierarchy, as on a host.
 # The shell reaps orphans while it waits.
-while :; do sleep 3600 || true; done
+exec unshare --cgroup sh -ec '
+  echo "$0" | while read -r type options path; do
+    mkdir -p "$path"
+    mount -t "$type" -o "$options" -o rw "$type" "$path"
+  done
+  echo ready
+  while :; do sleep 3600 || true; done' "$hierarchies"

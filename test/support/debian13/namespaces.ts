@@ -104,8 +104,7 @@ export class Namespaces {
     ];
     const [program = '', ...args] = [
       ...(this.#cgroup ? joinCgroup(this.#cgroup) : []),
-      ...['nsenter', `--target=${this.#pid}`, '--mount', '--pid', '--uts', '--ipc'],
-      ...(this.#cgroup ? ['--cgroup'] : []),
+      ...['nsenter', `--target=${this.#pid}`, '--mount', '--pid', '--uts', '--ipc', '--cgroup'],
       ...(hostNetwork ? protectHostNetwork : ['--net']),
       ...(this.#cgroup ? ['setpriv', '--bounding-set', '-sys_time,-sys_module,-sys_rawio'] : []),
       ...['env', '--ignore-environment', `--chdir=${cwd}`],
