@@ -1,8 +1,7 @@
 /**
  * A Debian 13 VM that runs a Ryokan node. It provides systemd, udev, AppArmor, cgroup v2 and a kernel with
- * modules, which the test host may lack. The built checkout is attached as a separate disk.
+ * modules, which the test host may lack. Ryokan's packages are on a separate disk, mounted at /packages.
  */
-import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -11,13 +10,15 @@ import { cachedAsset } from '../images/asset-cache.ts';
 import { bootFile, type Changes, customizeDebian, debootstrap } from '../images/debian-image.ts';
 import { freePort, projectRoot } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
-import { guestAgent, runInGuest } from '../vm/guest-agent.ts';
+import { buildPackages } from '../package/debian-packages.ts';
+import { runInGuest } from '../vm/guest-agent.ts';
 import { type RawQemu, startRawQemu } from '../vm/raw-qemu.ts';
 
 const suite = 'trixie';
 const rootSizeMiB = 8192;
 /** The agent logs each poll, which takes a large share of an emulated CPU. */
 const agentPollIntervalMs = 3000;
+const readBootId = 'cat /proc/sys/kernel/random/boot_id';
 const productPackages = () => readPackageList(join(projectRoot, 'packaging/debian-packages.txt'), '13');
 const basePackages = ['systemd-sysv', 'udev', 'dbus', 'iproute2', 'kmod', 'apparmor', 'qemu-guest-agent'];
 /** The cloud kernel has no USB drivers, so use the one that hosts run. */
@@ -28,7 +29,7 @@ const changes: Changes = {
   files: {
     'etc/hostname': 'machine13\n',
     'etc/hosts': '127.0.0.1 localhost\n127.0.1.1 machine13\n',
-    'etc/fstab': '/dev/vda / ext4 defaults 0 1\nLABEL=checkout /opt/ryokan ext4 defaults 0 0\n',
+    'etc/fstab': '/dev/vda / ext4 defaults 0 1\nLABEL=packages /packages ext4 defaults 0 0\n',
     'etc/machine-id': '',
     'etc/systemd/network/80-dhcp.network': '[Match]\nName=en* eth*\n\n[Network]\nDHCP=ipv4\n',
     'etc/dpkg/dpkg.cfg.d/small': 'path-exclude=/usr/share/doc/*\npath-exclude=/usr/share/man/*\n',
@@ -48,7 +49,7 @@ async function machineDisk(cacheDir: string): Promise<string> {
       const root = join(directory, 'root');
       await debootstrap(root, suite, basePackages);
       await customizeDebian(root, { ...changes, packages: [...morePackages, ...products] });
-      await mkdir(join(root, 'opt/ryokan'), { recursive: true });
+      await mkdir(join(root, 'packages'), { recursive: true });
       const boot = join(root, 'boot');
       await rename(await bootFile(boot, 'vmlinuz-'), join(directory, 'kernel'));
       await rename(await bootFile(boot, 'initrd.img-'), join(directory, 'initrd'));
@@ -58,26 +59,13 @@ async function machineDisk(cacheDir: string): Promise<string> {
   });
 }
 
-/** Creates a disk with the current working tree, its dependencies and its build output. */
-async function checkoutDisk(path: string): Promise<void> {
-  // Build on the host, because an emulated build would take half an hour.
-  await run(join(projectRoot, 'ryokan'), ['build'], { timeout: 600_000 });
-  // Stage the files inside the checkout, so that the many package files can be hard-linked instead of copied.
-  await mkdir(join(projectRoot, 'test-output'), { recursive: true });
-  const root = await mkdtemp(join(projectRoot, 'test-output', 'machine-'));
+/** Creates a disk with the Debian packages of the working tree in its folder `repository`. */
+async function packagesDisk(path: string): Promise<void> {
+  const folder = await buildPackages();
   try {
-    const wanted = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-    const { stdout } = await run('git', ['-C', projectRoot, ...wanted]);
-    const files = stdout.split('\0').filter((name) => name !== '' && existsSync(join(projectRoot, name)));
-    const program = ['--link', '--archive', '--parents', `--target-directory=${root}`];
-    await run('xargs', ['--null', 'cp', ...program], { cwd: projectRoot, input: files.join('\0') });
-    for (const name of ['node_modules', 'dist']) await run('cp', [...program, name], { cwd: projectRoot });
-    // Remove PatternFly, which accounts for 80% of all files. The built Web UI in dist/ already contains the
-    // required parts.
-    await rm(join(root, 'node_modules/@patternfly'), { recursive: true });
-    await writeFileSystem(path, root, 'checkout', 3072);
+    await writeFileSystem(path, folder, 'packages', 512);
   } finally {
-    await rm(root, { recursive: true, force: true });
+    await rm(folder, { recursive: true });
   }
 }
 
@@ -105,8 +93,8 @@ export class DebianMachine {
     const image = await machineDisk(cacheDir);
     const directory = await mkdtemp('/tmp/ryokan-machine-');
     const port = await freePort();
-    const checkout = join(directory, 'checkout.ext4');
-    await checkoutDisk(checkout);
+    const packages = join(directory, 'packages.ext4');
+    await packagesDisk(packages);
     const disk = (file: string) => ['-drive', `file=${file},format=raw,if=virtio,snapshot=on,cache=unsafe`];
     const qemu = await startRawQemu({
       directory,
@@ -123,7 +111,7 @@ export class DebianMachine {
           'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 modprobe.blacklist=kvm_amd',
         ],
         ...disk(join(image, 'root.ext4')),
-        ...disk(checkout),
+        ...disk(packages),
         ...['-device', 'qemu-xhci'],
         ...[
           '-netdev',
@@ -135,24 +123,31 @@ export class DebianMachine {
     });
     const machine = new DebianMachine(qemu, directory, `https://127.0.0.1:${port}`);
     try {
-      await waitFor(
-        () =>
-          guestAgent(qemu.agentPath, 'guest-ping').then(
-            () => true,
-            () => undefined,
-          ),
-        {
-          timeout: 900,
-          every: 1000,
-          what: 'the guest agent of the machine',
-        },
-      );
+      await machine.#waitForBoot();
     } catch (error) {
       const log = await qemu.serialLog();
       await machine.remove();
       throw new Error(`${String(error)}\n${log.slice(-3000)}`);
     }
     return machine;
+  }
+
+  /** Waits until the guest agent reports a boot ID that differs from `formerId`. */
+  async #waitForBoot(formerId?: string): Promise<void> {
+    const hasBooted = async () => {
+      this.#qemu.assertRunning();
+      return (await this.run(readBootId).catch(() => formerId)) !== formerId;
+    };
+    await waitFor(hasBooted, { timeout: 1200, every: 1000, what: 'the guest agent of the machine' });
+  }
+
+  /** Runs systemd's shutdown sequence and boots again. */
+  async reboot(): Promise<void> {
+    const bootId = await this.run(readBootId);
+    await this.#qemu.command('set-action', { reboot: 'reset' });
+    // The delay lets the agent respond before systemd stops it.
+    await this.run('systemd-run --quiet --on-active=10 systemctl reboot');
+    await this.#waitForBoot(bootId);
   }
 
   /**

@@ -10,3 +10,14 @@ export async function vmWizardOptions(choices: Record<string, unknown>): Promise
   const { node: _node, vmid: _vmid, ...params }: Record<string, string> = createParams(draft);
   return Object.entries(params).flatMap(([name, value]) => [`--${name}`, value]);
 }
+
+/** Returns the API parameters with which the wizard creates a container. `choices` replaces fields of its draft. */
+export async function containerWizardParams(
+  choices: Record<string, unknown>,
+): Promise<Record<string, string>> {
+  const path = '../../../packages/web/src/forms/wizard/container/draft.ts';
+  const { createParams, emptyContainer, emptyNetDevice } = await import(path);
+  const rootfs = { ...emptyContainer.rootfs, storage: 'local' };
+  const nics = [{ ...emptyNetDevice, bridge: 'vmbr0' }];
+  return createParams({ ...emptyContainer, rootfs, nics, password: 'a long password', ...choices });
+}
