@@ -11,6 +11,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { noSpace } from './images/image-names.ts';
+import { readsAsZeros } from './images/new-image.ts';
 import { fillImage } from './images/qemu-img.ts';
 import type { StorageManager, Volume } from './manager.ts';
 import { copyFile, stagingPath } from './uploads/staging.ts';
@@ -89,13 +90,12 @@ async function copyImage(
   task: TaskContext,
 ): Promise<string> {
   const { vmid, format, file } = target;
-  const { capabilities } = await manager.driver(storage);
   const volid = await manager.allocate(storage, { vmid, format, size: source.size, name: file });
   task.undo('volume.remove', { volid });
   await fillImage({
     from: await manager.imageSource(source.volid),
     to: await manager.imageSource(volid),
-    zeroed: capabilities.thin,
+    zeroed: await readsAsZeros(manager, volid),
     signal: task.signal,
     onProgress: (fraction) => task.progress(fraction, msg('task.copying')`copying`),
   });

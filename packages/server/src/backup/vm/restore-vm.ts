@@ -21,6 +21,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-server.ts';
+import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -178,12 +179,12 @@ async function withTargets(
     if (!target) return work(disks);
     const { volid, device } = target;
     const image = await services.storage.imageSource(volid);
-    const { capabilities } = await services.storage.driver(parseVolumeId(volid).storage);
+    const zeroed = await readsAsZeros(services.storage, volid);
     const next = (client: NewImage) =>
-      open(index + 1, new Map([...disks, [device, new RestoredDisk(client, capabilities.thin)]]));
+      open(index + 1, new Map([...disks, [device, new RestoredDisk(client, zeroed)]]));
     const undo = task.undo.bind(task);
     const options = { name: volid, run: services.paths.run, signal: task.signal, undo };
-    await withNewImage(image, capabilities.thin, options, next);
+    await withNewImage(image, zeroed, options, next);
   };
   await open(0, new Map());
 }

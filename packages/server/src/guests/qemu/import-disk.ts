@@ -10,6 +10,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { importableFormat, importableFormats, tryParseArchiveMember } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource, VolumeFormat } from '../../storage/driver.ts';
+import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
 import { imageFormatAt } from '../../storage/images/untrusted-image.ts';
 import {
@@ -64,12 +65,13 @@ export async function importVolume(
   const volid = await services.storage.allocate(storage, { vmid, format, size: virtual, onStaged, onPlaced });
   context.log(msg('qemu.copyingSource')`${key}: copying '${source}' (${readableSize(virtual)})`);
   const to = await services.storage.imageSource(volid);
+  const zeroed = await readsAsZeros(services.storage, volid);
   const rateLimit = bandwidthLimit(services, { operation: 'clone', storages: storagesOf(request) });
   await origin.read((from) =>
     fillImage({
       from,
       to,
-      zeroed: capabilities.thin,
+      zeroed,
       ...(rateLimit === undefined ? {} : { rateLimit }),
       signal: context.signal,
       onProgress: (fraction) => context.progress?.(fraction, key),

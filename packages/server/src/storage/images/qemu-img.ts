@@ -205,7 +205,7 @@ export interface FillImage extends ConvertOptions {
   readonly from: ImageSource;
   /** A newly created image that is at least as large as the source. */
   readonly to: ImageSource;
-  /** Whether the target already reads as zeros. If not, zeros are written explicitly. */
+  /** Whether the target already reads as zeros (see `readsAsZeros`). If not, zeros are written explicitly. */
   readonly zeroed: boolean;
   /**
    * Set if a guest has the source image open. In that case only a snapshot may be read, because the clusters
@@ -228,8 +228,7 @@ export async function fillImage({ from, to, zeroed, inUse, object, ...options }:
       // The default cache mode of `convert` does not flush, but a copy that is reported as done must survive
       // a power failure.
       ...['-n', '-t', 'writeback', '--image-opts', '--target-image-opts'],
-      // Unwritten blocks of an encrypted disk read as random data instead of zeros.
-      ...(zeroed && to.format !== 'luks' ? ['--target-is-zero'] : []),
+      ...(zeroed ? ['--target-is-zero'] : []),
       ...(inUse ? ['-U'] : []),
       ...(from.snapshot === undefined ? [] : ['-l', `snapshot.name=${from.snapshot}`]),
       ...[imageOptions(from), imageOptions(to)],

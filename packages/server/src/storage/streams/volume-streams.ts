@@ -20,6 +20,7 @@ import type { ReceiveRequest, VolumeFormat } from '../driver.ts';
 import { readImageHeader } from '../images/image-header.ts';
 import { type ServeOptions, withImage } from '../images/image-server.ts';
 import { canUnlockImage } from '../images/luks.ts';
+import { readsAsZeros } from '../images/new-image.ts';
 import { imageDetails } from '../images/qemu-img.ts';
 import type { StorageManager, Volume } from '../manager.ts';
 import { stagingPath } from '../uploads/staging.ts';
@@ -208,9 +209,8 @@ export async function receiveVolume(
     );
     return volid;
   }
-  const { capabilities } = await storage.driver(storageId);
   const image = await storage.imageSource(volid);
-  const zeroed = capabilities.thin && image.format !== 'luks';
+  const zeroed = await readsAsZeros(storage, volid);
   await withImage(image, { ...serveOptions(services, volid, task), writable: true }, (disk) =>
     receiveDisk(bytes, disk, { size, zeroed, signal: task.signal, onBytes: progressOf(task, size) }),
   );

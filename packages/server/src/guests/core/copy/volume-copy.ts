@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { MustWait } from '../../../host/process/pause-when-full.ts';
 import type { VolumeFormat } from '../../../storage/driver.ts';
 import { noSpace } from '../../../storage/images/image-names.ts';
+import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { fillImage } from '../../../storage/images/qemu-img.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
@@ -142,13 +143,10 @@ export async function fillImageVolume(
   const { storage } = services;
   const from = await storage.imageSource(plan.source.volid, plan.snapshot);
   const to = await storage.imageSource(target.volid);
-  const { capabilities } = await storage.driver(plan.storage);
   await fillImage({
     from,
     to: { ...to, format: to.format as ImageFormat },
-    // New volumes on thin storage read as zeros. On other storage they may contain stale data from a previous
-    // owner.
-    zeroed: capabilities.thin,
+    zeroed: await readsAsZeros(storage, target.volid),
     inUse,
     signal,
     onProgress,

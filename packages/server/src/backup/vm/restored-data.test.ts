@@ -1,0 +1,68 @@
+/**
+ * Restores a deduplicated backup with the real QEMU tools and compares the disk with the original.
+ *
+ * @module-tag safety
+ */
+import { randomBytes } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import type { StoredBackup } from '../../storage/datastore/datastore.ts';
+import { withImage } from '../../storage/images/image-server.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
+import { withStoredBackup } from '../restore/source.ts';
+import type { RestoredGuest } from '../strategy.ts';
+import { configForBackup } from './disk-map.ts';
+import { restoreVmDisks } from './restore-vm.ts';
+import { storeDisk } from './store-disk.ts';
+
+const mib = 1024 ** 2;
+/** Has zeros inside a chunk with data, and a chunk of zeros only. */
+const content = Buffer.concat([randomBytes(mib), Buffer.alloc(7 * mib)]);
+const ignore = () => {};
+const { signal } = new AbortController();
+const task = { log: ignore, warn: ignore, undo: ignore, progress: ignore, signal } as unknown as TaskContext;
+const limit = new RateLimit(undefined);
+const options = { storage: 'local', limit, unique: false, changes: {} };
+
+let bed: Testbed;
+beforeEach(async () => {
+  bed = await Testbed.make();
+  for (const folder of [bed.services.paths.run, bed.services.paths.qemuRun])
+    await mkdir(folder, { recursive: true });
+});
+afterEach(() => bed.cleanup());
+
+async function withBackupOf(format: string, work: (source: StoredBackup) => Promise<void>): Promise<void> {
+  const { datastore } = await bed.services.storage.driver('local');
+  if (!datastore) throw new Error('the storage has no datastore');
+  const backup = await datastore.begin({ type: 'vm', vmid: 100, time: 1000 });
+  const map = [{ key: 'scsi0', device: 'drive-scsi0', storage: 'local', format }];
+  const config = configForBackup({ scsi0: `local:100/vm-100-disk-0.${format}` }, map);
+  await backup.addBlob('qemu-server.conf', Buffer.from(config));
+  const disk = {
+    size: content.length,
+    extents: async (_offset: number, length: number) => [{ length, zero: false }],
+    read: async (offset: number, target: Buffer) => void content.copy(target, 0, offset),
+  };
+  const target = await backup.beginIndex('drive-scsi0.img', content.length);
+  await target.finish((await storeDisk(disk, target, { limit, workers: 1, signal, onBytes: ignore })).index);
+  await backup.finish();
+  await withStoredBackup(bed.services.storage, `local:backup/${backup.name}`, work);
+}
+
+async function expectContent({ config }: RestoredGuest, format: string): Promise<void> {
+  const image = await bed.services.storage.imageSource(config.properties.scsi0?.split(',')[0] ?? '');
+  expect(image.format).toBe(format);
+  const found = Buffer.alloc(content.length);
+  const serving = { name: 'scsi0', run: bed.services.paths.run, signal, undo: ignore };
+  await withImage(image, serving, (disk) => disk.read(0, found));
+  expect(found.equals(content)).toBe(true);
+}
+
+test('restores the zero ranges of an encrypted disk', { timeout: 120_000 }, () =>
+  withBackupOf('luks', async (source) =>
+    expectContent(await restoreVmDisks(bed.services, 101, { ...options, source }, task), 'luks'),
+  ),
+);
