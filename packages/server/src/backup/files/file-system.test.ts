@@ -87,3 +87,29 @@ test('returns zeros for the preallocated space of a file on XFS', async () => {
   for (const path of [join(folder, 'file'), join(out, 'db')])
     expect((await readFile(path)).equals(Buffer.alloc(1_000_000))).toBe(true);
 });
+
+test.each(['xfs', 'btrfs'])('lists and extracts the dot files on %s', async (type) => {
+  const [image, tree, out] = [
+    join(folder, `${type}-dots`),
+    join(folder, `${type}-tree`),
+    join(folder, `${type}-out`),
+  ];
+  for (const path of [join(tree, 'home/.ssh'), out]) await mkdir(path, { recursive: true });
+  const key = join(tree, 'home/.ssh/.key');
+  await writeFile(key, 'data');
+  await run('truncate', ['--size=320M', image]);
+  const lines = [
+    '/dev/null',
+    '0 0',
+    'd--755 0 0',
+    'home d--755 0 0',
+    '.ssh d--755 0 0',
+    `.key ---644 0 0 ${key}`,
+  ];
+  await writeFile(`${image}.protofile`, `${lines.join('\n')}\n$\n$\n$\n`);
+  const source = type === 'xfs' ? ['-p', `${image}.protofile`] : ['--rootdir', tree];
+  await run(`mkfs.${type}`, ['-q', '-K', ...source, image]);
+  expect(await listFolder(image, 'home', signal)).toMatchObject([{ name: '.ssh', type: 'folder' }]);
+  await extract(image, 'home', { folder: out }, signal);
+  expect(await readFile(join(out, 'home/.ssh/.key'), 'utf8')).toBe('data');
+});

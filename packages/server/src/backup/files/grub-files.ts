@@ -42,19 +42,19 @@ export async function listByGrub(image: string, folder: string, signal: AbortSig
   const list = async (...options: string[]) => {
     const output: Buffer[] = [];
     const onData = async (bytes: Buffer) => void output.push(bytes);
-    await runOnImage(image, [program, '/image', 'ls', '--', ...options], [place], { signal, onData });
+    await runOnImage(image, [program, '/image', 'ls', '--', '-a', ...options], [place], { signal, onData });
     return decodeName(Buffer.concat(output));
   };
   const found = parseGrubListings(await list('-l'), await list());
   if (!found) throw filesUnreadable(`the directory '/${displayName(folder)}' is missing or damaged`);
-  return withWholeLinkNames(image, folder, found, signal);
+  return withAllNames(image, folder, found, signal);
 }
 
 /**
- * Repairs the names that `parseGrubListings` has split at spaces, by reading the directory on XFS. On btrfs there is
- * no second source for them.
+ * Reads the directory on XFS, to repair the names that `parseGrubListings` has split at spaces and to add the entries
+ * that GRUB skips because it cannot read their inodes. On btrfs there is no second source for the names.
  */
-async function withWholeLinkNames(
+async function withAllNames(
   image: string,
   folder: string,
   found: FoundFile[],
@@ -62,7 +62,6 @@ async function withWholeLinkNames(
 ): Promise<FoundFile[]> {
   // Only the entries of the long listing have a time.
   const exact = found.filter(({ time }) => time !== undefined);
-  if (exact.length === found.length) return found;
   const file = await open(image, 'r');
   try {
     const names = await (await XfsImage.open(file, signal))?.namesIn(folder);
