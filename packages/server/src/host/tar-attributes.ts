@@ -7,3 +7,9 @@ export const allAttributeOptions: readonly string[] = [
   ...['--acls', '--xattrs', '--xattrs-exclude=trusted.SGI_*'],
   ...['user', 'trusted', 'security'].map((namespace) => `--xattrs-include=${namespace}.*`),
 ];
+
+/** The same selection for rsync. The second `--xattrs` includes `user.rsync.*`. */
+export const rsyncAttributeOptions: readonly string[] = [
+  ...['--acls', '--xattrs', '--xattrs'],
+  ...['system.*', 'btrfs.*', 'trusted.SGI_*'].map((name) => `--filter=-x ${name}`),
+];

@@ -37,6 +37,7 @@ import { ExecError } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
 import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
+import { nestedSubvolumeWithFiles } from '../../storage/tools/btrfs.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -44,7 +45,7 @@ import type { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupMode } from '../options.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
-import { excludeOptions } from './excludes.ts';
+import { excludeOptions, excludesEverything, lostAndFoundPatterns } from './excludes.ts';
 
 /** Name of the temporary volume snapshots that the backup reads from. */
 const snapshotName = 'vzdump';
@@ -66,15 +67,13 @@ export interface ArchiveContainerOptions {
   readonly exclude: readonly string[];
   /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
   readonly scratch?: string | undefined;
-  /**
-   * Archives only the files, without the config, as a single tree. Mount points appear at their position in
-   * the tree instead of at the end.
-   */
+  /** Archives only the files, without the config. */
   readonly asTree?: boolean;
   /**
    * Selects the files to archive. The callback scans `root`, creates `folder` and writes the file `names`
    * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `root`
-   * holds the container's original files, in the state that is archived, even if tar then reads a copy.
+   * holds the container's original files, in the state that is archived, even if tar then reads a copy. The
+   * callback must apply `exclude` itself.
    */
   readonly choose?: (root: string, folder: string) => Promise<void>;
   /**
@@ -129,7 +128,7 @@ export async function archiveContainer(
         await options.choose(root, chosen);
         await chownToContainerRoot(chosen, owner.ids);
       },
-      archive: (tree) => writeTrees(owner, included, output, options, task, { ...tree, chosen }),
+      archive: (tree) => writeTrees(owner, output, options, task, { ...tree, chosen }),
     });
   } finally {
     await rm(chosen, { recursive: true, force: true });
@@ -222,6 +221,17 @@ async function canSnapshot(
 ): Promise<boolean> {
   try {
     await assertContainerSupportsSnapshots(services, properties);
+    for (const { value } of volumesInBackup(properties).included) {
+      if ((await services.storage.info(value.volume)).format !== 'subvol') continue;
+      const nested = await nestedSubvolumeWithFiles(await services.storage.path(value.volume));
+      if (nested === undefined) continue;
+      throw new RyokanError(
+        'unsupported',
+        msg(
+          'backup.nestedSubvolume',
+        )`a snapshot would not include the files of the btrfs subvolume '${nested}'`,
+      );
+    }
     return true;
   } catch (error) {
     task.log(msg('backup.modeFailure')`mode failure - ${textOf(error)}`);
@@ -279,13 +289,18 @@ function mountLiveFileSystems(services: GuestServices, vmid: number): MountArgsP
 
 async function writeTrees(
   owner: VolumeOwner,
-  volumes: readonly ContainerVolume[],
   output: ArchiveOutput,
   { limit, exclude, asTree = false, choose }: ArchiveContainerOptions,
   task: TaskContext,
   { root, copy, chosen }: ReadableTree & { readonly chosen: string },
 ): Promise<void> {
   const { vmid, ids } = owner;
+  if (await excludesEverything(root, exclude))
+    task.warn(
+      msg(
+        'backup.allExcluded',
+      )`CT ${vmid}: the backup has no files, because 'exclude-path' matches all of them. Check the patterns`,
+    );
   const config = await writeConfig(owner, task);
   try {
     const { blocks, bfree, bsize } = await statfs(root);
@@ -295,19 +310,12 @@ async function writeTrees(
       await output.write(bytes);
       task.progress(Math.min(0.99, output.taken / (total || 1)), `CT ${vmid}`);
     };
-    const mounted = copy ? [] : volumes;
-    const points = mounted.flatMap(({ value }) => (value.mp === undefined ? [] : [`.${value.mp}`]));
-    const whole = ['--one-file-system', '--directory=/config', `./${configFolder}`];
-    const args = [...tarOptions, ...excludeOptions(exclude), ...(asTree ? [] : whole)];
-    // The file list may span several file systems. That is safe, because only volumes that belong in the
-    // backup are mounted under the root.
-    const listed = ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`];
-    const trees = ['--directory=/rootfs', ...(choose ? listed : ['.']), ...(asTree ? [] : points)];
+    const members = await memberOptions(root, { exclude, asTree, isChosen: choose !== undefined });
     const stderrLines: string[] = [];
     const onLine = (line: string) => void (stderrLines.length < 20 && stderrLines.push(line));
     const read = { '/config': config, ...(choose ? { '/chosen': chosen } : {}) };
     const sandbox = { root, ids, folder: '/', read, allAttributes: true };
-    await runInRoot(sandbox, '/usr/bin/tar', [...args, ...trees], {
+    await runInRoot(sandbox, '/usr/bin/tar', [...tarOptions, ...members], {
       onData,
       onLine,
       signal: task.signal,
@@ -323,6 +331,26 @@ async function writeTrees(
   } finally {
     await rm(config, { recursive: true, force: true });
   }
+}
+
+/**
+ * Returns the tar arguments that select what is archived. tar crosses file system boundaries, because only volumes
+ * that belong in the backup are mounted below `root`, and a subvolume of btrfs also counts as a file system.
+ */
+export async function memberOptions(
+  root: string,
+  { exclude, asTree, isChosen }: { exclude: readonly string[]; asTree: boolean; isChosen: boolean },
+): Promise<string[]> {
+  // A pct.fw among the container's own files would be restored as its firewall rules.
+  const patterns = [...exclude, ...(await lostAndFoundPatterns(root)), `/${configFolder}/pct.fw`];
+  return [
+    // The config comes before the patterns, so that `*.conf` or `/etc` does not exclude it.
+    ...(asTree ? [] : ['--directory=/config', `./${configFolder}`]),
+    '--directory=/rootfs',
+    ...(isChosen
+      ? ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`]
+      : [...excludeOptions(patterns), '.']),
+  ];
 }
 
 /**

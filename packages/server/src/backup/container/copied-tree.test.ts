@@ -3,7 +3,7 @@
  *
  * @module-tag safety
  */
-import { mkdir, mkdtemp, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -80,4 +80,10 @@ test('denies the system calls for namespaces in a sandbox that has access to all
     'true',
   ]);
   await expect(unshare).rejects.toThrow(/Function not implemented/);
+});
+
+test('copies a lost+found that is not at the root of a volume', async () => {
+  for (const path of ['lost+found', 'srv/lost+found']) await mkdir(join(from, path), { recursive: true });
+  await copy(0);
+  expect((await readdir(to, { recursive: true })).sort()).toEqual(['srv', 'srv/lost+found']);
 });

@@ -8,15 +8,17 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
+import { flushVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
-import { readMounts } from '../../host/mount-table.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
+import { rsyncAttributeOptions } from '../../host/tar-attributes.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { decodeName, encodeName } from '../../util/file-name.ts';
 import { readableSize } from '../../util/readable-size.ts';
+import { lostAndFoundPatterns } from './excludes.ts';
 
 export interface CopiedTree {
   readonly path: string;
@@ -93,15 +95,10 @@ async function sizeOf(root: string, ids: VolumeOwner['ids'], { signal }: TaskCon
 }
 
 const options = [
-  ...['--archive', '--hard-links', '--acls', '--sparse', '--numeric-ids', '--delete'],
-  // The second `--xattrs` includes `user.rsync.*`. The filters match `allAttributeOptions`.
-  ...[
-    '--xattrs',
-    '--xattrs',
-    ...['system.*', 'btrfs.*', 'trusted.SGI_*'].map((name) => `--filter=-x ${name}`),
-  ],
+  ...['--archive', '--hard-links', '--sparse', '--numeric-ids', '--delete'],
+  ...rsyncAttributeOptions,
   // Compare timestamps with nanosecond precision, because a file can change twice within a second.
-  ...['--modify-window=-1', '--exclude=lost+found'],
+  '--modify-window=-1',
 ];
 
 /** rsync exit codes for unreadable (23) and vanished (24) files. The second pass handles those files. */
@@ -183,7 +180,9 @@ async function find(
   expression: readonly string[],
   okCodes: readonly number[] = [0],
 ): Promise<{ kind: string; id: string; path: string }[]> {
-  const args = ['/source', '-name', 'lost+found', '-prune', '-o', '(', ...expression, ')'];
+  const skipped = await lostAndFoundPatterns(trees.from);
+  const pruned = skipped.flatMap((pattern) => ['-path', `/source${pattern}`, '-prune', '-o']);
+  const args = ['/source', ...pruned, '(', ...expression, ')'];
   const output: Buffer[] = [];
   await runOnTrees(trees, '/usr/bin/find', args, {
     okCodes,
@@ -202,12 +201,12 @@ async function* nameList(paths: readonly string[]): AsyncGenerator<Buffer> {
 }
 
 async function synchronize(trees: Trees, args: readonly string[], okCodes: readonly number[]): Promise<void> {
-  const { from } = trees;
-  const mounted = (await readMounts()).map(({ point }) => point);
-  const own = mounted.filter((point) => point === from || point.startsWith(`${from}/`));
+  const excluded = (await lostAndFoundPatterns(trees.from)).map((pattern) => `--exclude=${pattern}`);
   // Flush first, so that the timestamps reflect changes that programs made in memory.
-  await run('sync', ['--file-system', from, ...own]);
-  await runOnTrees(trees, '/usr/bin/rsync', [...options, ...args, '/source/', '/rootfs/'], { okCodes });
+  await flushVolumes(trees.from);
+  await runOnTrees(trees, '/usr/bin/rsync', [...options, ...excluded, ...args, '/source/', '/rootfs/'], {
+    okCodes,
+  });
 }
 
 /** Runs a program in a sandbox with the original files at `/source` and the copy at `/rootfs`. */

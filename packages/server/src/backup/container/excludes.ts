@@ -1,17 +1,51 @@
-/** Builds the tar options that exclude files from a container backup. */
+/**
+ * Decides which files a container backup excludes. As in Proxmox VE, the wildcards are those of tar for an archive,
+ * where `*` also matches `/`, and those of proxmox-backup-client for a deduplicated backup.
+ */
+import { readdir } from 'node:fs/promises';
+import { mountedVolumes } from '../../guests/lxc/volumes/task-mount.ts';
+import { type ExcludeRule, isExcluded, parseRule } from './changes/pxar-exclude.ts';
 
 /** Temporary files and PID files, which are not needed after a restore. */
 export const standardExcludes: readonly string[] = ['/tmp/?*', '/var/tmp/?*', '/var/run/?*.pid'];
 
 /**
- * Converts exclude patterns to tar options. A pattern that starts with `/` is anchored at the root. Any other
- * pattern matches in every directory. A pattern that ends with `/` matches the contents of a directory.
+ * A pattern that starts with `/` or `./` is anchored at the root. Any other pattern matches in every directory. A
+ * pattern that ends with `/` matches the contents of a directory.
  */
-export function excludeOptions(given: readonly string[]): string[] {
-  // tar compares names without a trailing slash, so the pattern would match nothing.
-  const patterns = given.map((pattern) => pattern.replace(/(?<=[^/])\/+$/, '/?*'));
-  const isAnchored = (pattern: string) => pattern.startsWith('/');
-  const anchored = patterns.filter(isAnchored).map((pattern) => `--exclude=.${pattern}`);
-  const names = patterns.filter((pattern) => !isAnchored(pattern)).map((pattern) => `--exclude=${pattern}`);
-  return ['--no-anchored', '--exclude=lost+found', ...names, '--anchored', ...anchored];
+const normalize = (patterns: readonly string[]): string[] =>
+  patterns
+    .filter((pattern) => /[^/]/.test(pattern))
+    .map((pattern) => pattern.replace(/^\.\/+/, '/').replace(/(?<=[^/])\/+$/, '/?*'));
+
+/** Converts exclude patterns to tar options. They apply to the names after them, which must start with `./`. */
+export function excludeOptions(patterns: readonly string[]): string[] {
+  // With `--no-anchored`, a pattern such as `.*` would match the `.` that every name starts with.
+  const anchored = normalize(patterns).flatMap((pattern) => {
+    if (pattern.startsWith('/')) return [`.${pattern}`];
+    const name = pattern.replace(/^\*+\/(?!\?\*$)/, '');
+    return [`./${name}`, `./*/${name}`];
+  });
+  return ['--anchored', ...anchored.map((pattern) => `--exclude=${pattern}`)];
+}
+
+/** Converts exclude patterns to the rules for a deduplicated backup. */
+export const excludeRules = (patterns: readonly string[]): ExcludeRule[] =>
+  normalize(patterns).map((pattern) => parseRule(Buffer.from(pattern).toString('latin1'), ''));
+
+/** Returns true if `root` has entries and the patterns match all of them. */
+export async function excludesEverything(root: string, patterns: readonly string[]): Promise<boolean> {
+  const names = (await readdir(root, 'latin1')).filter((name) => name !== 'lost+found');
+  const rules = excludeRules(patterns);
+  return names.length > 0 && names.every((name) => isExcluded(rules, name, false));
+}
+
+/**
+ * Returns anchored patterns for the `lost+found` of each volume that is mounted at or below `root`. It belongs to the
+ * node, so an unprivileged container can neither read nor restore it. Any other directory of that name is user data.
+ */
+export async function lostAndFoundPatterns(root: string): Promise<string[]> {
+  const folders = new Set(['', ...(await mountedVolumes(root)).map((point) => point.slice(root.length))]);
+  // rsync only treats a backslash as an escape character if the pattern has a wildcard.
+  return [...folders].map((folder) => `${folder.replace(/[\\*?[]/g, '\\$&')}/lost[+]found`);
 }

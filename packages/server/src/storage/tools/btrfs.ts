@@ -154,6 +154,16 @@ export async function replaceSubvolume(path: string, fresh: string): Promise<voi
   );
 }
 
+/** Returns a subvolume inside `path` that has files. A snapshot of `path` has an empty directory in its place. */
+export async function nestedSubvolumeWithFiles(path: string): Promise<string | undefined> {
+  if (!(await isSubvolume(path))) return undefined;
+  for (const child of await nestedSubvolumes(path)) {
+    const names = await readdir(child).catch(() => undefined);
+    if (names?.length !== 0) return child;
+  }
+  return undefined;
+}
+
 /** Returns the absolute paths of the subvolumes nested directly in `path`. */
 async function nestedSubvolumes(path: string): Promise<string[]> {
   const { stdout } = await btrfs(['subvolume', 'list', '-o', path]);

@@ -93,8 +93,7 @@ async function backUp(
   const tar = join(folder, 'tar');
   const options = ['--format=posix', '--sparse', '--pax-option=delete=atime,delete=ctime', `--file=${tar}`];
   const which = ['--no-recursion', '--null', `--files-from=${join(chosen, namesFile)}`];
-  const left = exclude.map((pattern) => `--exclude=${pattern}`);
-  await run('tar', ['--create', ...options, ...left, `--directory=${root}`, ...which]);
+  await run('tar', ['--create', ...options, `--directory=${root}`, ...which]);
   await writePxar(new ByteReader(createReadStream(tar)), files, catalog, changes);
   await changes.finish();
   await changes.close();
@@ -165,15 +164,40 @@ test('rereads files that were modified just before the last backup or excluded f
   const first = await backUp();
   await waitForSettledTimestamps();
   const second = await backUp(first.name, ['b']);
-  expect(second.read).toEqual(['.', './a', './b']);
+  expect(second.read).toEqual(['.', './a']);
   expect(second.bytes.length).toBeLessThan(6_000_000);
   const third = await backUp(second.name, ['b']);
-  expect(third.read).toEqual(['.', './b']);
+  expect(third.read).toEqual(['.']);
   expect(third.bytes.equals(second.bytes)).toBe(true);
   const fourth = await backUp(third.name);
   expect(fourth.read).toEqual(['.', './a', './b']);
   expect(fourth.bytes.equals(first.bytes)).toBe(true);
 }, 30_000);
+
+test.each([
+  ['.*', ['./srv/.git']],
+  ['/srv/*/cache', ['./srv/a/cache']],
+  ['/srv/**/cache', ['./srv/a/b/cache', './srv/a/cache']],
+  ['b/', ['./srv/a/b/cache']],
+  ['日本*', ['./srv/日本語']],
+])(
+  'excludes only the matches of %s and the lost+found of the volume',
+  async (pattern, excluded) => {
+    for (const path of [
+      'lost+found',
+      'srv/.git',
+      'srv/a/b/cache',
+      'srv/a/cache',
+      'srv/lost+found',
+      'srv/日本語',
+    ])
+      await mkdir(join(tree, path), { recursive: true });
+    const [all, { read }] = [await backUp(), await backUp(undefined, [pattern])];
+    expect(all.read.filter((path) => path.endsWith('lost+found'))).toEqual(['./srv/lost+found']);
+    expect(all.read.filter((path) => !read.includes(path))).toEqual(excluded);
+  },
+  30_000,
+);
 
 test('reuses files from a backup of a temporary copy, unless the original files have changed since', async () => {
   for (const [seed, name] of ['a', 'b'].entries()) await writeFile(join(tree, name), noise(5_000_000, seed));

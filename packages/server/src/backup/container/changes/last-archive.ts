@@ -9,6 +9,7 @@ import type { StoredBackup } from '../../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { StreamWriter } from '../../../storage/datastore/stream.ts';
+import { excludeRules, lostAndFoundPatterns } from '../excludes.ts';
 import type { LastArchive } from '../pxar/writer.ts';
 import { type JournalItemWithOffset, JournalWriter, journalName, readJournal } from './journal.ts';
 import { Cursor, findUnchanged, isBefore, type UnchangedPart } from './unchanged.ts';
@@ -76,7 +77,14 @@ export class ContainerChanges implements LastArchive {
     this.scan = { file, cursor: new Cursor(readJournal(contentOf(file), [])) };
     await rm(scanPath);
     const fingerprints = new JournalWriter({ write: (bytes) => file.writeFile(bytes) }, []);
-    const options = { settled: this.settled, fingerprints, signal, onExcluded: () => void this.excluded++ };
+    const exclude = excludeRules([...this.exclude, ...(await lostAndFoundPatterns(root))]);
+    const options = {
+      settled: this.settled,
+      exclude,
+      fingerprints,
+      signal,
+      onExcluded: () => void this.excluded++,
+    };
     this.parts = await findUnchanged(root, this.readLast(), join(folder, namesFile), options);
     await fingerprints.finish();
     await this.scan.cursor.step();

@@ -28,15 +28,18 @@ export async function readExcludeFile(path: Buffer, folder: string): Promise<Exc
 export function parseExcludeFile(text: string, folder: string): ExcludeRule[] {
   return text.split('\n').flatMap((raw) => {
     const line = raw.trim();
-    if (line === '' || line.startsWith('#')) return [];
-    const includes = line.startsWith('!');
-    const pattern = line.slice(includes ? 1 : 0);
-    const isAnchored = pattern.startsWith('/');
-    const onlyFolders = pattern.endsWith('/');
-    const glob = pattern.slice(isAnchored ? 1 : 0, onlyFolders ? -1 : undefined);
-    const tokens = glob.match(/\*\*\/?|\\.|\[[!^]?[^\]]{1,255}\]|./gs) ?? [];
-    return [{ anchor: isAnchored ? folder && `${folder}/` : undefined, tokens, includes, onlyFolders }];
+    return line === '' || line.startsWith('#') ? [] : [parseRule(line, folder)];
   });
+}
+
+export function parseRule(line: string, folder: string): ExcludeRule {
+  const includes = line.startsWith('!');
+  const pattern = line.slice(includes ? 1 : 0);
+  const isAnchored = pattern.startsWith('/');
+  const onlyFolders = pattern.endsWith('/');
+  const glob = pattern.slice(isAnchored ? 1 : 0, onlyFolders ? -1 : undefined);
+  const tokens = glob.match(/\*\*\/?|\\.|\[[!^]?[^\]]{1,255}\]|./gs) ?? [];
+  return { anchor: isAnchored ? folder && `${folder}/` : undefined, tokens, includes, onlyFolders };
 }
 
 /** The last matching rule decides. */
@@ -52,6 +55,11 @@ export function isExcluded(rules: readonly ExcludeRule[], path: string, isFolder
 
 /** Tracks all reachable positions at once. A regular expression could take exponential time on a hostile pattern. */
 function matches(tokens: readonly string[], path: string): boolean {
+  // Most paths differ from an anchored pattern in its literal prefix.
+  for (const [index, token] of tokens.entries()) {
+    if (token.startsWith('*')) break;
+    if (!matchesChar(token, path.charAt(index))) return false;
+  }
   let reached = Array.from({ length: path.length + 1 }, (_, position) => position === 0);
   for (const token of tokens) {
     const isWildcard = token.startsWith('*');

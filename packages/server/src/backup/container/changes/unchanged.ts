@@ -38,6 +38,8 @@ export interface SearchOptions {
   /** Receives the fingerprint of every file, in archive order. */
   readonly fingerprints: JournalWriter;
   readonly signal: AbortSignal;
+  /** The exclude patterns of the backup. A `.pxarexclude` file cannot override them. */
+  readonly exclude?: readonly ExcludeRule[];
   /** Called for each file or directory that a `.pxarexclude` file excludes. */
   readonly onExcluded?: () => void;
 }
@@ -191,7 +193,10 @@ class Search {
       for (const [index, stats] of found.entries()) {
         if (typeOf(stats) === undefined) continue;
         const path = paths[index] as Buffer;
-        if (rules.length > 0 && isExcluded(rules, path.toString('latin1'), stats.isDirectory())) {
+        const isExcludedBy = (list: readonly ExcludeRule[]) =>
+          list.length > 0 && isExcluded(list, path.toString('latin1'), stats.isDirectory());
+        if (isExcludedBy(this.options.exclude ?? [])) continue;
+        if (isExcludedBy(rules)) {
           this.options.onExcluded?.();
           continue;
         }

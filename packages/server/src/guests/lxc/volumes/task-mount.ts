@@ -98,13 +98,25 @@ export async function mountVolumes(
   return root;
 }
 
+/** Returns the mount points at or below `root`, in mount order. */
+export async function mountedVolumes(root: string): Promise<string[]> {
+  return (await readMounts())
+    .map(({ point }) => point)
+    .filter((path) => path === root || path.startsWith(`${root}/`));
+}
+
+/**
+ * Writes the cached data of the volumes at or below `root` to disk, and rejects if any write has failed. Unmounting is
+ * not enough: it reports no write errors, and it does not flush a bind mount.
+ */
+export async function flushVolumes(root: string): Promise<void> {
+  await run('sync', ['--file-system', ...new Set([root, ...(await mountedVolumes(root))])]);
+}
+
 /** Unmounts everything that a task has mounted for a container, if anything. */
 export async function unmountAll(paths: DataPaths, vmid: number): Promise<void> {
   const { mount } = lxcRunPaths(paths, vmid);
-  const mounted = (await readMounts())
-    .map(({ point }) => point)
-    .filter((path) => path === mount || path.startsWith(`${mount}/`));
-  for (const path of mounted.reverse()) {
+  for (const path of (await mountedVolumes(mount)).reverse()) {
     try {
       await run('umount', [path]);
     } catch (cause) {

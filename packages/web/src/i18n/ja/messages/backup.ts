@@ -2,6 +2,8 @@
 export const backup = {
   'backup.archiveSize': 'アーカイブのサイズ: {0}',
   'backup.archiveStarts': 'vzdump アーカイブ「{0}/{1}」を作成しています',
+  'backup.allExcluded':
+    'CT {0}: 「exclude-path」がすべてのファイルに一致するため、バックアップにファイルが含まれていません。パターンを確認してください',
   'backup.attributesLost':
     '{0} 個の拡張属性をリストアできませんでした。一部の属性には、特権コンテナまたは別のストレージが必要です。最初のエラー: {1}',
   'backup.badCluster': 'ディスクの一部が重複しているか、どのディスクにも属していません',
@@ -56,6 +58,10 @@ export const backup = {
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました',
   'backup.fileIncomplete':
     '「{0}」は {1} バイトありますが、バックアップから読み取れたのは {2} バイトです。フォルダごとダウンロードするか、ディスク全体をリストアしてください。',
+  'backup.fileNeedsGuest':
+    '「{0}」はリンクであるか、Windows でしか読み取れないファイル (EFS、重複除去、CompactOS、クラウドファイル) のため、ダウンロードできません。ディスクをリストアしてください',
+  'backup.filesNotExtracted':
+    '{0} 個のファイルはゲストの OS がないと読み取れないため、{1} に名前だけを記載しました。これらのファイルが必要な場合は、ディスクをリストアしてください',
   'backup.fileSystemFailed': 'バックアップ内のファイルを読み取れません: {0}',
   'backup.fileTooLarge':
     '「{0}」は {1} バイトあります。バックアップに保存できるのは {2} バイトまでです。仮想マシンのメモを短くしてください。',
@@ -118,6 +124,7 @@ export const backup = {
     'リストア先には新しいボリュームだけを指定できます。ストレージ:サイズ (GiB) の形式で指定してください。',
   'backup.noChecksums':
     'アーカイブには比較するチェックサムがありません。「vzdump boot-test」で確認してください。',
+  'backup.nestedSubvolume': 'スナップショットには btrfs サブボリューム「{0}」のファイルが含まれません',
   'backup.noConfig': 'ファイルにゲストの設定がないため、バックアップではありません。',
   'backup.noDumpdir':
     'バックアップの保存先はストレージです。フォルダをストレージとして追加し、その名前を指定してください。',

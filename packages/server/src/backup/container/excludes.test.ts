@@ -1,0 +1,47 @@
+/**
+ * Tests which files tar puts in the archive of a container.
+ *
+ * @module-tag safety
+ */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { run } from '../../host/process/exec.ts';
+import { memberOptions } from './archive-container.ts';
+import { excludesEverything } from './excludes.ts';
+
+const config = './etc/vzdump/pct.conf';
+const files = ['.profile', 'a.conf', 'etc/b.conf', 'home/.cache/c', 'home/d', 'srv/lost+found/e'];
+let folder: string;
+let root: string;
+beforeAll(async () => {
+  folder = await mkdtemp('/tmp/ryokan-excludes-');
+  root = join(folder, 'rootfs');
+  const inRoot = [...files, 'lost+found/#12', 'etc/vzdump/pct.fw'].map((path) => join(root, path));
+  for (const path of [...inRoot, join(folder, 'config', config)]) {
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, '');
+  }
+});
+afterAll(() => rm(folder, { recursive: true }));
+
+test.each([
+  ['.*', ['.profile', 'home/.cache/c']],
+  ['*.conf', ['a.conf', 'etc/b.conf']],
+  ['**/*.conf', ['a.conf', 'etc/b.conf']],
+  ['/etc', ['etc/b.conf']],
+  ['./home', ['home/.cache/c', 'home/d']],
+  ['home/', ['home/.cache/c', 'home/d']],
+  ['?', ['home/.cache/c', 'home/d', 'srv/lost+found/e']],
+  ['.', []],
+  ['/', []],
+  ['', []],
+  ['*', files],
+])("archives the config and every file that '%s' does not match", async (pattern, excluded) => {
+  const members = await memberOptions(root, { exclude: [pattern], asTree: false, isChosen: false });
+  const args = members.map((arg) => arg.replace('--directory=', `--directory=${folder}`));
+  const { stdout } = await run('tar', ['-cvf', join(folder, 'tar'), '--sort=name', ...args]);
+  const kept = files.filter((path) => !excluded.includes(path)).map((path) => `./${path}`);
+  expect(stdout.split('\n').filter((path) => /[^/]$/.test(path))).toEqual([config, ...kept]);
+  expect(await excludesEverything(root, [pattern])).toBe(kept.length === 0);
+});
