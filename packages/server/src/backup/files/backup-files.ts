@@ -34,6 +34,13 @@ export async function saveBackupPath(
   const entries = await listBackupPath(folders, { backup, place: parentOf(place), signal });
   const entry = entries.find(({ name }) => name === basename(place));
   if (!entry || entry.type === 'disk' || entry.type === 'other') throw noSuchFile(place);
+  if (entry.isUnreadable)
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'backup.fileNeedsGuest',
+      )`'${displayName(place)}' cannot be downloaded, because it is a link, or because only Windows can read it (EFS, deduplication, CompactOS or a cloud file). Restore the disk instead`,
+    );
   const file = spooledName();
   const target = join(folders.spool, file);
   const { files } = strategyFor(backup);

@@ -16,16 +16,19 @@ export interface FoundFile {
   readonly size: number;
   /** Modification time in seconds since the epoch. */
   readonly time?: number;
+  /** True if 7-Zip would return something other than the content of the file. */
+  readonly isUnreadable?: boolean;
 }
 
 /** The properties of a file that 7-Zip lists, but does not apply when it extracts the file. */
 export interface FileMetadata {
-  readonly uid: number;
-  readonly gid: number;
+  /** The owner and mode are only known for file systems with Unix permissions. */
+  readonly uid?: number;
+  readonly gid?: number;
   /** Permission bits. 7-Zip does not report setuid, setgid or the sticky bit. */
-  readonly mode: number;
-  /** True for a device, FIFO or socket, which 7-Zip extracts as an empty regular file. */
-  readonly isSpecial: boolean;
+  readonly mode?: number;
+  /** True if the extracted file is only a placeholder, as for a device, FIFO, socket or unreadable file. */
+  readonly isPlaceholder: boolean;
 }
 
 /** Returns the metadata for a path relative to an extracted directory, such as `/ssh/key`, or '' for the directory. */
@@ -117,7 +120,8 @@ export async function extract(
   const [args, output] =
     'file' in target
       ? [['-so'], { stdout: target.file }]
-      : [['-y', '-snld20', '-o/out'], { out: target.folder }];
+      : // `-aou` renames a file instead of overwriting another. On NTFS, `a\b` is also extracted as `a_b`.
+        [['-y', '-aou', '-snld20', '-o/out'], { out: target.folder }];
   const command = [sevenZip(), 'x', '-spd', noStreams, noSearch, ...args, '--', '/image'];
   await runOnImage(image, command, [path], { signal, ...output });
   return 'folder' in target ? readMetadata(image, path, signal) : undefined;
@@ -125,7 +129,6 @@ export async function extract(
 
 interface Listed extends Omit<FoundFile, 'name'> {
   readonly path: string;
-  /** Only for file systems with Unix permissions. */
   readonly metadata?: FileMetadata;
 }
 
@@ -134,7 +137,27 @@ function metadataIn(values: ReadonlyMap<string, string>): Pick<Listed, 'metadata
   if (permissions === undefined) return {};
   const mode = Number.parseInt(permissions.replace(/[-ST]/g, '0').replace(/[^0]/g, '1'), 2);
   const id = (key: string) => Number(values.get(key)) >>> 0;
-  return { metadata: { uid: id('User ID'), gid: id('Group ID'), mode, isSpecial: 'bcps'.includes(type) } };
+  return {
+    metadata: { uid: id('User ID'), gid: id('Group ID'), mode, isPlaceholder: 'bcps'.includes(type) },
+  };
+}
+
+/**
+ * Recognizes the entries of NTFS whose data stream is not their content. 7-Zip returns that stream without an error:
+ * zeros for a file that is deduplicated, compressed by CompactOS or only in the cloud, and ciphertext for EFS.
+ */
+function ntfsOverrides(values: ReadonlyMap<string, string>): Partial<Listed> {
+  if (!values.has('Alternate Stream') || values.has('Mode')) return {};
+  // One letter per flag: D is a directory, E encrypted, L a reparse point, O offline and s sparse.
+  const flags = values.get('Attributes') ?? '';
+  // The target of a link, or the tag and length of any other reparse point, such as `WOF:16 0100…`.
+  const reparse = values.get('Link') ?? '';
+  if (reparse !== '' && !/^[A-Z_\d]{3,}(?::[\dA-F]{8})?:\d+(?: |$)/.test(reparse))
+    return { type: 'link', isUnreadable: true };
+  const isLocalCloudFile = /^REPARSE:9000.01A:/.test(reparse) && !/[sO]/.test(flags);
+  const isStub = (reparse !== '' || flags.includes('L')) && !isLocalCloudFile;
+  if (flags.includes('D') || !(isStub || flags.includes('E'))) return {};
+  return { isUnreadable: true, metadata: { isPlaceholder: true } };
 }
 
 /** Parses a 7-Zip listing, which consists of blocks of `Key = value` lines separated by empty lines. */
@@ -148,10 +171,10 @@ export function parseListing(text: string): Listed[] {
     );
     const path = values.get('Path');
     if (!path) return [];
-    const mode = values.get('Mode') ?? values.get('Attributes') ?? '';
+    const mode = values.get('Mode') ?? '';
     const type = values.get('Symbolic Link')
       ? ('link' as const)
-      : values.get('Folder') === '+' || /^D|^d/.test(mode)
+      : values.get('Folder') === '+' || mode.startsWith('d')
         ? ('folder' as const)
         : /^[bcps]/.test(mode)
           ? ('other' as const)
@@ -164,6 +187,7 @@ export function parseListing(text: string): Listed[] {
         type,
         size: Number(values.get('Size') || 0),
         ...metadataIn(values),
+        ...ntfsOverrides(values),
         ...(Number.isNaN(time) ? {} : { time: Math.floor(time / 1000) }),
       },
     ];

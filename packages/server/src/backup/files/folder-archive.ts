@@ -56,7 +56,8 @@ export function addTextFile(archive: FolderArchive, path: string, text: string):
 
 /**
  * Adds the files that `extract` of file-system.ts has created at `source` to the archive, under the name
- * `path`. Symbolic links are not followed. Devices, FIFOs and sockets are only listed in `notExtractedFile`.
+ * `path`. Symbolic links are not followed. Placeholders are only listed in `notExtractedFile`. Returns the
+ * number of those that replace a file with data.
  */
 export async function addExtractedTree(
   archive: FolderArchive,
@@ -64,14 +65,18 @@ export async function addExtractedTree(
   path: string,
   signal: AbortSignal,
   metadataOf: MetadataLookup = () => undefined,
-): Promise<void> {
+): Promise<number> {
   const omitted: string[] = [];
+  let unreadable = 0;
   const add = async (relative: string): Promise<void> => {
     signal.throwIfAborted();
     const hostPath = encodeName(source + relative);
     const metadata = metadataOf(relative);
-    if (metadata?.isSpecial) return void omitted.push(`${path}${relative}\n`);
     const entry = await entryOf(hostPath, path + relative, metadata);
+    if (metadata?.isPlaceholder) {
+      if (entry.size > 0) unreadable++;
+      return void omitted.push(`${path}${relative}\n`);
+    }
     const ranges = entry.size > 0 ? [{ offset: 0, length: entry.size }] : [];
     await archive.add({ entry, ranges, data: () => createReadStream(hostPath, { signal }) });
     if (entry.type !== 'folder') return;
@@ -79,6 +84,7 @@ export async function addExtractedTree(
   };
   await add('');
   if (omitted.length > 0) await addTextFile(archive, `${path}/${notExtractedFile}`, omitted.join(''));
+  return unreadable;
 }
 
 async function entryOf(hostPath: Buffer, path: string, metadata?: FileMetadata): Promise<FileEntry> {

@@ -11,7 +11,7 @@ import { run } from '../../host/process/exec.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { extract, listFolder } from '../files/file-system.ts';
-import { addExtractedTree } from '../files/folder-archive.ts';
+import { addExtractedTree, notExtractedFile } from '../files/folder-archive.ts';
 import { noSuchFile } from '../files/image-program.ts';
 import { partsOf } from '../files/partitions.ts';
 import { hasPendingJournal } from '../files/pending-journal.ts';
@@ -66,8 +66,19 @@ export const vmFiles: FileBrowser = {
     await mkdir(folder, { mode: 0o700 });
     try {
       const { metadata, result } = await extractTo({ folder });
-      await addExtractedTree(target.archive, `${folder}/${path}`, basename(path), signal, metadata);
-      return result;
+      const count = await addExtractedTree(
+        target.archive,
+        `${folder}/${path}`,
+        basename(path),
+        signal,
+        metadata,
+      );
+      if (count === 0 || result.warning) return result;
+      return {
+        warning: msg(
+          'backup.filesNotExtracted',
+        )`${count} files cannot be read without the guest's system and are only listed in ${notExtractedFile}. Restore the disk to get them`,
+      };
     } finally {
       await run('rm', ['--recursive', '--force', folder]);
     }
