@@ -15,6 +15,7 @@ import { fileSystemOf } from '../volumes/file-system.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { initEmptyVolume } from '../volumes/volumes.ts';
 import { copyTree } from './copy-tree.ts';
+import { flushTree } from './rsync.ts';
 
 /** Copies an idle container volume, or one of its snapshots, into a new volume. */
 export async function fillVolume(
@@ -38,12 +39,14 @@ export async function fillVolume(
     const [source, copy] = [namespace.folder('source'), namespace.folder('copy')];
     const [from, into] = [await sourceMount(services, plan), await mountOf(plan.format, to, 'rw')];
     await withMount(namespace, from, source, () =>
-      withMount(namespace, into, copy, () =>
-        copyTree(
+      withMount(namespace, into, copy, async () => {
+        await copyTree(
           { namespace: namespace.pid, key: plan.key, source, copy },
           { ...options, mustWait: () => storage.mustWait(plan.storage) },
-        ),
-      ),
+        );
+        // Unmounting would not report a failed write.
+        await flushTree({ namespace: namespace.pid, folder: copy });
+      }),
     );
   } finally {
     namespace.close();

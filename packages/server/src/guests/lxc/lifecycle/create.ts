@@ -23,7 +23,7 @@ import { detectSystem } from '../setup/detect.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
-import { withMounted } from '../volumes/task-mount.ts';
+import { flushVolumes, withMounted } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { assertRootHasFiles, discardUnpackedRoot } from './host-root.ts';
@@ -131,7 +131,8 @@ async function populateVolumes(
       onProgress: (fraction) => context.progress?.(fraction, msg('lxc.extracting')`extracting`),
       log: (line) => context.log(line),
     });
-    if (restores) return;
+    // A restore may remove the replaced volumes next, so the files must be on disk.
+    if (restores) return flushVolumes(root);
     if (program) applyImageProgram(values, program);
     const found = detectSystem(new ContainerTree(root, ids));
     values.ostype ??= found.ostype;
