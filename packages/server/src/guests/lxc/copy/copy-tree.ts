@@ -8,12 +8,13 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { statfs } from 'node:fs/promises';
+import { lstat, readdir, statfs } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { type Readable, Transform, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../../host/files.ts';
 import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
 import { allAttributeOptions } from '../../../host/tar-attributes.ts';
 import type { FillOptions } from '../../core/copy/volume-copy.ts';
@@ -28,9 +29,10 @@ export interface TreeCopy {
   readonly copy: string;
 }
 
+// No `--one-file-system`: nothing is mounted below the source, and it would skip the subvolumes of btrfs.
 const createArgs = [
-  ...['--create', '--file=-', '--format=posix', '--numeric-owner', '--one-file-system', '--sparse'],
-  ...[...allAttributeOptions, '--warning=no-file-ignored', '--exclude=./lost+found', '--anchored'],
+  ...['--create', '--file=-', '--format=posix', '--numeric-owner', '--sparse'],
+  ...[...allAttributeOptions, '--warning=no-file-ignored', '--anchored'],
 ];
 const extractArgs = [
   ...['--extract', '--file=-', '--preserve-permissions', '--same-owner', '--numeric-owner'],
@@ -45,7 +47,8 @@ export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse
   const { namespace, source } = copy;
   options.signal.throwIfAborted();
   const { blocks, bfree, bsize } = await statfs(`/proc/${namespace}/root${source}`);
-  const reader = tar(copy.namespace, [...createArgs, '--directory', source, '.']);
+  const skipped = (await hasRecoveredFiles(namespace, source)) ? [] : ['--exclude=./lost+found'];
+  const reader = tar(copy.namespace, [...createArgs, ...skipped, '--directory', source, '.']);
   const writer = tar(copy.namespace, [...extractArgs, '--directory', copy.copy], 'pipe');
   if (options.mustWait) pauseProcessWhile(writer.child, options.mustWait);
   const kill = () => {
@@ -62,6 +65,17 @@ export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse
   } finally {
     options.signal.removeEventListener('abort', kill);
     kill();
+  }
+}
+
+/** Returns true if the `lost+found` of a volume has content. An empty one belongs to the file system and is not copied. */
+export async function hasRecoveredFiles(namespace: number, folder: string): Promise<boolean> {
+  const path = `/proc/${namespace}/root${folder}/lost+found`;
+  try {
+    return !(await lstat(path)).isDirectory() || (await readdir(path)).length > 0;
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return false;
+    throw error;
   }
 }
 

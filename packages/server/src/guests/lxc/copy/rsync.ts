@@ -9,8 +9,10 @@ import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { run } from '../../../host/process/exec.ts';
 import { type MustWait, pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
+import { rsyncAttributeOptions } from '../../../host/tar-attributes.ts';
+import { withAdminFilter } from '../template/admin-filter.ts';
 import { enterRoot } from '../template/root-sandbox.ts';
-import { assertCopySucceeded } from './copy-tree.ts';
+import { assertCopySucceeded, hasRecoveredFiles } from './copy-tree.ts';
 
 /** A directory in the mount namespace of a process. */
 export interface TreePlace {
@@ -49,9 +51,10 @@ export interface SyncOptions {
 const relay = `sh -c 'printf "%s\\n" "$@" "" >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh`;
 
 const rsyncSendArgs = [
-  ...['--archive', '--hard-links', '--acls', '--xattrs', '--sparse', '--numeric-ids', '--delete'],
+  ...['--archive', '--hard-links', '--sparse', '--numeric-ids', '--delete'],
+  ...rsyncAttributeOptions,
   // Compare times with nanosecond precision, because a file can change twice within a second.
-  ...['--modify-window=-1', '--exclude=/lost+found', '--info=progress2', `--rsh=${relay}`],
+  ...['--modify-window=-1', '--info=progress2', `--rsh=${relay}`],
 ];
 
 /** rsync exit codes for unreadable files (23) and vanished files (24). */
@@ -59,9 +62,27 @@ const partialTransferCodes = [23, 24];
 
 /** Syncs the tree to the other node. Rejects with 'no-space' if the target is full. */
 export async function sendTree(connection: Duplex, tree: SentTree, options: SyncOptions): Promise<void> {
+  // `pipeBothWays` handles a connection that fails before rsync has started.
+  connection.on('error', () => {});
+  const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
+  await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args: skipped }));
+}
+
+async function runSender(
+  connection: Duplex,
+  tree: SentTree,
+  options: SyncOptions,
+  { filter, args }: { readonly filter: number; readonly args: readonly string[] },
+): Promise<void> {
   const { signal, rateLimit, mustWait, onProgress } = options;
   const limit = rateLimit === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rateLimit / 1024))}`];
-  const child = rsync(tree, [...rsyncSendArgs, ...limit, '/rootfs/', `${tree.key}:/rootfs/`], 'ignore');
+  signal.throwIfAborted();
+  const child = rsync(
+    tree,
+    [...rsyncSendArgs, ...args, ...limit, '/rootfs/', `${tree.key}:/rootfs/`],
+    'ignore',
+    filter,
+  );
   if (mustWait) pauseProcessWhile(child, mustWait);
   child.stdout?.on('data', (data) => {
     const text = String(data);
@@ -89,13 +110,18 @@ export async function receiveTree(
 ): Promise<void> {
   const [key = '', program, ...args] = await readCommand(connection);
   if (program !== 'rsync' || args[0] !== '--server') throw new Error('unexpected command of the other node');
-  const child = rsync(placeOf(key), args, 'pipe');
-  const ended = waitForRsyncExit(child, signal);
-  if (child.stdin && child.stdout) {
-    pipeline(connection, child.stdin, { end: true }).catch(() => {});
-    child.stdout.pipe(connection);
-  }
-  await ended;
+  await withAdminFilter(async (filter) => {
+    signal.throwIfAborted();
+    // An older node sends neither `-XX` nor the filters that protect the attributes in which XFS stores ACLs.
+    const hasFilters = /^-\w*XX/.test(args[1] ?? '');
+    const child = rsync(placeOf(key), args, 'pipe', hasFilters ? filter : undefined);
+    const ended = waitForRsyncExit(child, signal);
+    if (child.stdin && child.stdout) {
+      pipeline(connection, child.stdin, { end: true }).catch(() => {});
+      child.stdout.pipe(connection);
+    }
+    await ended;
+  });
 }
 
 /** Reads lines up to the first empty line. The remaining data stays in the connection. */
@@ -121,10 +147,17 @@ function rsync(
   { namespace, folder }: TreePlace,
   args: readonly string[],
   stdin: 'ignore' | 'pipe',
+  filter: number | undefined,
 ): ChildProcess {
-  const enter = ['--target', String(namespace), '--mount', '--', ...enterRoot(folder)];
+  const enter = [
+    '--target',
+    String(namespace),
+    '--mount',
+    '--',
+    ...enterRoot(folder, filter === undefined ? undefined : 4),
+  ];
   return spawn('nsenter', [...enter, '/usr/bin/rsync', ...args], {
-    stdio: [stdin, 'pipe', 'pipe', ...(stdin === 'ignore' ? ['pipe' as const] : [])],
+    stdio: [stdin, 'pipe', 'pipe', stdin === 'ignore' ? 'pipe' : 'ignore', filter ?? 'ignore'],
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
   });
 }
@@ -137,10 +170,12 @@ function pipeBothWays(stream: Duplex, other: Duplex): void {
   // If the other node crashes, the connection closes without an EOF. Send rsync an EOF and keep draining its
   // output, because rsync does not notice the EOF while it is blocked on a write.
   stream.on('close', () => other.end());
-  other.on('close', () => {
+  const drain = () => {
     stream.end();
     stream.resume();
-  });
+  };
+  if (other.destroyed) drain();
+  else other.on('close', drain);
 }
 
 async function waitForRsyncExit(

@@ -49,12 +49,19 @@ const unpackingCapabilities = [
 
 const bubblewrap = '/usr/bin/bwrap';
 
+const adminArgs = (filter: number): string[] => ['--cap-add', 'CAP_SYS_ADMIN', '--seccomp', String(filter)];
+
 /**
- * Returns the command prefix that runs a program from /usr as root in the sandbox of a privileged container.
+ * Returns the command prefix that runs a program from /usr as root in the sandbox of a privileged container. The
+ * program has access to all extended attributes if the command gets `withAdminFilter` on the file descriptor `filter`.
  */
-export const enterRoot = (root: string): string[] => [
+export const enterRoot = (root: string, filter?: number): string[] => [
   ...[bubblewrap, '--dev-bind', '/dev/null', '/dev/null'],
-  ...[...bubblewrapArgs({ root, ids: [], folder: '/' }), '--'],
+  ...[
+    ...bubblewrapArgs({ root, ids: [], folder: '/' }),
+    ...(filter === undefined ? [] : adminArgs(filter)),
+    '--',
+  ],
 ];
 
 /**
@@ -91,7 +98,7 @@ export async function runInRoot(
       },
     );
   if (sandbox.ids.length === 0 && sandbox.allAttributes)
-    return withAdminFilter((filter) => start([], [filter], ['--cap-add', 'CAP_SYS_ADMIN', '--seccomp', '3']));
+    return withAdminFilter((filter) => start([], [filter], adminArgs(3)));
   if (sandbox.ids.length === 0) return start([], []);
   // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
   // container's mapped users cannot access the tree's host path.
