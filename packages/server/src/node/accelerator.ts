@@ -7,6 +7,7 @@ import { msg } from '@ryokan/api/text.ts';
 import {
   type AcceleratorResult,
   type AcceleratorSetting,
+  type LoadOptions,
   loadAccelerator,
   type TestOptions,
 } from '../host/hardware/accelerator.ts';
@@ -43,14 +44,15 @@ export class NodeAccelerator {
 
   /**
    * Runs the self-test unless a cached result is still valid. Never rejects. If the test fails, the node
-   * falls back to emulation. A test that timed out is repeated in the background.
+   * falls back to emulation. A test that timed out is repeated in the background. Until the last
+   * repetition, a node on which KVM has worked before keeps using it, because its host is probably just busy.
    */
   test(setting: AcceleratorSetting, force = false, delaysMs = retestDelaysMs): Promise<AcceleratorResult> {
     const tested = this.lastTest.then(async () => {
       clearTimeout(this.retest);
-      this.result = await this.find(setting, force);
-      this.onChange(this.result);
       const [delayMs, ...later] = delaysMs;
+      this.result = await this.find({ setting, force, keepEarlierPass: delayMs !== undefined });
+      this.onChange(this.result);
       if (this.result.isTentative && delayMs !== undefined)
         this.retest = setTimeout(() => void this.test(setting, true, later), delayMs).unref();
       return this.result;
@@ -65,10 +67,10 @@ export class NodeAccelerator {
     return this.test(setting, true);
   }
 
-  private async find(setting: AcceleratorSetting, force: boolean): Promise<AcceleratorResult> {
+  private async find(options: Omit<LoadOptions, 'stateFile'>): Promise<AcceleratorResult> {
     try {
       const stateFile = join(this.paths.run, 'accelerator.json');
-      return await loadAccelerator({ stateFile, setting, force, ...this.vmSettings() });
+      return await loadAccelerator({ stateFile, ...options, ...this.vmSettings() });
     } catch (error) {
       return {
         accelerator: 'tcg',

@@ -118,6 +118,16 @@ describe('loadAccelerator', () => {
     expect((await loadAccelerator(slow)).accelerator).toBe('kvm');
   });
 
+  it('keeps KVM after an earlier pass if every test guest times out, until the last repetition', async () => {
+    await loadAccelerator(options());
+    setCachedAccelerator('kvm');
+    const slow = slowAtFirst(6);
+    const kept = await loadAccelerator({ ...slow, keepEarlierPass: true });
+    expect(kept).toMatchObject({ accelerator: 'kvm', isTentative: true });
+    expect(readAccelerator(slow.stateFile, 'auto')).toBe('kvm');
+    expect((await loadAccelerator(slow)).accelerator).toBe('tcg');
+  }, 60_000);
+
   function setCachedAccelerator(accelerator: string): void {
     const cached = JSON.parse(readFileSync(options().stateFile, 'utf8'));
     writeFileSync(options().stateFile, JSON.stringify({ ...cached, accelerator }));

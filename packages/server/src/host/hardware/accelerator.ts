@@ -181,6 +181,8 @@ export interface LoadOptions extends TestOptions {
   readonly setting: AcceleratorSetting;
   /** Rerun the self-test even if the cached result is still valid. */
   readonly force?: boolean;
+  /** Keep KVM if the test times out but has passed before on this processor, in this boot or an earlier one. */
+  readonly keepEarlierPass?: boolean;
 }
 
 interface CachedResult extends AcceleratorResult {
@@ -208,6 +210,9 @@ export async function loadAccelerator(options: LoadOptions): Promise<Accelerator
   // and would stay emulated.
   for (let attempt = 1; result.isTentative && attempt < maxAttempts; attempt++)
     result = await testAccelerator(options);
+  const hasPassed = cached?.accelerator === 'kvm' && cached.key.split(keySeparator).includes(cpuModel());
+  if (result.isTentative && hasPassed && options.keepEarlierPass)
+    result = { ...result, accelerator: 'kvm', reason: cached.reason };
   await writeFileAtomic(options.stateFile, `${JSON.stringify({ ...result, key }, null, 2)}\n`);
   return result;
 }
@@ -241,17 +246,19 @@ function readCachedResult(stateFile: string): CachedResult | undefined {
   }
 }
 
+const keySeparator = ' | ';
+const cpuModel = (): string => parseCpuInfo(readFileSync('/proc/cpuinfo', 'utf8')).model;
+
 /**
  * Returns a cache key that covers everything the result depends on. A stat of the QEMU binary detects
  * upgrades more cheaply than querying its version.
  */
 function cacheKey(options: TestOptions): string {
-  const cpu = parseCpuInfo(readFileSync('/proc/cpuinfo', 'utf8')).model;
   const boot = readTextIfPresent('/proc/sys/kernel/random/boot_id')?.trim();
   const qemu = statText(findProgram(options.qemu ?? defaultQemu));
   const device = statText(options.kvmDevice ?? defaultKvmDevice);
   const { uid = 'self', gid = 'self' } = options;
-  return [boot, release(), cpu, qemu, device, uid, gid, options.cpu ?? 'max'].join(' | ');
+  return [boot, release(), cpuModel(), qemu, device, uid, gid, options.cpu ?? 'max'].join(keySeparator);
 }
 
 function statText(path: string | undefined): string {
