@@ -29,10 +29,15 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   const file = join(services.paths.run, 'boot-id');
   const boot = readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? '';
   if (readTextIfPresent(file) === boot) return;
-  writeFileSync(file, boot);
+  // The boot is recorded last, so that the next daemon starts the guests if this one exits while it waits.
+  if (await startMarkedGuests(services)) writeFileSync(file, boot);
+}
+
+/** Returns false if the daemon was stopped while it waited for quorum. */
+async function startMarkedGuests(services: DaemonServices): Promise<boolean> {
   const delay = Number(nodeOption(services.store, services.settings.node, 'startall-onboot-delay') ?? 0);
   await sleep(delay * 1000);
-  if (services.guests.size === 0) return;
+  if (services.guests.size === 0) return true;
   const start = async () => {
     // A shutdown may have begun during the delay or the wait for quorum.
     if (isShuttingDown(services.paths)) return;
@@ -42,5 +47,8 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   // started (see guests/core/start-without-quorum.ts).
   const hasQuorum = await services.quorum.waitForQuorum(bootQuorumTimeoutMs);
   await start();
-  if (!hasQuorum && (await services.quorum.waitForQuorum(Number.POSITIVE_INFINITY))) await start();
+  if (hasQuorum) return true;
+  if (!(await services.quorum.waitForQuorum(Number.POSITIVE_INFINITY))) return false;
+  await start();
+  return true;
 }
