@@ -8,6 +8,7 @@ test('the service unit quotes every word of the command', () => {
   expect(unit).toContain('ExecStart="/opt/my ryokan/ryokan" serve\n');
   expect(unit).toContain('RequiresMountsFor="/opt/my ryokan" ');
   expect(unit).not.toMatch(/@[A-Z]+@/);
+  expect(unit).toContain('\nUpholds=ryokan-guests.service\n');
   // Guests must outlive the service.
   expect(unit).toContain('KillMode=process');
 });
@@ -31,4 +32,13 @@ test('reads back the words of a command line', () => {
   const options = ['--data', '/srv/50%/a$b "c\\'];
   const unit = unitText('[Service]\nExecStart=@RYOKAN@ up @OPTIONS@\n', '/opt/my ryokan/ryokan', options);
   expect(execStartWords(unit)).toEqual(['/opt/my ryokan/ryokan', 'up', ...options]);
+});
+
+test.each(['ryokan', 'ryokan-guests'])('%s.service stops before storage, lxcfs and the network', (name) => {
+  const unit = readFileSync(new URL(`../../../packaging/${name}.service`, import.meta.url), 'utf8');
+  const after = [...unit.matchAll(/^After=(.*)$/gm)].flatMap(([, units = '']) => units.split(' '));
+  for (const service of ['blk-availability', 'lvm2-monitor', 'dm-event', 'open-iscsi', 'multipathd', 'lxcfs'])
+    expect(after).toContain(`${service}.service`);
+  for (const target of ['network', 'remote-fs', 'zfs', 'ceph-osd'])
+    expect(after).toContain(`${target}.target`);
 });
