@@ -18,7 +18,10 @@ const pinnedBuildsFolder = '/var/lib/ryokan-builds';
 /** A build that was pinned this recently is kept, because its daemon may not have started yet. */
 const graceMs = 3_600_000;
 
-/** Returns the folder from which to start the daemon. If no copy can be made, that is the installation itself. */
+/**
+ * Returns the folder from which to start the daemon. If no copy can be made, that is the installation itself.
+ * Call this before stopping the old daemon, because the first copy of a build waits for a busy file system.
+ */
 export async function pinInstalledBuild(): Promise<string> {
   const installation = dirname(installedPath('daemon.js'));
   try {

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessId } from '@ryokan/server/host/process/pidfile.ts';
 import { isAlive } from '@ryokan/server/host/process/procfs.ts';
+import { signalProcess } from '@ryokan/server/host/process/terminate.ts';
 import { note, Problem } from './terminal.ts';
 
 /** Time that the daemon gets to exit gracefully. */
@@ -9,10 +10,10 @@ const daemonTimeoutSeconds = 30;
 
 export async function stopDaemon(daemon: ProcessId): Promise<void> {
   const hasExited = () => !isAlive(daemon.pid, daemon.startTime);
-  process.kill(daemon.pid, 'SIGTERM');
+  signalProcess(daemon, 'SIGTERM');
   if (await pollUntil(hasExited, daemonTimeoutSeconds)) return;
   note(`the daemon did not end within ${daemonTimeoutSeconds} s; killing it (it loses no state by that)`);
-  process.kill(daemon.pid, 'SIGKILL');
+  signalProcess(daemon, 'SIGKILL');
   if (!(await pollUntil(hasExited, 5))) throw new Problem(`process ${daemon.pid} cannot be killed`);
 }
 

@@ -8,6 +8,7 @@ import { defaultDataDir } from './node-settings.ts';
 export const isSystemdRunning = (): boolean => existsSync('/run/systemd/system');
 
 export const unitFolder = '/etc/systemd/system';
+export const packageUnitFolder = '/usr/lib/systemd/system';
 export const nodeUnits = ['ryokan.service', 'ryokan-guests.service'] as const;
 
 /**
@@ -51,9 +52,9 @@ export const dataDropIn = (dataDir: string): string =>
   ].join('\n');
 
 /** Returns the data folder of the installed service, or undefined if no service is installed. */
-export function serviceDataDir(folder = unitFolder): string | undefined {
+export function serviceDataDir(folder = unitFolder, hasPackageUnit = isPackaged()): string | undefined {
   const unit = readTextIfPresent(join(folder, 'ryokan.service'));
-  if (unit === undefined && !isPackaged()) return undefined;
+  if (unit === undefined && !hasPackageUnit) return undefined;
   // Units of cf882228 pass the data folder as an option.
   const words = execStartWords(unit ?? '');
   if (words.includes('--data')) return words[words.indexOf('--data') + 1];

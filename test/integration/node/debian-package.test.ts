@@ -76,8 +76,17 @@ test('the service creates no new node while its data folder is missing, and star
   await system.shell('systemctl stop ryokan; mkdir /srv/late; mount --bind /srv/late /var/lib/ryokan');
   await expect(system.shell('systemctl start ryokan')).rejects.toThrow();
   expect(await system.shell('ls -A /srv/late')).toBe('');
+  await system.shell('ryokan down');
+  expect(await system.shell('systemctl is-active ryokan', { okCodes: [3] })).toMatch(/^(inactive|failed)$/);
+  await expect(system.shell('systemctl start ryokan')).rejects.toThrow();
   await system.shell('umount /var/lib/ryokan');
   const state = () => system.shell('systemctl is-active ryokan', { okCodes: [0, 3] });
+  await expect.poll(state, { timeout: 120_000, interval: 500 }).toBe('active');
+});
+
+test('the guests unit starts again after it was stopped', async () => {
+  await system.shell('systemctl stop ryokan-guests');
+  const state = () => system.shell('systemctl is-active ryokan-guests', { okCodes: [0, 3] });
   await expect.poll(state, { timeout: 120_000, interval: 500 }).toBe('active');
 });
 

@@ -1,7 +1,7 @@
 /** Implements `ryokan down`, which stops the node. Guests keep running unless --guests is given. */
 import { runningVmids } from '@ryokan/server/guests/running.ts';
+import { noteOtherServiceNode, stopNode } from '../node-service.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
-import { stopDaemon } from '../stop-daemon.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 import { shutDownAllGuests } from './shutdown-guests.ts';
 
@@ -22,6 +22,7 @@ export async function down(args: string[]): Promise<number> {
     throw new Problem(`--timeout takes seconds, not '${values.timeout}'`, 2);
   }
   const paths = pathsOf(values.data);
+  if (values.data === undefined) noteOtherServiceNode(paths);
   const running = runningVmids(paths);
   if (values.guests && running.length > 0) {
     if (!runningDaemon(paths)) {
@@ -33,11 +34,8 @@ export async function down(args: string[]): Promise<number> {
     const left = runningVmids(paths);
     if (left.length > 0) throw new Problem(`still running: ${left.join(' ')}; nothing else was stopped`);
   }
-  const daemon = runningDaemon(paths);
-  if (daemon) {
-    await stopDaemon(daemon);
-    printLine(`the node at ${paths.root} is down`);
-  } else printLine(`no node runs at ${paths.root}`);
+  if (await stopNode(paths)) printLine(`the node at ${paths.root} is down`);
+  else printLine(`no node runs at ${paths.root}`);
   const guests = runningVmids(paths);
   if (guests.length > 0) {
     const what = guests.length === 1 ? '1 guest goes' : `${guests.length} guests go`;

@@ -6,11 +6,13 @@ import { rm } from 'node:fs/promises';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import { handOverNatBridge } from '@ryokan/server/network/nat-bridge.ts';
+import { stopNode } from '../node-service.ts';
 import { firstStartMarker, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
-import { stopDaemon } from '../stop-daemon.ts';
+import { pinInstalledBuild } from '../pinned-build.ts';
 import { isSystemdRunning, nodeUnits, serviceDataDir, writeDataDropIns, writeUnit } from '../systemd.ts';
 import { Problem } from '../terminal.ts';
-import { checkUp, printLoginHelp, setUpNode, upOptions } from './up.ts';
+import { checkUp, ensureBridge, printLoginHelp, setUpNode, upOptions } from './up.ts';
 
 /** Throws if the service cannot be installed with these arguments. */
 export async function checkInstallService(args: readonly string[]) {
@@ -45,18 +47,27 @@ export async function checkServiceNode(args: readonly string[], currentDataDir: 
 
 export async function installService(args: string[]): Promise<number> {
   const plan = await checkInstallService(args);
-  const { paths, former } = plan;
+  const { options, paths, former } = plan;
   await setUpNode(plan);
   await rm(firstStartMarker, { force: true });
   if (!isPackaged()) for (const name of nodeUnits) await writeUnit(name);
   await writeDataDropIns(paths.root);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', ...nodeUnits]);
-  // The former node may run outside the service and hold the port.
-  const formerDaemon = former && runningDaemon(former);
-  if (formerDaemon) await stopDaemon(formerDaemon);
-  // Returns when the node is ready. The service replaces a node that `up` has started.
-  await run('systemctl', ['restart', 'ryokan.service']).catch(() => undefined);
+  await pinInstalledBuild();
+  try {
+    // A running daemon would repair its NAT bridge while the bridge is being changed.
+    if (former || options['with-nat-bridge']) await stopNode(paths);
+    if (former) {
+      // The former node may run outside the service and hold the port.
+      await stopNode(former);
+      await handOverNatBridge({ paths: former }, { paths });
+    }
+    if (options['with-nat-bridge']) await ensureBridge(paths);
+  } finally {
+    // Returns when the node is ready. The service replaces a node that `up` has started.
+    await run('systemctl', ['restart', 'ryokan.service']).catch(() => undefined);
+  }
   const daemon = runningDaemon(paths);
   const ready = daemon && readReady(paths, daemon.pid);
   const { code } = await run('systemctl', ['is-active', '--quiet', 'ryokan.service'], { okCodes: [0, 3] });

@@ -9,6 +9,7 @@ import {
   timeText,
 } from '@ryokan/server/config-store/backup-files.ts';
 import { clusterFiles } from '@ryokan/server/host/paths.ts';
+import { serviceOf, startCommand } from '../node-service.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 
@@ -33,6 +34,8 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   const [named] = positionals;
   const chosen = named === undefined ? backups[0]?.path : resolve(named);
   if (chosen === undefined) throw new Problem(`there are no backups in ${paths.configBackups}`);
+  // A service that keeps failing would start the node before the restore is complete.
+  await serviceOf(paths)?.stop();
   const replaced = await restoreConfig(paths, chosen);
   printLine(`restored ${paths.configDb} from ${chosen}`);
   if (replaced) printLine(`the file that was there is now ${replaced}`);
@@ -51,7 +54,7 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
       'Changes since that backup are gone: guests made later have their disks, but no configuration.',
     );
   }
-  printLine(`Start the node with 'ryokan up --data ${paths.root}'.`);
+  printLine(`Start the node with '${startCommand(paths)}'.`);
   return 0;
 }
 

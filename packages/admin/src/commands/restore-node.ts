@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { restoreNodeCopy } from '@ryokan/server/backup/node-config/restore-copy.ts';
+import { serviceOf, startCommand } from '../node-service.ts';
 import { pathsOf } from '../node-settings.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 
@@ -14,7 +15,8 @@ export async function restoreNode(args: string[]): Promise<number> {
   const [copy] = positionals;
   if (copy === undefined || positionals.length > 1)
     throw new Problem('name one file, such as /mnt/backup/dump/ryokan-node-pve1.sealed', 2);
-  const { root } = pathsOf(values.data);
+  const paths = pathsOf(values.data);
+  const { root } = paths;
   if (entriesIn(root).length > 0)
     throw new Problem(`${root} is not empty. Choose another folder with --data, or move it away first`);
   note('enter the recovery key:');
@@ -22,10 +24,12 @@ export async function restoreNode(args: string[]): Promise<number> {
   const input = createInterface({ input: process.stdin });
   const { value: key = '' } = await input[Symbol.asyncIterator]().next();
   input.close();
+  // The service retries while the folder is empty, and would start the node before the restore is complete.
+  await serviceOf(paths)?.stop();
   await restoreNodeCopy(resolve(copy), String(key), root);
   printLine(`restored the node's configuration and keys to ${root}`);
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
-  printLine(`Start the node with 'ryokan up --data ${root}', then restore the guests from their backups.`);
+  printLine(`Start the node with '${startCommand(paths)}', then restore the guests from their backups.`);
   return 0;
 }
 

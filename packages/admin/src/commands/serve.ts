@@ -15,12 +15,15 @@ export async function serve(args: string[]): Promise<number> {
       `${paths.root} contains no node; is its file system mounted? To create a new, empty node there, run 'ryokan install-service --data ${paths.root}'`,
     );
   }
+  // A running daemon is stopped only when its successor is ready to start.
+  const plan = await checkUp(['--data', paths.root], [paths]);
+  const build = await pinInstalledBuild();
   const daemon = runningDaemon(paths);
   if (daemon) {
     note(`replacing the daemon that runs outside the service (pid ${daemon.pid}); guests keep running`);
     await stopDaemon(daemon);
   }
-  const code = await startNode(await checkUp(['--data', paths.root]), pinInstalledBuild);
+  const code = await startNode(plan, async () => build);
   if (isFirstStart) await rm(firstStartMarker);
   return code;
 }

@@ -8,6 +8,7 @@ import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/runnin
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import { noteOtherServiceNode } from '../node-service.ts';
 import { pathsOf, readReady, runningDaemon } from '../node-settings.ts';
 import { pollUntil, stopDaemon } from '../stop-daemon.ts';
 import { note, Problem, parseOptions } from '../terminal.ts';
@@ -20,6 +21,8 @@ const guardTimeoutMs = 60_000;
 const daemonTimeoutSeconds = 60;
 /** The time that guests get without the daemon, which knows their own timeouts. It is the default of those. */
 const directTimeoutSeconds = 180;
+/** Stops the removal of the package; see packaging/debian/ryokan.prerm. */
+const guestsLeftExitCode = 4;
 
 interface Shutdown {
   readonly kind: 'reboot' | 'poweroff';
@@ -34,11 +37,14 @@ export const client = (paths: DataPaths, words: readonly string[], timeout?: num
 const report = (error: unknown) => note(messageOf(error));
 
 export async function shutdownGuests(args: string[]): Promise<number> {
-  const paths = pathsOf(parseOptions(args, { data: { type: 'string' } }).values.data);
+  const { data } = parseOptions(args, { data: { type: 'string' } }).values;
+  const paths = pathsOf(data);
+  if (data === undefined) noteOtherServiceNode(paths);
   if (runningDaemon(paths) || runningVmids(paths).length > 0)
     await shutDownAllGuests(paths, { kind: await detectShutdownKind() });
   const left = runningVmids(paths);
-  if (left.length > 0) throw new Problem(`these guests did not shut down: ${left.join(' ')}`);
+  if (left.length > 0)
+    throw new Problem(`these guests did not shut down: ${left.join(' ')}`, guestsLeftExitCode);
   // A working daemon has stopped the guard by now. Otherwise its watchdog would reset the machine while it powers off.
   if (!(await endGuard(paths, 'fenced')))
     throw new Problem(

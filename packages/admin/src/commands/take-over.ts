@@ -9,16 +9,24 @@ import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
 import { unlinkCommands } from '../command-links.ts';
 import { pathsOf } from '../node-settings.ts';
-import { execStartWords, nodeUnits, unitFolder, writeDataDropIns } from '../systemd.ts';
+import { pinInstalledBuild } from '../pinned-build.ts';
+import {
+  execStartWords,
+  isSystemdRunning,
+  nodeUnits,
+  packageUnitFolder,
+  unitFolder,
+  writeDataDropIns,
+} from '../systemd.ts';
 import { note, Problem, parseOptions } from '../terminal.ts';
-
-const packageUnitFolder = '/usr/lib/systemd/system';
 
 export async function takeOver(args: string[]): Promise<number> {
   parseOptions(args, {});
   if (!isPackaged()) throw new Problem("only the Debian package runs 'take-over'");
   unlinkCommands();
   await replaceCheckoutUnits(unitFolder);
+  // The package restarts the service next.
+  if (isSystemdRunning()) await pinInstalledBuild();
   return 0;
 }
 

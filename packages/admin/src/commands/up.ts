@@ -4,7 +4,7 @@
  */
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { assertConfigDbIntact } from '@ryokan/server/config-store/backup-files.ts';
 import { makeDataFolders, removeFolders } from '@ryokan/server/host/data-folder.ts';
@@ -14,9 +14,10 @@ import { ownsMachine } from '@ryokan/server/host/node-settings.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
-import { createNatBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
+import { createNatBridge, natBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { linkCommands } from '../command-links.ts';
 import { startDetached } from '../detached.ts';
+import { serviceOf } from '../node-service.ts';
 import {
   daemonPidFile,
   decideSettings,
@@ -68,7 +69,7 @@ export async function checkUp(args: readonly string[], replaced: readonly DataPa
   const { 'config-folder': configFolder, watchdog } = options;
   const settings = {
     ...decideSettings(options, storedSettings(paths)),
-    ...(configFolder === undefined ? {} : { configFolder }),
+    ...(configFolder === undefined ? {} : { configFolder: configFolder && resolve(configFolder) }),
     ...(watchdog === undefined ? {} : { watchdog }),
   };
   assertConfigDbIntact(paths);
@@ -85,6 +86,7 @@ type Plan = Awaited<ReturnType<typeof checkUp>>;
 
 export async function up(args: string[]): Promise<number> {
   const plan = await checkUp(args);
+  await serviceOf(plan.paths)?.ensureGuestsUnit();
   // Tests and labs start many nodes, and must not write outside their data folders.
   const inPlace = async () => dirname(installedPath('daemon.js'));
   return startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
@@ -96,21 +98,21 @@ export async function startNode(plan: Plan, buildFolder: () => Promise<string>):
   await claim(plan.paths, undos);
   return withRollback(undos, async () => {
     await setUp(plan, undos);
+    if (plan.options['with-nat-bridge']) await ensureBridge(plan.paths, undos);
     const program = join(await buildFolder(), 'daemon.js');
     return (await start(program, plan.paths, plan.options.detach === true)) ? 0 : 1;
   });
 }
 
-/** Sets up the node without starting it. A running node uses the new settings from its next start. */
+/** Sets up the node, except for its bridge. A running node uses the new settings from its next start. */
 export function setUpNode(plan: Plan): Promise<void> {
   const undos: Undos = [];
   return withRollback(undos, () => setUp(plan, undos));
 }
 
-async function setUp({ options, paths, settings, spaceWarning }: Plan, undos: Undos): Promise<void> {
+async function setUp({ paths, settings, spaceWarning }: Plan, undos: Undos): Promise<void> {
   if (spaceWarning) note(`warning: ${spaceWarning}`);
   await prepare(paths, settings, undos);
-  if (options['with-nat-bridge']) await ensureBridge(paths, undos);
   linkCommands(paths);
 }
 
@@ -157,10 +159,13 @@ async function prepare(paths: DataPaths, settings: NodeSettings, undos: Undos): 
   );
 }
 
-async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
+/** Creates or repairs the NAT bridge. The daemon must be stopped, because it repairs the bridge too. */
+export async function ensureBridge(paths: DataPaths, undos: Undos = []): Promise<void> {
+  const stored = natBridge({ paths });
   try {
-    const { bridge, created, warnings } = await createNatBridge({ paths }, { name: bridgeName });
-    if (created) undos.push(() => removeNatBridge({ paths }));
+    const { bridge, warnings } = await createNatBridge({ paths }, { name: stored?.name ?? bridgeName });
+    // A bridge that was only restored, as after a reboot, must survive a failed start.
+    if (!stored) undos.push(() => removeNatBridge({ paths }));
     note(`NAT bridge ${bridge.name}: guests get addresses of ${bridge.address}/${bridge.prefix} by DHCP`);
     for (const warning of warnings) note(`warning: ${warning}`);
   } catch (error) {

@@ -185,6 +185,24 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
   report?.log(msg('network.natBridgeRemoved')`removed NAT bridge ${stored.name}`);
 }
 
+/**
+ * Passes the NAT bridge of `former` to the node that replaces it on this machine. Otherwise `next` would use
+ * an interface that nothing recreates after a reboot. Both daemons must be stopped. `former` keeps its config.
+ */
+export async function handOverNatBridge(former: NatHost, next: NatHost): Promise<void> {
+  const [old, own] = [natBridge(former), natBridge(next)];
+  if (!old || (own && own.name !== old.name)) return;
+  await stopDhcp(serverOf(former, old));
+  if (!own) {
+    const leases = readTextIfPresent(serverOf(former, old).leaseFile);
+    if (leases) await writeFileAtomic(serverOf(next, old).leaseFile, leases, { mode: 0o644 });
+    await store(next, old);
+  } else if ((own.address !== old.address || own.prefix !== old.prefix) && interfaceExists(own.name)) {
+    await run('ip', ['-4', 'address', 'flush', 'dev', own.name]);
+    await run('ip', ['address', 'add', `${own.address}/${own.prefix}`, 'brd', '+', 'dev', own.name]);
+  }
+}
+
 /** Registers the undo action that removes a half-created bridge after its worker has died. */
 export function networkUndos(undos: UndoTable, host: NatHost & { readonly locks: Locks }): void {
   undos.onLocal(natUndo, () => withNatLock(host, () => removeNatBridge(host)));
