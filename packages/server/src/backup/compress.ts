@@ -88,10 +88,14 @@ export class CompressedFile {
     });
   }
 
-  /** Waits until all data is written and returns the file size. */
+  /** Waits until all data is on disk and returns the file size. */
   async finish(): Promise<number> {
     this.program?.stdin?.end();
     if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.stderr);
+    // This must be the writable handle, because the SMB client ignores fsync on a read-only one.
+    await this.file.sync().catch((error: unknown) => {
+      throw this.failure(messageOf(error), error);
+    });
     return (await this.file.stat()).size;
   }
 

@@ -5,15 +5,16 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Stats } from 'node:fs';
-import { chown, mkdir, open, readdir, readFile, rename, stat, utimes, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readdir, readFile, rename, stat, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
-import { beginWriteBack } from '../../host/native/write-back.ts';
 import { run } from '../../host/process/exec.ts';
 import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
+import { canOpen, isLocalFileSystem, readWhole, syncChunkFile, syncFile, writeNew } from './chunk-files.ts';
 import { isStamped, stamp } from './chunk-stamp.ts';
 import { corruptChunk, damagedFolder, ignoreMissing, missingChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
@@ -34,6 +35,7 @@ export class ChunkStore {
   readonly trash: string;
   /** File size of each chunk that is known to be intact but has not been synced, by digest. */
   private unsynced = new Map<string, number>();
+  private local: Promise<boolean> | undefined;
 
   /**
    * `root` is the datastore directory. If `key` is given, new chunks are encrypted with it. Chunks encrypted
@@ -45,6 +47,12 @@ export class ChunkStore {
   ) {
     this.chunks = join(root, '.chunks');
     this.trash = join(root, '.trash');
+  }
+
+  /** Returns false on a network or unknown file system, where each chunk is synced as soon as it is added. */
+  isLocal(): Promise<boolean> {
+    this.local ??= isLocalFileSystem(this.chunks).catch(() => isLocalFileSystem(this.root));
+    return this.local;
   }
 
   path(digest: string): string {
@@ -61,6 +69,7 @@ export class ChunkStore {
     if (!file || isStamped(file)) return file !== undefined;
     try {
       await withPooledBuffer((memory) => this.read(digest, memory));
+      if (!(await this.isLocal()) && !(await syncChunkFile(this.path(digest)))) return false;
     } catch {
       // The caller has the content, so even a chunk that is merely unreadable is best written again.
       return false;
@@ -81,10 +90,14 @@ export class ChunkStore {
    */
   private async retain(digest: string): Promise<Stats | undefined> {
     const path = this.path(digest);
-    const find = () => stat(path).catch(ignoreMissing);
-    const file = (await find()) ?? ((await this.recover(digest)) ? await find() : undefined);
-    if (file) await utimes(path, new Date(), file.mtime).catch(ignoreMissing);
-    return file;
+    const touch = async () => {
+      const file = await stat(path);
+      // On a network file system, `stat` may answer from the cache for a chunk that another node has deleted.
+      await utimes(path, new Date(), file.mtime);
+      return file;
+    };
+    const find = () => touch().catch(ignoreMissing);
+    return (await find()) ?? ((await this.recover(digest)) ? await find() : undefined);
   }
 
   /** Stores a new chunk and returns its size on disk. */
@@ -97,7 +110,8 @@ export class ChunkStore {
     const staged = `${path}.tmp_${randomBytes(3).toString('hex')}`;
     // Finished backups may rely on an existing file, so its replacement must be durable before the rename.
     const isReplacement = (await stat(path).catch(ignoreMissing)) !== undefined;
-    const write = () => writeNew(staged, parts, isReplacement);
+    const mustSync = isReplacement || !(await this.isLocal());
+    const write = () => writeNew(staged, parts, mustSync);
     await write().catch(async (error: unknown) => {
       if (errorCode(error) !== 'ENOENT') throw error;
       await mkdir(dirname(path), { recursive: true, mode: 0o750 });
@@ -116,9 +130,10 @@ export class ChunkStore {
     this.unsynced = new Map();
     if (chunks.length === 0) return;
     const paths = chunks.map(([digest]) => this.path(digest));
+    if (!(await this.isLocal())) await this.syncEach(paths, true);
     // Syncing the file system also waits for unrelated writes by other programs.
-    if (paths.length > maxIndividualSyncs || !(await this.syncEach(paths)))
-      await run('sync', ['--file-system', this.root]);
+    else if (paths.length > maxIndividualSyncs || !(await this.syncEach(paths)))
+      await run('sync', ['--file-system', this.chunks]);
     this.trashDirs = undefined;
     await mapConcurrent(chunks.length, syncConcurrency, async (number) => {
       const [digest, size] = chunks[number] as [string, number];
@@ -137,11 +152,14 @@ export class ChunkStore {
   }
 
   /** Syncs files and their directories. Returns false if garbage collection has moved a file to the trash. */
-  private async syncEach(files: readonly string[]): Promise<boolean> {
-    const paths = [...files, ...new Set(files.map((file) => dirname(file))), this.chunks];
+  private async syncEach(files: readonly string[], onlyFolders = false): Promise<boolean> {
+    const folders = new Set([...files.map((file) => dirname(file)), this.chunks]);
+    const paths = [...(onlyFolders ? [] : files), ...folders];
     let isComplete = true;
     await mapConcurrent(paths.length, syncConcurrency, async (number) => {
-      if (isComplete && !(await syncFile(paths[number] as string))) isComplete = false;
+      const path = paths[number] as string;
+      if (isComplete && !(await (folders.has(path) ? syncFile(path) : syncChunkFile(path))))
+        isComplete = false;
     });
     return isComplete;
   }
@@ -163,6 +181,25 @@ export class ChunkStore {
 
   async hasChunk(digest: string): Promise<boolean> {
     return (await this.retain(digest)) !== undefined;
+  }
+
+  /** Rejects if one of the chunks is neither in the store nor in the trash. */
+  async assertPresent(digests: readonly string[]): Promise<void> {
+    this.trashDirs = undefined;
+    await mapConcurrent(digests.length, syncConcurrency, async (number) => {
+      const digest = digests[number] as string;
+      // Unlike `stat`, opening a file always asks the server.
+      const isPresent = () => canOpen(this.path(digest));
+      if (await isPresent()) return;
+      await this.recover(digest);
+      if (await isPresent()) return;
+      throw new RyokanError(
+        'failed',
+        msg(
+          'backup.chunkVanished',
+        )`The chunk '${digest}' disappeared from the storage while this backup was using it. Run the backup again`,
+      );
+    });
   }
 
   /**
@@ -219,40 +256,6 @@ export class ChunkStore {
     }
     return false;
   }
-}
-
-/** Writes a new file with a single call. `writeFile` would need eight calls for 4 MiB. */
-async function writeNew(path: string, parts: readonly Buffer[], mustSync: boolean): Promise<void> {
-  const file = await open(path, 'wx', 0o644);
-  try {
-    const size = parts.reduce((sum, part) => sum + part.length, 0);
-    const { bytesWritten } = await file.writev(parts);
-    // A nearly full disk causes a short write. Writing the remainder surfaces the error.
-    if (bytesWritten < size) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten));
-    await (mustSync ? file.sync() : beginWriteBack(file));
-  } finally {
-    await file.close();
-  }
-}
-
-/** Reads a whole file with a single call. */
-async function readWhole(path: string, memory?: Buffer): Promise<Buffer> {
-  const file = await open(path, 'r');
-  try {
-    const { size } = await file.stat();
-    const data = memory && memory.length >= size ? memory.subarray(0, size) : Buffer.allocUnsafeSlow(size);
-    const { bytesRead } = await file.read(data, 0, size, 0);
-    return bytesRead === size ? data : await file.readFile();
-  } finally {
-    await file.close();
-  }
-}
-
-/** Syncs a file or directory to disk. Returns false if it does not exist. */
-async function syncFile(path: string): Promise<boolean> {
-  const file = await open(path, 'r').catch(ignoreMissing);
-  await file?.sync().finally(() => file.close());
-  return file !== undefined;
 }
 
 /** Decodes a chunk with the key of its backup. Rejects if the content does not match the digest. */

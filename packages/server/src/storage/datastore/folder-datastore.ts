@@ -176,7 +176,7 @@ export class NewFolderBackup implements NewBackup {
    * the guest, which checks or replaces that chunk.
    */
   private async retainChunks(index: Buffer): Promise<boolean> {
-    const digests = [...new Set(Array.from(digestsIn(index), (digest) => digest.toString('hex')))];
+    const digests = uniqueDigests(index);
     let isIntact = true;
     await mapConcurrent(digests.length, statConcurrency, async (number) => {
       if (isIntact && !(await this.store.reuseIfStamped(digests[number] as string))) isIntact = false;
@@ -203,6 +203,9 @@ export class NewFolderBackup implements NewBackup {
     await addMasterBlob(this, this.store.key);
     await this.store.flush();
     await assertNoChunkLost(this.store, this.indexes);
+    // This node's cache may have shown a chunk that the garbage collection of another node had already taken.
+    if (!(await this.store.isLocal()))
+      for (const index of this.indexes) await this.store.assertPresent(uniqueDigests(index));
     // The directories above the backup may be new as well.
     const group = dirname(this.folder);
     for (const folder of [group, dirname(group), this.store.root]) await syncFolder(folder);
@@ -229,6 +232,10 @@ export class NewFolderBackup implements NewBackup {
     this.files.push(entryOf(filename, size, csum, this.store.key));
   }
 }
+
+const uniqueDigests = (index: Buffer): string[] => [
+  ...new Set(Array.from(digestsIn(index), (digest) => digest.toString('hex'))),
+];
 
 class FolderBackup implements StoredBackup {
   constructor(

@@ -223,7 +223,7 @@ export async function dropUnfinished(root: string, name: string): Promise<void> 
 
 export async function protectSnapshot(root: string, name: string, isProtected: boolean): Promise<void> {
   const path = join(root, name, protectedFile);
-  if (isProtected) await writeFile(path, '');
+  if (isProtected) await writeFileAtomic(path, '');
   else await rm(path, { force: true });
 }
 
