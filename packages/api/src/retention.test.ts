@@ -128,3 +128,26 @@ it('simulates which backups remain after more than a year of daily backups', () 
   expect(times.length).toBe(20);
   expect(simulateRetention({}, 24, 10, now).length).toBe(11);
 });
+
+describe('markBackups with damaged backups', () => {
+  const marksOf = (newestFirst: readonly boolean[], retention: Retention) =>
+    markBackups(
+      newestFirst.map((damaged, age) => ({
+        volid: `${age}`,
+        type: 'qemu',
+        vmid: 100,
+        ctime: 1000 - age,
+        damaged,
+      })),
+      retention,
+    );
+
+  it('keeps all backups while the newest one is damaged', () => {
+    expect(marksOf([true, false, false], { 'keep-last': 1 })).toEqual(['keep', 'keep', 'keep']);
+  });
+
+  it('does not count a damaged backup, and lets it expire like an intact one', () => {
+    const marks = marksOf([false, true, false, true, false], { 'keep-last': 2 });
+    expect(marks).toEqual(['keep', 'keep', 'keep', 'remove', 'remove']);
+  });
+});

@@ -29,6 +29,8 @@ export interface RetentionCandidate {
   readonly protected?: boolean | undefined;
   /** Users rename an archive in order to keep it, so it is neither removed nor counted. */
   readonly renamed?: boolean | undefined;
+  /** A backup that is known to be damaged never takes the place of another one. */
+  readonly damaged?: boolean | undefined;
 }
 
 type Rule = readonly [key: Exclude<keyof Retention, 'keep-all'>, period: (time: Date) => string];
@@ -77,9 +79,28 @@ export function markBackups(backups: readonly RetentionCandidate[], retention: R
   }
   for (const group of groups.values()) {
     if (keepsAll(retention)) for (const backup of group) marks.set(backup, 'keep');
-    else markGroup(group, retention, marks);
+    else markGuest(group, retention, marks);
   }
   return backups.map((backup) => marks.get(backup) ?? 'remove');
+}
+
+/**
+ * Applies the rules to the intact backups alone. A damaged backup expires as if it were intact, because some of its
+ * files may still be of use. While the newest backup is damaged, all are kept: the older ones may share the damage.
+ */
+function markGuest(
+  group: readonly RetentionCandidate[],
+  retention: Retention,
+  marks: Map<RetentionCandidate, Mark>,
+): void {
+  const intact = group.filter(({ damaged }) => !damaged);
+  markGroup(intact, retention, marks);
+  if (intact.length === group.length) return;
+  const withDamaged = new Map<RetentionCandidate, Mark>();
+  markGroup(group, retention, withDamaged);
+  const isNewestDamaged = group.reduce((a, b) => (b.ctime > a.ctime ? b : a)).damaged;
+  for (const backup of group)
+    if (isNewestDamaged || (backup.damaged && withDamaged.get(backup) === 'keep')) marks.set(backup, 'keep');
 }
 
 function markGroup(

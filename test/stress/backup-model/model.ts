@@ -69,6 +69,8 @@ export class Model {
   /** Volumes that are no longer attached, but that no step has asked to delete. By volume ID. */
   readonly detached = new Map<string, { readonly type: GuestType; readonly content: Content }>();
   readonly backups = new Map<string, Backup>();
+  /** Volume IDs of the backups whose verification has ever failed. Retention and copies do not count them. */
+  readonly failedVerifications = new Set<string>();
   /** Every encryption key that was ever offered to the node, including refused ones. */
   readonly keys: Buffer[] = [];
   readonly currentKeys = new Map<BackupStorage, Buffer>();

@@ -49,13 +49,19 @@ export class BackupChecker {
     if (hasSucceeded) problems.push(...(change?.missing?.(created) ?? []));
 
     const expired = (change?.retention?.(created) ?? []).flatMap((rule) => model.expiredBy(rule));
+    const damaged = [...model.backups.values()].filter(({ volid }) => model.failedVerifications.has(volid));
     for (const backup of [...model.backups.values()]) {
       const { volid } = backup;
       const isDue = expired.includes(volid) || change?.removes === volid;
       if (stored.some((candidate) => candidate.volid === volid)) {
         problems.push(...this.checkContents(backup, created.includes(backup)));
         // A fault may leave it unknown whose backup this is, in which case it has to stay.
-        if (isDue && hasSucceeded && !hadFault) problems.push(`the backup ${volid} was not removed`);
+        // Retention also keeps more while the guest has a damaged backup.
+        const mayStay =
+          hadFault ||
+          (change?.removes !== volid &&
+            damaged.some(({ vmid, storage }) => vmid === backup.vmid && storage === backup.storage));
+        if (isDue && hasSucceeded && !mayStay) problems.push(`the backup ${volid} was not removed`);
       } else if (isDue) model.backups.delete(volid);
       else problems.push(`the backup ${volid} is lost`);
     }

@@ -54,7 +54,14 @@ function copyChange(
   ];
   return {
     creates(storage, name) {
-      const source = model.backups.get(backupVolid(from, name));
+      // The replacement of a damaged copy is one second later.
+      const earlier = name.replace(/[^/]+Z$/, (time) =>
+        new Date(Date.parse(time) - 1000).toISOString().replace('.000', ''),
+      );
+      const replaces = model.failedVerifications.has(backupVolid(to, earlier));
+      const source =
+        model.backups.get(backupVolid(from, name)) ??
+        (replaces ? model.backups.get(backupVolid(from, earlier)) : undefined);
       return storage === to && source && isSelected(source) ? source : undefined;
     },
     missing: () =>
@@ -167,6 +174,7 @@ export const repairChunk: Step = async (simulation) => {
       if (verifies) {
         const { status } = await environment.client.run('POST', 'vzdump/verify', { volume: backup.volid });
         if (!status.includes('is damaged')) throw new Error(`the verification ended with: ${status}`);
+        model.failedVerifications.add(backup.volid);
       }
       return next.run();
     },

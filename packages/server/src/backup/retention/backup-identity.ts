@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
 import type { StorageManager } from '../../storage/manager.ts';
-import { noConfig, withBackup } from '../restore/source.ts';
+import { type BackupSource, noConfig, withBackup } from '../restore/source.ts';
 import { strategyFor } from '../strategies.ts';
 
 /**
@@ -15,13 +15,19 @@ export function readBackupIdentity(
   volid: string,
   signal: AbortSignal,
 ): Promise<GuestIdentity | undefined> {
-  return withBackup(storages, volid, async (source) => {
-    if (typeof source === 'string' && !(await hasArchiveSignature(source))) return undefined;
-    const { restorer } = strategyFor(source);
-    const text = await restorer.readConfig(source, signal);
-    if (text === undefined) throw noConfig();
-    return identityOf(restorer.parseConfig(text));
-  });
+  return withBackup(storages, volid, (source) => identityIn(source, signal));
+}
+
+/** Like `readBackupIdentity`, for a backup that is already open. */
+export async function identityIn(
+  source: BackupSource,
+  signal: AbortSignal,
+): Promise<GuestIdentity | undefined> {
+  if (typeof source === 'string' && !(await hasArchiveSignature(source))) return undefined;
+  const { restorer } = strategyFor(source);
+  const text = await restorer.readConfig(source, signal);
+  if (text === undefined) throw noConfig();
+  return identityOf(restorer.parseConfig(text));
 }
 
 async function hasArchiveSignature(path: string): Promise<boolean> {

@@ -6,11 +6,12 @@ import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/sche
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
+import { unlessDamaged } from '../../storage/datastore/damage.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
-import { guestTypeOf } from '../restore/source.ts';
-import { ownerKey, readBackupIdentity } from './backup-identity.ts';
+import { guestTypeOf, withBackup } from '../restore/source.ts';
+import { identityIn, ownerKey } from './backup-identity.ts';
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
@@ -89,11 +90,17 @@ async function markPerGuest(
 ): Promise<MarkedBackup[]> {
   const identities = new Map<string, GuestIdentity | undefined>();
   const problems = new Map<string, AnyText>();
+  const incomplete = new Set<string>();
   const toRead = backups.filter(({ volid, mark }) => mark !== 'protected' || volid === sameGuestAs);
   await mapConcurrent(toRead.length, maxConcurrentReads, async (index) => {
     const volid = toRead[index]?.volid ?? '';
     try {
-      identities.set(volid, await readBackupIdentity(storages, volid, signal));
+      await withBackup(storages, volid, async (source) => {
+        // The verification of one backup also proves the damage of all that share its chunks.
+        if (typeof source !== 'string' && source.hasLostChunk)
+          if ((await source.hasLostChunk().catch(unlessDamaged)) !== false) incomplete.add(volid);
+        identities.set(volid, await identityIn(source, signal));
+      });
     } catch (error) {
       signal.throwIfAborted();
       problems.set(volid, textOf(error));
@@ -110,7 +117,8 @@ async function markPerGuest(
   const covered = backups.flatMap((backup) => {
     const identity = identities.get(backup.volid);
     if (!identities.has(backup.volid) || !isCovered(identity)) return [];
-    return [{ ...backup, owner: identity && ownerKey(identity, known) }];
+    const damaged = backup.damaged || incomplete.has(backup.volid);
+    return [{ ...backup, damaged, owner: identity && ownerKey(identity, known) }];
   });
   const marks = markBackups(covered, retention);
   const expired = new Set(covered.filter((_, index) => marks[index] === 'remove').map(({ volid }) => volid));
@@ -171,5 +179,13 @@ function backupOf({ volid, vmid, ctime = 0, immutableUntil = 0, ...volume }: Vol
   const type = isDeduplicated(name) ? guestTypeOf(name) : named;
   return vmid === undefined || type === undefined
     ? { volid, ctime, protected: isProtected }
-    : { volid, type, vmid, ctime, protected: isProtected, renamed: isRenamedBackup(name) };
+    : {
+        volid,
+        type,
+        vmid,
+        ctime,
+        protected: isProtected,
+        renamed: isRenamedBackup(name),
+        damaged: volume.verified === 'failed',
+      };
 }

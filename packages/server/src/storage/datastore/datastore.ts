@@ -123,6 +123,8 @@ export interface StoredBackup {
    * again. Storage driver packages depend on this name.
    */
   condemn?(digest: string): Promise<void>;
+  /** Returns true if the backup needs a chunk that was condemned for any backup and has not been stored again. */
+  hasLostChunk?(): Promise<boolean>;
   /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;

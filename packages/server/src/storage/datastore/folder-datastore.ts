@@ -30,7 +30,7 @@ import {
   readBlob,
   requireValidIndex,
 } from './manifest.ts';
-import { assertNoChunkLost } from './quarantine.ts';
+import { assertNoChunkLost, hasLostChunk } from './quarantine.ts';
 import {
   changeManifest,
   dropUnfinished,
@@ -267,6 +267,10 @@ class FolderBackup implements StoredBackup {
 
   condemn(digest: string): Promise<void> {
     return this.store.quarantine(digest);
+  }
+
+  hasLostChunk(): Promise<boolean> {
+    return hasLostChunk(this.store, this);
   }
 
   async noteVerification(state: 'ok' | 'failed', upid: string): Promise<void> {

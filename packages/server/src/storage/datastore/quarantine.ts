@@ -5,6 +5,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { StoredBackup } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
 
 export interface QuarantineRecords {
@@ -27,6 +28,18 @@ export async function findLostChunk(
       if (suspects.delete(name) && !(await store.hasChunk(name))) return name;
     }
   return undefined;
+}
+
+/** Implements `StoredBackup.hasLostChunk`. Reads no index unless a chunk was ever quarantined. */
+export async function hasLostChunk(
+  store: QuarantineRecords,
+  backup: Pick<StoredBackup, 'files' | 'index'>,
+): Promise<boolean> {
+  if ((await store.quarantined()).length === 0) return false;
+  const indexes: Buffer[] = [];
+  for (const { filename } of backup.files)
+    if (!filename.endsWith('.blob')) indexes.push(await backup.index(filename));
+  return (await findLostChunk(store, indexes)) !== undefined;
 }
 
 /** Rejects if a verification has quarantined a chunk since the running backup decided to reuse it. */

@@ -1,5 +1,6 @@
 /**
- * Tests that an unreadable backup is listed, stops the pruning of its guest and affects nothing else.
+ * Tests that an unreadable backup is listed, stops the pruning of its guest and affects nothing else, and that
+ * retention does not count damaged backups.
  *
  * @module-tag safety
  */
@@ -7,6 +8,11 @@ import { rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { pruneBackups } from '../../../backup/retention/prune.ts';
+import { findDamagedParts } from '../../../backup/verify.ts';
+import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
+import { addChunk } from '../../../storage/datastore/datastore.ts';
+import { DynamicIndex, sha256 } from '../../../storage/datastore/index-file.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
 import { Testbed } from './storage-testbed.ts';
 
 let bed: Testbed;
@@ -15,10 +21,16 @@ beforeEach(async () => {
 });
 afterEach(() => bed.cleanup());
 
-async function backUp(vmid: number): Promise<string> {
+async function backUp(vmid: number, content?: string): Promise<string> {
   const { datastore } = await bed.services.storage.driver('local');
   const backup = await datastore?.begin({ type: 'ct', vmid, time: 1000 });
   await backup?.addBlob('pct.conf', Buffer.from('hostname: web\n'));
+  if (backup && content !== undefined) {
+    const files = await backup.beginIndex('root.tar');
+    const index = new DynamicIndex();
+    index.add((await addChunk(files, Buffer.from(content))).digest, content.length);
+    await files.finish(index);
+  }
   await backup?.finish();
   return `local:backup/${backup?.name}`;
 }
@@ -53,3 +65,25 @@ test.each(['unreadable', 'corrupt'])(
     else await expect(storage.remove(bad, 'requested')).rejects.toThrow(/ELOOP/);
   },
 );
+
+test.each([
+  ['its newest backup', 2],
+  ['an older backup', 1],
+  ['the backup of another guest', 3],
+])('keeps the last intact backup of a guest after %s has failed verification', async (_which, verified) => {
+  const { storage } = bed.services;
+  const volids = [await backUp(100, 'intact')];
+  for (const vmid of [100, 100, 101]) volids.push(await backUp(vmid, 'lost'));
+  const { datastore } = await storage.driver('local');
+  await rm(new ChunkStore(datastore?.place ?? '').path(sha256(Buffer.from('lost')).toString('hex')));
+  const { signal } = new AbortController();
+  const task = { upid: 'UPID:test', log() {}, warn() {}, progress() {}, signal } as unknown as TaskContext;
+  expect(await findDamagedParts(storage, volids[verified] ?? '', task)).toHaveLength(1);
+  const remaining = async () => {
+    await pruneBackups(storage, 'local', { 'keep-last': 1 }, {}, task);
+    return (await storage.list('local', { content: 'backup', vmid: 100 })).map(({ volid }) => volid);
+  };
+  expect(await remaining()).toContain(volids[0]);
+  const next = await backUp(100, 'new');
+  expect(await remaining()).toEqual([next]);
+});

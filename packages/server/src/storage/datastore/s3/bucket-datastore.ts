@@ -29,6 +29,7 @@ import {
   readBlob,
   requireValidIndex,
 } from '../manifest.ts';
+import { hasLostChunk } from '../quarantine.ts';
 import {
   infoFromBlob,
   parseSnapshotName,
@@ -123,12 +124,13 @@ export class BucketDatastore implements Datastore {
     const { manifest, key } = await this.manifest(name);
     const { files } = manifest;
     const path = (file: string) => `${name}/${file}`;
+    const index = async (file: string) => requireValidIndex(files, file, await this.get(path(file)));
     return {
       name,
       files,
       ...(key ? { key } : {}),
       blob: (file) => readBlob({ files, key }, file, (filename) => this.get(path(filename))),
-      index: async (file) => requireValidIndex(files, file, await this.get(path(file))),
+      index,
       chunk: async (digest, memory) => {
         const blob = await this.get(chunkKey(digest));
         if (blob) return openChunk(blob, digest, key, memory);
@@ -144,6 +146,7 @@ export class BucketDatastore implements Datastore {
           await this.put(copy, blob ?? Buffer.alloc(0));
         if (blob) await this.client.remove(this.options.prefix + chunkKey(digest));
       },
+      hasLostChunk: () => hasLostChunk(this, { files, index }),
       noteVerification: (state, upid) => this.updateManifest(name, { verify_state: { state, upid } }),
       close: () => {},
     };
