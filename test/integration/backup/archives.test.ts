@@ -138,7 +138,9 @@ test('backs up a running VM with an I/O thread through temporary copies and remo
   const dump = join(node.dataDir, 'storage/dump');
   const [earlier = ''] = (await readdir(dump)).filter((name) => /-410-.*\.gz$/.test(name));
   await rename(join(dump, earlier), join(dump, archive('00_00_00')));
-  await backUp({ vmid: 410, compress: 'gzip', 'prune-backups': 'keep-last=1' });
+  const options = ['--storage', 'local', '--compress', 'gzip', '--prune-backups', 'keep-last=1'];
+  const { stdout, stderr } = await node.cli('vzdump', '410', ...options);
+  expect(stdout + stderr).toContain('is dated in the future');
   expect((await readdir(join(node.dataDir, 'storage/images/410'))).length).toBe(1);
   const volid = `local:backup/${archive('00_00_01')}`;
   expect((await backups()).filter((backup) => backup.volid.includes('-410-'))).toEqual([

@@ -78,8 +78,18 @@ export async function backupGuest(
   if (logFilePath) await writeFileAtomic(logFilePath, own.text, { mode: 0o600 });
   else await saveLog(services, volid, own.text).catch((error: unknown) => log.warn(textOf(error)));
   await hook('log-end', { ...facts, target, log: logFilePath ?? own.path });
-  return { name, volid, size: (await services.storage.info(volid)).size };
+  const { size, ctime = 0 } = await services.storage.info(volid);
+  if (ctime * 1000 > Date.now() + maxTimeLeadMs)
+    log.warn(
+      msg(
+        'backup.datedInFuture',
+      )`'${volid}' is dated in the future, because an earlier backup of this guest is. Retention treats all such backups as made on the same day. Check the clock, and remove the backups with a wrong date`,
+    );
+  return { name, volid, size };
 }
+
+/** How far a backup's time may be ahead without a warning. Nodes that share a storage can differ in time zone. */
+const maxTimeLeadMs = 86_400_000;
 
 /** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
 const minLockTimeoutMs = 10_000;

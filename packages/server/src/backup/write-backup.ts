@@ -1,7 +1,7 @@
 /** Writes a guest's backup either as an archive or as a deduplicated backup in a datastore. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { formatVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { errorCode } from '../host/files.ts';
@@ -26,7 +26,7 @@ export async function writeArchive(
   const { vmid, driver } = request.guest;
   const { storage, compression, threads, ionice } = request.settings;
   const { writer } = backupStrategies[driver.type];
-  const time = timeName(await timeAfterLast(services, request));
+  const time = timeNameAfter(request.begin, await lastBackupTime(services, request));
   const file = `vzdump-${driver.type}-${vmid}-${time}.${writer.archiveExtension}${compressionSuffixes[compression]}`;
   const folder = await archiveFolder(services, storage);
   const staged = stagingPath(folder, '.dat');
@@ -44,15 +44,23 @@ export async function writeArchive(
   return services.storage.adopt(storage, 'backup', file, staged, task);
 }
 
-/**
- * Returns a timestamp later than that of the last backup. If the clock was set back, retention would
- * otherwise remove the new backup immediately.
- */
-async function timeAfterLast({ storage }: GuestServices, request: WriteRequest): Promise<Date> {
+/** Returns the time of the last backup in seconds since the epoch, or 0 if there is none. */
+async function lastBackupTime({ storage }: GuestServices, request: WriteRequest): Promise<number> {
   const { vmid, driver } = request.guest;
   const present = await markedBackups(storage, request.settings.storage, {}, { type: driver.type, vmid });
-  const last = present.find(({ mark }) => mark !== 'renamed');
-  return new Date(Math.max(request.begin.getTime(), ((last?.ctime ?? 0) + 1) * 1000));
+  return present.find(({ mark }) => mark !== 'renamed')?.ctime ?? 0;
+}
+
+/**
+ * Returns a time for an archive's name that reads as later than `lastSeconds`. Retention would otherwise remove the
+ * new backup immediately if the clock was set back, or in the hour that repeats when daylight saving time ends.
+ */
+export function timeNameAfter(begin: Date, lastSeconds: number): string {
+  for (let timeMs = Math.max(begin.getTime(), (lastSeconds + 1) * 1000); ; timeMs += 1000) {
+    const name = timeName(new Date(timeMs));
+    const parsed = parseVolumeName(`backup/vzdump-qemu-100-${name}.vma`);
+    if (parsed.kind !== 'file' || (parsed.ctime ?? Number.POSITIVE_INFINITY) > lastSeconds) return name;
+  }
 }
 
 /**
