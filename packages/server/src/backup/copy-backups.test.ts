@@ -1,22 +1,75 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import type { Datastore } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { copyBackups } from './copy-backups.ts';
 
-test('warns that the archives of a storage without deduplication are not copied', async ({
-  onTestFinished,
-}) => {
-  const bed = await Testbed.make();
-  onTestFinished(() => bed.cleanup());
-  const path = await mkdtemp(join(tmpdir(), 'ryokan-copy-'));
-  onTestFinished(() => rm(path, { recursive: true }));
-  const far = { storage: 'far', type: 'dir', path, content: 'backup', deduplicate: 1 };
-  expect((await bed.call('POST', '/storage', far)).status).toBe(200);
+let bed: Testbed;
+let root: string;
+beforeEach(async () => {
+  bed = await Testbed.make();
+  root = await mkdtemp(join(tmpdir(), 'ryokan-copy-'));
+  for (const storage of ['near', 'far']) {
+    const definition = { storage, type: 'dir', path: join(root, storage), content: 'backup', deduplicate: 1 };
+    await mkdir(definition.path);
+    expect((await bed.call('POST', '/storage', definition)).status).toBe(200);
+  }
+});
+afterEach(async () => {
+  await bed.cleanup();
+  await rm(root, { recursive: true });
+});
+
+/** Copies to 'far' and returns the warnings. */
+async function copy(from = 'near'): Promise<string[]> {
   const warnings: string[] = [];
-  const task = { warn: (line: unknown) => warnings.push(String(line)) } as unknown as TaskContext;
-  await copyBackups(bed.services, { from: 'local', to: 'far' }, task);
-  expect(warnings).toEqual([expect.stringContaining('archives')]);
+  const task = {
+    ...Object.fromEntries(['log', 'progress', 'undo', 'keep', 'rollBack'].map((name) => [name, () => {}])),
+    warn: (line: unknown) => warnings.push(String(line)),
+    signal: new AbortController().signal,
+  } as unknown as TaskContext;
+  await copyBackups(bed.services, { from, to: 'far' }, task);
+  return warnings;
+}
+
+const datastoreOf = async (storage: string) =>
+  (await bed.services.storage.driver(storage)).datastore as Datastore;
+
+async function backUp(storage: string, time: number, uid = 'aaa'): Promise<string> {
+  const backup = await (await datastoreOf(storage)).begin({ type: 'ct', vmid: 100, time });
+  await backup.addBlob('pct.conf', Buffer.from(`hostname: web\nmeta: uid=${uid}\n`));
+  await backup.finish();
+  return backup.name;
+}
+
+test('warns that the archives of a storage without deduplication are not copied', async () => {
+  expect(await copy('local')).toEqual([expect.stringContaining('archives')]);
+});
+
+test('copies a backup once more if its copy has failed verification', async () => {
+  const name = await backUp('near', 1000);
+  await copy();
+  await (await (await datastoreOf('far')).open(name)).noteVerification?.('failed', 'UPID:test');
+  expect([await copy(), await copy()]).toEqual([[], []]);
+  const copies = await bed.services.storage.list('far', { content: 'backup' });
+  expect(copies.map(({ verified }) => verified)).toEqual(['failed', undefined]);
+});
+
+test.each([
+  ['is dated in the future', 32_000_000_000, 'aaa', 1],
+  ['belongs to another guest', 5000, 'bbb', 1],
+  ['is of the same guest', 5000, 'aaa', 0],
+])('if a later backup on the target %s (%i, %s), warns %i times', async (_kind, time, uid, count) => {
+  await backUp('near', 1000);
+  await backUp('far', time, uid);
+  expect(await copy()).toEqual(Array(count).fill(expect.stringContaining('was not copied')));
+});
+
+test("fails if a guest's directory on the source cannot be listed", async () => {
+  await backUp('near', 1000);
+  await symlink('101', join((await datastoreOf('near')).place, 'ct/101'));
+  await expect(copy()).rejects.toThrow(/1 backups could not be copied/);
 });

@@ -5,6 +5,7 @@ import { keepsAll } from '@ryokan/api/retention.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { isSameGuest } from '../guests/core/identity.ts';
 import { copyBackup } from '../storage/datastore/copy.ts';
 import { keysOf } from '../storage/datastore/data-key.ts';
 import type { Datastore, StoredBackup } from '../storage/datastore/datastore.ts';
@@ -20,6 +21,7 @@ import { readableSize } from '../util/readable-size.ts';
 import { liveRestoreArchives } from './guest-state.ts';
 import { retentionOf } from './options.ts';
 import { guestTypeOf } from './restore/source.ts';
+import { identityIn, readBackupIdentity } from './retention/backup-identity.ts';
 import { pruneBackups } from './retention/prune.ts';
 import { otherNodeOf, sendBackups } from './send-backups.ts';
 import { snapshotUndo } from './write-backup.ts';
@@ -31,9 +33,13 @@ export interface BackupCopyRequest {
   readonly vmids?: ReadonlySet<number> | undefined;
 }
 
+type ListedBackup = Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>;
+
+const guestOf = ({ type, vmid }: ListedBackup) => `${type}/${vmid}`;
+
 /** A local or remote source of backups to copy. */
 export interface CopySource {
-  list(): Promise<readonly Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>[]>;
+  list(): Promise<readonly ListedBackup[]>;
   open(name: string): Promise<StoredBackup>;
   /** Returns the complete notes of a backup. The list of a backup server has only their first line. */
   info(name: string): Promise<{ readonly notes?: string } | undefined>;
@@ -109,24 +115,36 @@ async function copyFrom(
 ): Promise<void> {
   const { storage: storages } = services;
   const target = await requireTargetDatastore(storages, to);
-  const newest = new Map<string, number>();
-  const guestOf = ({ type, vmid }: Pick<SnapshotInfo, 'type' | 'vmid'>) => `${type}/${vmid}`;
-  for (const existing of (await storages.list(to, { content: 'backup' })).flatMap(snapshotInfoOf)) {
-    const { volid, vmid, time, unreadable } = existing;
-    if (!unreadable) newest.set(guestOf(existing), Math.max(time, newest.get(guestOf(existing)) ?? 0));
-    else if (!vmids || vmids.has(vmid))
+  const isSelected = ({ vmid }: ListedBackup) => !vmids || vmids.has(vmid);
+  const existing = (await storages.list(to, { content: 'backup' }))
+    .flatMap(snapshotInfoOf)
+    .filter(isSelected);
+  for (const { volid, unreadable } of existing)
+    if (unreadable)
       task.warn(
         msg(
           'backup.copyUnreadable',
         )`'${volid}' does not count as a copy, because it cannot be read: ${unreadable}. Repair the storage or remove that backup`,
       );
-  }
-  const missing = (await source.list())
-    .filter(
-      (candidate) =>
-        candidate.time > (newest.get(guestOf(candidate)) ?? 0) && (!vmids || vmids.has(candidate.vmid)),
-    )
+  const copies = existing.filter(({ unreadable, verified }) => !unreadable && verified !== 'failed');
+  const newest = newestPerGuest(copies);
+  const offered = (await source.list()).filter(isSelected);
+  // The time 0 stands for a directory that cannot be listed. Its copy fails, which reports it.
+  const missing = offered
+    .filter((backup) => backup.time === 0 || backup.time > (newest.get(guestOf(backup))?.time ?? 0))
     .sort((a, b) => a.time - b.time);
+  for (const [guest, backup] of newestPerGuest(offered)) {
+    const later = newest.get(guest);
+    const isItsCopy = (copy: ListedBackup) =>
+      guestOf(copy) === guest && copy.time >= backup.time && copy.time <= backup.time + timeMarginSeconds;
+    if (!later || missing.includes(backup) || copies.some(isItsCopy)) continue;
+    if (await isSupersededBy(storages, source, backup, later, task.signal)) continue;
+    task.warn(
+      msg(
+        'backup.copyHidden',
+      )`'${formatVolumeId(from, `backup/${backup.name}`)}' was not copied, because '${later.volid}' has a later date. That backup is dated in the future or belongs to another guest. Remove it, or copy to another storage`,
+    );
+  }
   const problems: string[] = [];
   const newestCopies = new Map<string, { readonly name: string; readonly vmid: number }>();
   for (const [number, backup] of missing.entries()) {
@@ -172,20 +190,42 @@ async function copyFrom(
   );
 }
 
-function snapshotInfoOf({ volid, unreadable }: Volume) {
+/** A backup's time moves ahead if its name is taken. */
+const timeMarginSeconds = 60;
+
+const newestPerGuest = <Backup extends ListedBackup>(backups: readonly Backup[]): Map<string, Backup> =>
+  new Map(backups.toSorted((a, b) => a.time - b.time).map((backup) => [guestOf(backup), backup]));
+
+/** Returns false if `later` has a wrong date, or is known to belong to another guest with the same VMID. */
+async function isSupersededBy(
+  storages: GuestServices['storage'],
+  source: CopySource,
+  backup: ListedBackup,
+  later: { readonly volid: string; readonly time: number },
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (later.time > Date.now() / 1000 + timeMarginSeconds) return false;
+  const [own, other] = await Promise.all([
+    source.open(backup.name).then((stored) => identityIn(stored, signal).finally(() => stored.close())),
+    readBackupIdentity(storages, later.volid, signal),
+  ]).catch(() => []);
+  return !own || !other || isSameGuest(own, other);
+}
+
+function snapshotInfoOf({ volid, unreadable, verified }: Volume) {
   const { name } = parseVolumeId(volid);
   const own = isDeduplicated(name) ? name.slice('backup/'.length) : '';
   const parts = parseSnapshotName(own);
-  return parts ? [{ ...parts, name: own, volid, unreadable }] : [];
+  return parts ? [{ ...parts, name: own, volid, unreadable, verified }] : [];
 }
 
 /**
  * Copies a single backup. Returns the number of bytes that were new to the target, and the name of the copy, which
- * has a later time if an unreadable backup on the target has its name.
+ * has a later time if an unreadable or damaged backup on the target has its name.
  */
 async function copyOne(
   source: CopySource,
-  request: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'> & { readonly nextTime: number | undefined },
+  request: ListedBackup & { readonly nextTime: number | undefined },
   to: string,
   target: Datastore,
   task: TaskContext,

@@ -14,7 +14,7 @@ import { jobs } from '../tasks/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
 import { assertTestsPassed, testBackups, testNewest } from './boot-test/run-tests.ts';
-import { copyBackups } from './copy-backups.ts';
+import { assertBackupsCopyable, copyBackups } from './copy-backups.ts';
 import { type BackupState, updateBackupState } from './guest-state.ts';
 import { type HookPhase, hookOf } from './hook.ts';
 import { selectionOf, vmidsIn } from './job-selection.ts';
@@ -258,6 +258,7 @@ async function copyTo(
   const vmids = new Set(results.filter(({ volid }) => volid !== undefined).map(({ vmid }) => vmid));
   if (to === undefined || vmids.size === 0) return undefined;
   try {
+    await assertBackupsCopyable(services, { from, to });
     await copyBackups(services, { from, to, vmids }, task);
     return undefined;
   } catch (error) {

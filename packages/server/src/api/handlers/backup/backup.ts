@@ -73,7 +73,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         const manages = call.can(`/storage/${settings.storage}`, ['Datastore.Allocate']);
         await assertBelowProtectedBackupLimit(storage, settings.storage, vmids, manages);
       }
-      if (params['copy-to'] !== undefined)
+      // An unavailable second storage must not cost a scheduled job its backups. The run reports it afterwards.
+      if (params['copy-to'] !== undefined && params['job-id'] === undefined)
         await assertBackupsCopyable(services, { from: settings.storage, to: params['copy-to'] });
       if (params.script !== undefined && !skipInDryRun(`approves the hook script '${params.script}'`))
         await approveScript(services, params.script);
