@@ -3,7 +3,7 @@ import { messageOf, ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
-import { type BackupOptions, backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { backupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
@@ -28,7 +28,7 @@ import {
 } from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
 import { vmidsIn } from './job-selection.ts';
-import { reportMissed, reportRun } from './report.ts';
+import { recipientsOf, reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
 import { reportInterruptedRuns, waitForRun } from './unfinished-runs.ts';
@@ -175,12 +175,6 @@ export function backupJobType(services: BackupServices): JobType {
       await reportMissed(services, job, due);
     },
   };
-}
-
-/** Returns a job's notification options without validating the others, which may be why it failed. */
-function recipientsOf(job: Section): BackupOptions {
-  const mailto = sectionValue(job, 'mailto');
-  return mailto && sectionValue(job, 'notification-mode') !== 'notification-system' ? { mailto } : {};
 }
 
 /** Converts a job's options to the parameters of a backup call. */

@@ -72,6 +72,11 @@ test('reports a missed run with its scheduled time', async () => {
   expect(message?.event.text).toMatch(/'Every night' was due at 2026-01-31 22:00:00/);
 });
 
+test("sends a missed run to the job's recipients", async () => {
+  await reportMissed(services, { type: 'vzdump', id: 'nightly', lines: [['mailto', 'a@example.com']] }, 0);
+  expect(JSON.stringify((await sent()).map(({ target }) => target))).toContain('a@example.com');
+});
+
 const task = { user: 'root@pam', log() {}, warn() {} } as unknown as TaskContext;
 
 test('reports a run whose storage does not exist', async () => {
@@ -91,6 +96,29 @@ test('reports a selection that matches no guest as a warning', async () => {
   await runBackup(services, { tags: 'typo', 'test-only': true }, task);
   const text = expect.stringContaining('WARNING: the selection matches no guest');
   expect(await sent()).toMatchObject([{ event: { severity: 'warning', text } }]);
+});
+
+/** Tests the backups of an empty storage, with guest 100 on `node`. Returns the text of the notification. */
+async function reportWithGuestOn(
+  node: string,
+  options: object,
+  user = task.user,
+): Promise<string | undefined> {
+  const storage = { assertContentAllowed() {}, config: () => ({ properties: {} }), list: async () => [] };
+  Object.assign(services, { storage, access: { privileges: () => new Set() } });
+  const jobsCfg = { path: 'jobs.cfg', text: 'vzdump: pinned\n\tnode pve1\n\tvmid 100\n' };
+  await services.store.commit([], [{ path: 'vmlist/100', text: `qemu ${node}\n` }, jobsCfg]);
+  await runBackup(services, { ...options, 'test-only': true }, { ...task, user });
+  return (await sent())[0]?.event.text;
+}
+
+test('warns if the caller may back up none of the selected guests', async () => {
+  expect(await reportWithGuestOn('pve1', { all: true }, 'ann@pve')).toContain('matches no guest');
+});
+
+test('warns of a listed guest on another node only if the job is restricted to this one', async () => {
+  expect(await reportWithGuestOn('pve2', { vmid: '100' })).not.toContain('WARNING');
+  expect(await reportWithGuestOn('pve2', { vmid: '100', 'job-id': 'pinned' })).toContain('100 is skipped');
 });
 
 test('starts a job without guests on this node only if no other node has any', async () => {

@@ -36,10 +36,7 @@ export const hasFailed = ({ problem, test = 'ok' }: GuestResult): boolean =>
 
 const verdicts = { error: 'failed', warning: 'finished with warnings', info: 'successful' } as const;
 
-/**
- * Sends the notification for a run. A job with `mailto` emails those addresses directly, as in earlier
- * releases of Proxmox VE.
- */
+/** Sends the notification for a run. */
 export async function reportRun(
   services: BackupServices,
   options: BackupOptions & { readonly 'job-id'?: string | undefined },
@@ -55,9 +52,18 @@ export async function reportRun(
     subject: `Backup on ${node} ${verdicts[severity]}`,
     text: formatRunReport(node, outcome),
   };
+  await send(services, options, event);
+}
+
+/** A job with `mailto` emails those addresses directly, as in earlier releases of Proxmox VE. */
+async function send(
+  services: BackupServices,
+  options: BackupOptions,
+  event: NotificationEvent,
+): Promise<void> {
   const { mailto, mailnotification = 'always', 'notification-mode': mode = 'auto' } = options;
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
-  if (mailto && (severity !== 'info' || mailnotification === 'always'))
+  if (mailto && (event.severity !== 'info' || mailnotification === 'always'))
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
 }
 
@@ -67,13 +73,19 @@ export async function reportRun(
 export async function reportMissed(services: BackupServices, job: Section, due: number): Promise<void> {
   const { node } = services.settings;
   const name = sectionValue(job, 'comment') ?? job.id;
-  await notify(services, {
+  await send(services, recipientsOf(job), {
     severity: 'error',
     time: Date.now(),
     fields: fieldsOf(node, job.id),
     subject: `Backup on ${node} missed`,
     text: `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. Run it by hand, or set 'repeat-missed' so that missed runs are repeated.\n`,
   });
+}
+
+/** Returns a job's notification options without validating the others, which may be why it failed. */
+export function recipientsOf(job: Section): BackupOptions {
+  const mailto = sectionValue(job, 'mailto');
+  return mailto && sectionValue(job, 'notification-mode') !== 'notification-system' ? { mailto } : {};
 }
 
 const fieldsOf = (node: string, job: string | undefined) => ({

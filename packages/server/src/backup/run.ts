@@ -68,12 +68,42 @@ function missingGuests({ store }: BackupServices, { vmid, pool }: BackupRunReque
 }
 
 /**
- * Returns true if no node has a guest to back up for this request. A node without selected guests is normal in a
- * cluster, unless the job is restricted to that node.
+ * Returns true if no node has a selected guest that `user` may back up. A node without selected guests is normal in
+ * a cluster, unless the job is restricted to that node.
  */
-export function selectsNoGuest(services: BackupServices, options: BackupRunRequest): boolean {
-  const job = jobs(services.store).find(({ id }) => id === options['job-id']);
-  return selectedGuests(services, options, job && sectionValue(job, 'node')).length === 0;
+export function selectsNoGuest(
+  services: BackupServices,
+  options: BackupRunRequest,
+  user = 'root@pam',
+): boolean {
+  const selected = selectedGuests(services, options, nodeOfJob(services, options));
+  return !selected.some((guest) => mayBackUp(services, user, guest));
+}
+
+/** Returns the node that the request's job is restricted to, if any. */
+function nodeOfJob({ store }: BackupServices, options: BackupRunRequest): string | undefined {
+  const job = jobs(store).find(({ id }) => id === options['job-id']);
+  return job && sectionValue(job, 'node');
+}
+
+const mayBackUp = ({ access }: BackupServices, user: string, { vmid }: BackupGuest): boolean =>
+  user === 'root@pam' || access.privileges(user, `/vms/${vmid}`).has('VM.Backup');
+
+/** Reports the guests that are selected by ID but are on other nodes. No node runs a restricted job for them. */
+function reportGuestsElsewhere(services: BackupServices, options: BackupRunRequest, task: TaskContext): void {
+  if (!options.vmid || options.pool !== undefined) return;
+  const isRestricted = nodeOfJob(services, options) === services.settings.node;
+  for (const { vmid } of selectedGuests(services, options)) {
+    const node = guestOwner(services.store, vmid)?.node;
+    if (node === undefined || node === services.settings.node) continue;
+    if (isRestricted)
+      task.warn(
+        msg(
+          'backup.guestOutsideJob',
+        )`guest ${vmid} is skipped, because it is on node '${node}' and the job is restricted to this node. Remove the restriction`,
+      );
+    else task.log(msg('backup.guestElsewhere')`INFO: skipping guest ${vmid}, which is on node '${node}'`);
+  }
 }
 
 /** Performs a run and sends one notification about it, however it ends. */
@@ -106,13 +136,10 @@ async function performRun(
   task: TaskContext,
 ): Promise<void> {
   const settings = backupSettings(options, services.storage);
-  const guests = guestsToBackUp(services, options).filter(
-    // Keep only the guests that the caller is allowed to back up.
-    ({ vmid }) =>
-      task.user === 'root@pam' || services.access.privileges(task.user, `/vms/${vmid}`).has('VM.Backup'),
-  );
+  const guests = guestsToBackUp(services, options).filter((guest) => mayBackUp(services, task.user, guest));
+  reportGuestsElsewhere(services, options, task);
   // A guest that was migrated while queued is backed up here, even if the job is restricted to another node.
-  if (guests.length === 0 && selectsNoGuest(services, options))
+  if (guests.length === 0 && selectsNoGuest(services, options, task.user))
     task.warn(
       msg('backup.emptySelection')`the selection matches no guest. Check the IDs, pool, tags and node`,
     );

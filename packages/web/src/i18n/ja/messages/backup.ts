@@ -76,10 +76,13 @@ export const backup = {
   'backup.filesUnreadable': 'CT {0} のファイルを読み取れませんでした: {1}',
   'backup.fullClonesOnly': 'このテンプレートでは完全クローンのみ作成できます: {0}',
   'backup.guestDone': '{0} {1} のバックアップが完了しました ({2})',
+  'backup.guestElsewhere': 'INFO: ゲスト {0} はノード「{1}」にあるため、スキップします',
   'backup.guestFailed': 'エラー: {0} のバックアップに失敗しました: {1}',
   'backup.guestMoved':
     'ゲスト {0} は順番が来る前にマイグレーションされたため、ノード「{1}」がバックアップします ({2})',
   'backup.guestName': '{0} の名前: {1}',
+  'backup.guestOutsideJob':
+    'ゲスト {0} はノード「{1}」にあり、このジョブはこのノードに限定されているため、スキップします。ノードの限定を解除してください',
   'backup.guestShutDown': 'バックアップ中にゲストがシャットダウンしたため、停止処理を行います',
   'backup.guestStarts': '{0} {1} ({2}) のバックアップを開始します',
   'backup.guestStatus': '状態 = {0}',
