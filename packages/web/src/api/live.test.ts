@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
-import { guestOfDocument, patchResources, patchTasks } from './live.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { describe, expect, it, vi } from 'vitest';
+import { guestOfDocument, patchResources, patchTasks, refreshBackupCoverage } from './live.ts';
+import { callKey, queryClient } from './query.ts';
 import type { Resource, Task } from './rows.ts';
 
 const row = (vmid: number, status: string): Resource => ({
@@ -56,4 +58,12 @@ describe('guestOfDocument', () => {
     expect(guestOfDocument('nodes/pve1/qemu-server/100.conf')).toEqual({ node: 'pve1', vmid: 100 });
     expect(guestOfDocument('storage.cfg')).toBeUndefined();
   });
+});
+
+it('invalidates the backup findings of guests when a backup has ended', async ({ onTestFinished }) => {
+  onTestFinished(() => queryClient.clear());
+  const key = callKey(guestBackupStates, {});
+  queryClient.setQueryData(key, []);
+  refreshBackupCoverage([{ ...task(1, 2), type: 'vzdump' }]);
+  await vi.waitFor(() => expect(queryClient.getQueryState(key)?.isInvalidated).toBe(true));
 });

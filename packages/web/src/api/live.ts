@@ -104,7 +104,22 @@ function flush(): void {
     for (const task of changes.values()) {
       if (outcome(task) !== 'running') for (const listener of endListeners) listener(task);
     }
+    refreshBackupCoverage(changes.values());
   }
+}
+
+/** Types of the tasks that create, remove or test backups. */
+const backupTaskTypes = new Set(['vzdump', 'vzcopy', 'vzverify', 'vzboottest', 'prunebackups', 'imgdel']);
+
+/** Refetches the reports on which guests are backed up if one of the tasks may have changed them. */
+export function refreshBackupCoverage(tasks: Iterable<Task>): void {
+  if (![...tasks].some((task) => backupTaskTypes.has(task.type) && outcome(task) !== 'running')) return;
+  const filter = {
+    predicate: ({ queryKey }: { queryKey: readonly unknown[] }) =>
+      String(queryKey[0]).startsWith('cluster.backup-info.'),
+  };
+  // Invalidating alone would not restart a first request that is still running.
+  void queryClient.cancelQueries(filter).then(() => queryClient.invalidateQueries(filter));
 }
 
 /** Returns the guest that a config path such as `nodes/n/qemu-server/100.conf` belongs to. */

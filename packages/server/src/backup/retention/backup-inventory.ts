@@ -6,6 +6,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { usedVmids } from '../../guests/core/guest-store.ts';
 import { readStorageConfig } from '../../storage/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 import { type BackupState, backupState } from '../guest-state.ts';
@@ -24,43 +25,55 @@ interface ListedBackup extends OwnedBackup {
 /** The backups of one storage by VMID. Undefined if the storage could not be listed. */
 type Listing = ReadonlyMap<number | undefined, readonly ListedBackup[]> | undefined;
 
+interface CachedListing {
+  readonly listing: Promise<Listing>;
+  /** Volume IDs that were recorded as last backups when the listing began. It may lack those recorded later. */
+  readonly recorded: ReadonlySet<string | undefined>;
+  expires: number;
+}
+
 const listTimeoutMs = 5000;
 /** A listing that took at least this long is reused for `reuseFactor` times as long, to bound the load of polling. */
 const slowListingMs = 1000;
 const reuseFactor = 30;
 
 export class BackupInventory {
-  private readonly listings = new Map<string, { readonly listing: Promise<Listing>; expires: number }>();
+  private readonly listings = new Map<string, CachedListing>();
 
   constructor(private readonly services: GuestServices) {}
 
   /** Returns the recorded state of each guest, corrected by the backups that exist. */
   async statesOf(vmids: readonly number[], signal: AbortSignal): Promise<Map<number, CheckedBackupState>> {
+    const { store } = this.services;
+    const lastBackups = new Set([...usedVmids(store)].map((vmid) => backupState(store, vmid).backup?.volume));
     const places = await Promise.all(
-      this.places().map(async ({ node, storage }) => ({
-        storage,
-        listing: await Promise.race([
-          this.listing(node, storage),
-          sleep(listTimeoutMs, undefined, { ref: false }),
-        ]),
-      })),
+      this.places().map(async ({ node, storage }) => {
+        const { listing, recorded } = this.listing(node, storage, lastBackups);
+        const timeout = sleep(listTimeoutMs, undefined, { ref: false });
+        return { storage, recorded, listing: await Promise.race([listing, timeout]) };
+      }),
     );
     const owners = new BackupOwners(this.services, signal);
     const states = new Map<number, CheckedBackupState>();
     for (const vmid of vmids) {
-      const { backup: recorded, sameDisk, ...rest } = backupState(this.services.store, vmid);
+      const { backup: recorded, sameDisk, ...rest } = backupState(store, vmid);
       const backups = places.flatMap(({ listing }) => listing?.get(vmid) ?? []);
       const usable = backups
         .filter(({ isUsable }) => isUsable)
         .sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
+      const recordedStorage = recorded?.volume && parseVolumeId(recorded.volume).storage;
+      const isNewerThanListing = places.some(
+        (place) => place.storage === recordedStorage && !place.recorded.has(recorded?.volume),
+      );
       if (
         recorded &&
-        (recorded.problem !== undefined || usable.some(({ volid }) => volid === recorded.volume))
+        (recorded.problem !== undefined ||
+          isNewerThanListing ||
+          usable.some(({ volid }) => volid === recorded.volume))
       ) {
         states.set(vmid, { ...rest, backup: recorded, sameDisk: sameDisk === true });
         continue;
       }
-      const recordedStorage = recorded?.volume && parseVolumeId(recorded.volume).storage;
       const isUnreadable =
         usable.length < backups.length ||
         places.some(({ storage, listing }) => storage === recordedStorage && !listing);
@@ -96,19 +109,19 @@ export class BackupInventory {
       );
   }
 
-  private listing(node: string, storage: string): Promise<Listing> {
+  private listing(node: string, storage: string, recorded: CachedListing['recorded']): CachedListing {
     const key = `${node}/${storage}`;
     const cached = this.listings.get(key);
-    if (cached && cached.expires > performance.now()) return cached.listing;
+    if (cached && cached.expires > performance.now()) return cached;
     const start = performance.now();
     const listing = this.list(node, storage).then(groupByVmid, () => undefined);
-    const entry = { listing, expires: Number.POSITIVE_INFINITY };
+    const entry = { listing, recorded, expires: Number.POSITIVE_INFINITY };
     this.listings.set(key, entry);
     void listing.then((result) => {
       const elapsedMs = performance.now() - start;
       entry.expires = result && elapsedMs >= slowListingMs ? start + elapsedMs * reuseFactor : 0;
     });
-    return listing;
+    return entry;
   }
 
   private async list(node: string, storage: string): Promise<ListedBackup[]> {

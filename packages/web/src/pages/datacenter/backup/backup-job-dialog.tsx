@@ -42,7 +42,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
   const { job, onClose } = props;
   const [node = ''] = useNodeNames();
   const { storages } = useStorages(node, 'backup');
-  const [chosen, setStorage] = useState(job?.storage === undefined ? undefined : String(job.storage));
+  const [chosen, setStorage] = useState(job && String(job.storage ?? 'local'));
   const [schedule, setSchedule] = useState(job?.schedule ?? '22:00');
   const [guests, setGuests] = useState(() => selectionOf(job));
   const [mode, setMode] = useState<BackupMode>((job?.mode as BackupMode | undefined) ?? 'snapshot');

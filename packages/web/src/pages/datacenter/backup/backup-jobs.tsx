@@ -64,8 +64,12 @@ export default function BackupJobs() {
   );
   const start = (job: BackupJob) =>
     run(t('backupJob.runFailed'), async () => {
-      for (const node of job.node ? [job.node] : nodes)
-        trackTask(await api.call(backupRun, { node, ...optionsOf(job) }));
+      // A node that refuses the job must not keep the others from backing up their guests.
+      await Promise.all(
+        (job.node ? [job.node] : nodes).map(async (node) =>
+          trackTask(await api.call(backupRun, { node, ...optionsOf(job) })),
+        ),
+      );
     });
   if (error && !data)
     return (

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { updateBackupState } from '../guest-state.ts';
+import { BackupInventory } from './backup-inventory.ts';
+
+test('does not report a backup as missing from a listing that began before it was made', async () => {
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'vmlist/100', text: 'qemu pve1\n' }]);
+  let finishListing = (_volumes: []) => {};
+  const listing = new Promise((resolve) => {
+    finishListing = resolve;
+  });
+  const inventory = new BackupInventory({
+    store,
+    storage: { list: () => listing },
+    paths: { root: '/data', storage: '/data/storage' },
+    settings: { node: 'pve1' },
+  } as unknown as GuestServices);
+  const stateOf = async () => (await inventory.statesOf([100], new AbortController().signal)).get(100);
+  const early = stateOf();
+  const backup = { time: 1, volume: 'local:backup/a' };
+  await updateBackupState(store, 100, { backup });
+  const late = stateOf();
+  finishListing([]);
+  expect(await Promise.all([early, late])).toMatchObject([{ backup }, { backup }]);
+  expect(await stateOf()).toEqual({ lack: 'backup-missing' });
+});
