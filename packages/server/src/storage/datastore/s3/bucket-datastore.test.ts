@@ -312,3 +312,12 @@ test('garbage collection stops when its node is cut off and another node takes o
   expect(await verify(other, name)).toEqual([]);
   expect(result).toMatchObject({ message: expect.stringMatching(/could not be renewed/) });
 });
+
+test('does not start a backup if the lock was lost before the backup became visible', async () => {
+  const store = datastore(0, (work) =>
+    work(() => {
+      throw new Error('lost');
+    }),
+  );
+  await expect(store.begin({ type: 'ct', vmid: 100, time: 1000 })).rejects.toThrow('lost');
+});

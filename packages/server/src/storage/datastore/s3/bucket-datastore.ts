@@ -74,7 +74,7 @@ export class BucketDatastore implements Datastore {
   }
 
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
-    return this.withLockRetry(async () => {
+    return this.withLockRetry(async (assertHeld) => {
       const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
       const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
       const own = {
@@ -88,6 +88,13 @@ export class BucketDatastore implements Datastore {
       onName?.(backup.name);
       await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
       await backup.heartbeat.start();
+      try {
+        // Retries can outlast the lock. Another node may then be collecting garbage without waiting for this backup.
+        assertHeld?.();
+      } catch (error) {
+        backup.close();
+        throw error;
+      }
       return backup;
     });
   }
@@ -110,7 +117,7 @@ export class BucketDatastore implements Datastore {
    * Retries on lock timeouts, because garbage collection of a large bucket can hold the lock for longer than
    * the timeout.
    */
-  private async withLockRetry<T>(work: () => Promise<T>): Promise<T> {
+  private async withLockRetry<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.options.exclusive(work);
