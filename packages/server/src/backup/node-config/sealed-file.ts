@@ -64,7 +64,7 @@ export async function sealFile(source: string, target: string, publicKey: string
     transform: (bytes, _encoding, done) => done(null, bytes),
     flush: (done) => done(null, cipher.getAuthTag()),
   });
-  const output = createWriteStream(target, { flags: 'wx', mode: 0o600 });
+  const output = createWriteStream(target, { flags: 'wx', mode: 0o600, flush: true });
   output.write(Buffer.concat([magic, ephemeralPublicKey, iv]));
   await pipeline(createReadStream(source), cipher, frame, output);
 }

@@ -3,12 +3,14 @@
  *
  * @module-tag safety
  */
-import { readFileSync, readlinkSync } from 'node:fs';
-import { type FileHandle, mkdtemp, open, rm, utimes } from 'node:fs/promises';
+import fs, { readFileSync, readlinkSync } from 'node:fs';
+import { type FileHandle, mkdtemp, open, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CompressedFile } from '../../backup/compress.ts';
+import { newRecoveryKey, sealFile } from '../../backup/node-config/sealed-file.ts';
+import { copyFile } from '../uploads/staging.ts';
 import { isLocalFileSystem } from './chunk-files.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { addChunk } from './datastore.ts';
@@ -57,6 +59,19 @@ test.each(['none', 'gzip'] as const)('flushes an archive with compression %s', a
   await file.write(Buffer.from('one'));
   await file.finish().finally(() => file.close());
   expect(flushed).toEqual(['archive']);
+});
+
+test('flushes a file that is copied to another storage', async () => {
+  await writeFile(join(root, 'source'), 'one');
+  await copyFile(join(root, 'source'), join(root, 'copy'));
+  expect(flushed).toEqual(['copy']);
+});
+
+test("flushes the sealed copy of a node's config", async () => {
+  const fsync = vi.spyOn(fs, 'fsync');
+  await writeFile(join(root, 'source'), 'one');
+  await sealFile(join(root, 'source'), join(root, 'sealed'), newRecoveryKey().publicKey);
+  expect(fsync).toHaveBeenCalledOnce();
 });
 
 test('flushes a new chunk, and a reused one that has no stamp', async () => {

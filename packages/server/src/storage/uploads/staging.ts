@@ -114,7 +114,7 @@ export async function copyFile(
   const from = await open(source, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     const { size } = await from.stat();
-    const output = (await open(target, 'wx', 0o600)).createWriteStream();
+    const output = (await open(target, 'wx', 0o600)).createWriteStream({ flush: true });
     const input = from.createReadStream({ highWaterMark: 1024 * 1024, autoClose: false });
     let done = 0;
     // Adding a 'data' listener starts the stream. Do not await anything before the pipeline is set up, or
