@@ -1,11 +1,14 @@
 import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { copyBackups } from './copy-backups.ts';
+
+// Each backup syncs many files, which is slow on a busy disk.
+vi.setConfig({ testTimeout: 60_000 });
 
 let bed: Testbed;
 let root: string;

@@ -1,7 +1,7 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { type FileHandle, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { copyFile } from './staging.ts';
 
 let folder: string;
@@ -10,7 +10,12 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-test('copyFile copies every byte even if the first chunk is read immediately', async () => {
+test('copyFile copies every byte even if the first chunk is read immediately', async ({ onTestFinished }) => {
+  // Hundreds of syncs would take minutes on a busy disk.
+  const handle = await open(folder);
+  await handle.close();
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync').mockResolvedValue();
+  onTestFinished(() => sync.mockRestore());
   const source = join(folder, 'source');
   const bytes = Buffer.from('content');
   await writeFile(source, bytes);

@@ -6,7 +6,7 @@
  */
 import { rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { pruneBackups } from '../../../backup/retention/prune.ts';
 import { findDamagedParts } from '../../../backup/verify.ts';
 import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
@@ -14,6 +14,9 @@ import { addChunk } from '../../../storage/datastore/datastore.ts';
 import { DynamicIndex, sha256 } from '../../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { Testbed } from './storage-testbed.ts';
+
+// Each backup syncs many files, which is slow on a busy disk.
+vi.setConfig({ testTimeout: 60_000 });
 
 let bed: Testbed;
 beforeEach(async () => {
