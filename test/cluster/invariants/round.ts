@@ -14,6 +14,13 @@ const settleTimeoutMs = 60_000;
 /** Generous, because several guests fail over at once. failover.test.ts measures the time. */
 const failoverTimeoutSeconds = 45;
 
+/**
+ * HA refuses a move that it would not carry out (docs/guide/ha.md). A settled cluster guarantees only one target for
+ * each guest. Another may still lack its replica after a rejoin or the reuse of a VMID, or its agent may be starting.
+ */
+const rightfulRefusal =
+  /HA cannot carry out the request for '\w+:\d+': (node '\w+' has no copy of its disks|the HA agent of node '\w+' does not respond|node '\w+' is shutting down or restarting|it is already on node)/;
+
 export interface Round {
   readonly step?: Step | undefined;
   readonly strike?: { readonly fault: Fault; readonly victim: Host; readonly delayMs: number } | undefined;
@@ -42,7 +49,8 @@ export async function playRound(site: Site, round: Round, note: (text: string) =
   await startNodes(site);
   const healedAt = Date.now();
   const error = await outcome;
-  if (error && !strike) throw new Error(`the step failed without a fault: ${error}`, { cause: error });
+  if (error && !strike && !rightfulRefusal.test(String(error)))
+    throw new Error(`the step failed without a fault: ${error}`, { cause: error });
   if (error) note(`the step failed: ${String(error).trim().split('\n').at(-1)}`);
   await startNodes(site);
   if (step?.finish) await retry(() => step.finish?.(!error), healedAt + settleTimeoutMs);
