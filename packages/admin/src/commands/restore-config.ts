@@ -5,6 +5,8 @@ import {
   type ConfigBackup,
   configBackups,
   markForCluster,
+  removeClusterMark,
+  replacedByRestore,
   restoreConfig,
   timeText,
 } from '@ryokan/server/config-store/backup-files.ts';
@@ -37,6 +39,9 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   // A service that keeps failing would start the node before the restore is complete.
   await serviceOf(paths)?.stop();
   const replaced = await restoreConfig(paths, chosen);
+  // An earlier restore may not have been applied yet. Its mark names the cluster's present config.
+  const present = replacedByRestore(paths) ?? replaced;
+  if (!values.cluster) await removeClusterMark(paths);
   printLine(`restored ${paths.configDb} from ${chosen}`);
   if (replaced) printLine(`the file that was there is now ${replaced}`);
   if (existsSync(clusterFiles(paths).cert) && !values.cluster) {
@@ -45,7 +50,7 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
     );
   } else {
     if (values.cluster) {
-      await markForCluster(paths, replaced);
+      await markForCluster(paths, present);
       printLine(
         'When this node starts, the other nodes of the cluster follow it and drop their own configuration. Guests stay on the nodes that have them now.',
       );

@@ -108,6 +108,9 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
     throw new RyokanError('parameter', msg('config.notBackup')`${backup} is not a backup of config.db`);
   const fresh = `${paths.configDb}.restoring`;
   await copyFile(backup, fresh);
+  // The latest changes of a file that was in use during a crash are only in its write-ahead log.
+  const hasLog = existsSync(`${backup}-wal`);
+  if (hasLog) await copyFile(`${backup}-wal`, `${fresh}-wal`);
   const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
   let replaced: string | undefined;
   // Move the write-ahead log first. SQLite would otherwise replay it into the restored database.
@@ -116,6 +119,7 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
     await rename(`${paths.configDb}${ending}`, `${aside}${ending}`);
     replaced = aside;
   }
+  if (hasLog) await rename(`${fresh}-wal`, `${paths.configDb}-wal`);
   await rename(fresh, paths.configDb);
   await syncFolder(paths.root);
   return replaced;
