@@ -24,6 +24,8 @@ const powerLossDelaysMs = [50, 400, 800, 1200, 1800, 3000, 6000];
 
 let first: LabNode;
 let other: LabNode;
+/** The guest of each installation of the node. The cluster keeps those of the earlier ones. */
+const vmids: number[] = [];
 
 beforeAll(async () => {
   await lab('up');
@@ -46,7 +48,9 @@ test.each(powerLossDelaysMs)('recovers from a power loss %i ms into the join', a
   await first.cli(['pvecm', 'delnode', other.name]);
   rmSync(other.data, { recursive: true });
   await other.start();
-  await other.cli(['qm', 'create', '300', '--memory', '32']);
+  const vmid = 300 + vmids.length;
+  vmids.push(vmid);
+  await other.cli(['qm', 'create', String(vmid), '--memory', '32']);
 
   const joined = other.join(first).catch(() => undefined);
   await sleep(delayMs);
@@ -63,5 +67,6 @@ test.each(powerLossDelaysMs)('recovers from a power loss %i ms into the join', a
       }),
     waitOptions,
   );
-  expect(await get(first, '/nodes/pve3/qemu')).toMatchObject([{ vmid: 300 }]);
+  const guests = await get<{ vmid: number }[]>(first, '/nodes/pve3/qemu');
+  expect(guests.map((guest) => guest.vmid).sort()).toEqual(vmids);
 });

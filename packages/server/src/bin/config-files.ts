@@ -17,9 +17,10 @@ const [, , data = '', folder = ''] = process.argv;
 process.title = 'ryokan-config-files';
 const paths = dataPaths(data);
 const refusal = () => quorumLoss(paths);
-const store = openConfigStore(paths.configDb, { tls: () => clusterTls(paths), refusal });
+const { node } = readSettings(paths);
+const store = openConfigStore(paths.configDb, { node, tls: () => clusterTls(paths), refusal });
 const defaults = { [storageConfigPath]: defaultStorageConfig(paths) };
-const files = new FileSystem(new ConfigTree(store, readSettings(paths).node, refusal, defaults));
+const files = new FileSystem(new ConfigTree(store, node, refusal, defaults));
 
 const mount = mountFuse(folder);
 if ('failure' in mount) {

@@ -2,11 +2,11 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
-import { generationKey } from '../config-store/etcd/follower.ts';
 import { prefix } from '../config-store/etcd-connection.ts';
+import { generationKey } from '../config-store/generation.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { changeMembers } from './member-changes.ts';
+import { changeMembers, guestsOfNode } from './member-changes.ts';
 import {
   allMembers,
   clientUrls,
@@ -67,7 +67,8 @@ export async function admitMember(
   await changeMembers(store, (now) => {
     const ids = [...allMembers(now).values()].map(({ id }) => id);
     const id = allMembers(now).get(name)?.id ?? Math.max(now.lastId ?? 0, ...ids) + 1;
-    const member = { ...applicant, id };
+    const earlierGuests = guestsOfNode(store, name);
+    const member = { ...applicant, id, ...(earlierGuests.length > 0 ? { earlierGuests } : {}) };
     const added = isWitness ? { witness: { ...member, name } } : { nodes: { ...now.nodes, [name]: member } };
     return { ...now, ...added, lastId: Math.max(id, now.lastId ?? 0) };
   });

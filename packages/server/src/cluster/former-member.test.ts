@@ -5,8 +5,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { clusterFiles, dataPaths } from '../host/paths.ts';
-import { isFormerMember, wasRemoved } from './former-member.ts';
+import { formerMemberResponds, isFormerMember, wasRemoved } from './former-member.ts';
+import { forgetMembers } from './member-changes.ts';
 import { authorityDigest, makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
@@ -58,3 +60,17 @@ it('a node that rejoined with a new CA is not reported as removed', async () => 
   await makeIdentity(paths, 'pve3', ['127.0.0.1']);
   expect(await wasRemoved(parts, { pve1: member })).toBe(false);
 });
+
+it.each([
+  ['the removed node', {}, true],
+  ['another machine', { fingerprint: 'AA:BB' }, false],
+])(
+  'checks whether a removed node is still on when %s responds at its address',
+  async (_who, change, isOn) => {
+    const store = new MemoryStore();
+    const nodes = { pve1: { ...member, ...change, leaving: 'removed' } };
+    await store.commit([], [{ path: 'cluster.json', text: JSON.stringify({ version: 1, nodes }) }]);
+    await forgetMembers(store, ['pve1']);
+    expect(await formerMemberResponds(store, 'pve1')).toBe(isOn);
+  },
+);

@@ -4,6 +4,7 @@
  * a removed node.
  */
 
+import type { ConfigStore, Write } from '../config-store/store.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import { clusterFiles, type DataPaths } from '../host/paths.ts';
@@ -37,4 +38,26 @@ export async function wasRemoved(
     }),
   );
   return results.includes(true);
+}
+
+const addressPath = (node: string): string => `former-nodes/${node}`;
+
+/** Records where a node was, for as long as this config may contain guests of that node. */
+export const rememberAddress = (
+  node: string,
+  { address, address1, port, fingerprint }: NodeAddress,
+): Write => ({
+  path: addressPath(node),
+  text: `${JSON.stringify({ address, address1, port, fingerprint })}\n`,
+});
+
+/** Returns whether a former member still responds. A new machine at its address has another certificate. */
+export async function formerMemberResponds(store: Pick<ConfigStore, 'get'>, node: string): Promise<boolean> {
+  const text = store.get(addressPath(node))?.text;
+  if (text === undefined) return false;
+  const url = `/api2/json/cluster/config/former?authority=${'0'.repeat(64)}`;
+  return requestNode(JSON.parse(text) as NodeAddress, { method: 'GET', url, timeout }).then(
+    () => true,
+    () => false,
+  );
 }

@@ -5,8 +5,8 @@ import { backUp } from '../config-store/backups.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
-import { wasRemoved } from './former-member.ts';
-import type { Members } from './members-document.ts';
+import { rememberAddress, wasRemoved } from './former-member.ts';
+import { type Members, votersOf } from './members-document.ts';
 import { readServedCertificate } from './pki/served-certificate.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
 import { requestNode } from './rpc/node-request.ts';
@@ -21,7 +21,9 @@ export interface LeaveOptions {
   readonly force: boolean;
   /** Guests of other nodes whose config this node keeps. */
   readonly recoverable?: ReadonlySet<number>;
-  /** Called if the cluster has removed this node. The writes are applied atomically with the leave. */
+  /** Called before a leave that the cluster will take for a failure of this node. Rejects to prevent the leave. */
+  readonly beforeUnnoticedLeave?: () => Promise<void>;
+  /** Called if the cluster may recover this node's guests. The writes are applied atomically with the leave. */
   readonly writesAfterRemoval: () => Promise<readonly Write[]>;
 }
 
@@ -32,7 +34,8 @@ export interface LeaveOptions {
 export async function detachFromCluster(
   parts: LeaveParts,
   members: Members,
-  { force, recoverable, writesAfterRemoval }: LeaveOptions,
+  { force, recoverable, beforeUnnoticedLeave, writesAfterRemoval }: LeaveOptions,
+  hasQuorum: () => Promise<boolean>,
 ): Promise<string> {
   const { store, paths, settings } = parts;
   const { [settings.node]: _self, ...others } = members.nodes;
@@ -40,23 +43,35 @@ export async function detachFromCluster(
   // Ask even before a forced leave. To a node that has just booted, its removal looks like a lost quorum.
   const isConfirmed = await wasRemoved(parts, others);
   const isRemoved = isConfirmed || store.removed !== undefined;
-  if (Object.keys(others).length > 0 && !force && !isConfirmed) {
+  const voters = votersOf(members);
+  const mayContinue = voters.filter((name) => name !== settings.node).length > voters.length / 2;
+  let isUnnoticed = force && mayContinue && !isConfirmed;
+  const asks = force ? isUnnoticed && (await hasQuorum()) : !isConfirmed;
+  if (Object.keys(others).length > 0 && asks) {
+    // An outdated replica could lack a guest that has just arrived, or still have one that has moved away.
+    if (!force && !isRemoved) await store.catchUp();
     // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
     // local copies must survive.
     await store.setRemoved(true);
     try {
       await askToRemove(parts, others);
+      isUnnoticed = false;
     } catch (error) {
       if (!isRemoved) await store.setRemoved(false);
-      throw error;
+      if (!force) throw error;
     }
   }
-  // The cluster may have recovered the guests of a removed node. HA would start them here a second time.
+  if (isUnnoticed) await beforeUnnoticedLeave?.();
+  // The cluster recovers the guests of a node that it has removed or lost. HA would start them here a second time.
+  const mayBeRecovered = isRemoved || isUnnoticed;
   const keeps = (path: string) =>
     path.startsWith('ha/')
-      ? !isRemoved
+      ? !mayBeRecovered
       : isOwn(path, store, settings.node) || recoverable?.has(guestOfDocument(path)) === true;
-  await store.leave(keeps, isRemoved ? await writesAfterRemoval() : []);
+  const addresses = recoverable?.size
+    ? Object.entries(others).map(([name, node]) => rememberAddress(name, node))
+    : [];
+  await store.leave(keeps, [...addresses, ...(mayBeRecovered ? await writesAfterRemoval() : [])]);
   return backup;
 }
 
@@ -98,7 +113,7 @@ export async function askToRemove(
 
 /** Returns true for documents that describe the cluster itself. */
 export const isClusterDocument = (path: string): boolean =>
-  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-(trust|unconfirmed)\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
+  /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-(trust|unconfirmed|unclaimed)\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
     path,
   );
 

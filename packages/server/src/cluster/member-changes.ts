@@ -1,6 +1,7 @@
 /** Functions that edit cluster.json. */
 
-import { type ConfigStore, update } from '../config-store/store.ts';
+import { type ConfigStore, ConflictError, update } from '../config-store/store.ts';
+import { rememberAddress } from './former-member.ts';
 import {
   type FormerMember,
   type Member,
@@ -10,7 +11,7 @@ import {
   readMembers,
 } from './members-document.ts';
 import { authorityDigest } from './pki/cluster-certificates.ts';
-import { forgetTrust } from './pki/trust.ts';
+import { forgetTrust, hasReported } from './pki/trust.ts';
 import { forgetUnconfirmed } from './unconfirmed-nodes.ts';
 
 /** Maximum number of removed nodes to remember. */
@@ -47,9 +48,20 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
   const former = Object.entries(readMembers(store)?.nodes ?? {}).filter(
     ([name, { leaving }]) => names.includes(name) && leaving !== undefined,
   );
-  await forgetGuests(
-    store,
-    former.filter(([, { leaving }]) => leaving === 'left').map(([name]) => name),
+  try {
+    await forgetGuests(
+      store,
+      former.filter(([, { leaving }]) => leaving === 'left').map(([name]) => name),
+    );
+  } catch (error) {
+    // The change of cluster.json triggers another run.
+    if (error instanceof ConflictError) return;
+    throw error;
+  }
+  const removedNodes = former.filter(([, { leaving }]) => leaving === 'removed');
+  await store.commit(
+    [],
+    removedNodes.map(([name, member]) => rememberAddress(name, member)),
   );
   await changeMembers(store, ({ nodes, witness, removed = {}, ...rest }) => {
     const added = former.map(([name, { authority }]): [string, FormerMember] => [
@@ -69,15 +81,32 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
   await store.commit([], [...names.map(forgetTrust), ...names.map(forgetUnconfirmed)]);
 }
 
+export const guestsOfNode = (store: ConfigStore, node: string): number[] =>
+  store
+    .list('vmlist/')
+    .filter(({ text }) => text.trim().split(' ')[1] === node)
+    .map(({ path }) => Number(path.slice('vmlist/'.length)));
+
+/** Returns the guests that stay when `node` withdraws an incomplete join, because the node has not brought them. */
+export const guestsThatStay = (store: ConfigStore, node: string): readonly number[] =>
+  hasReported(store, node) ? [] : (readMembers(store)?.nodes[node]?.earlierGuests ?? []);
+
 /** Deletes the configs of guests that left the cluster with their node. */
 async function forgetGuests(store: ConfigStore, nodes: readonly string[]): Promise<void> {
-  const claims = store.list('vmlist/').filter(({ text }) => nodes.includes(text.trim().split(' ')[1] ?? ''));
-  const firewalls = claims.map(({ path }) => `firewall/${path.slice('vmlist/'.length)}.fw`);
-  const own = nodes.flatMap((node) => store.list(`nodes/${node}/`));
-  const paths = [...own, ...claims].map(({ path }) => path).concat(firewalls);
+  const paths = nodes.flatMap((node) => {
+    const staying = guestsThatStay(store, node);
+    const vmids = guestsOfNode(store, node).filter((vmid) => !staying.includes(vmid));
+    const own = store.list(`nodes/${node}/`).map(({ path }) => path);
+    return [
+      ...own.filter((path) => staying.length === 0 || vmids.some((vmid) => path.endsWith(`/${vmid}.conf`))),
+      ...vmids.flatMap((vmid) => [`firewall/${vmid}.fw`, `vmlist/${vmid}`]),
+    ];
+  });
+  // Every node performs this step. Without the condition, a slow one could delete the guests after a rejoin.
+  const unchanged = { path: membersPath, revision: store.get(membersPath)?.revision ?? 0 };
   for (let at = 0; at < paths.length; at += batchSize)
     await store.commit(
-      [],
+      [unchanged],
       paths.slice(at, at + batchSize).map((path) => ({ path, text: null })),
     );
 }

@@ -6,9 +6,10 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { membersPath } from '../config-store/sqlite/replica-membership.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
-export const membersPath = 'cluster.json';
+export { membersPath };
 
 /** A node or witness that is, or may become, a member of etcd. */
 export interface Member {
@@ -37,6 +38,8 @@ export interface Member {
    * member's vote. `left` means that the node keeps its guests, and the cluster deletes their configs.
    */
   readonly leaving?: 'removed' | 'left';
+  /** VMIDs that the cluster had under this name at the admission, from a removed node. A failed join keeps them. */
+  readonly earlierGuests?: readonly number[];
   /** Supported features (see features.ts). Absent for nodes running the first release. */
   readonly features?: readonly string[];
 }

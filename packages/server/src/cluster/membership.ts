@@ -159,8 +159,12 @@ export class Membership {
     const { store, paths } = this.parts;
     await waitForTrust(paths, endpoints);
     const connection = ownConnection(paths, endpoints);
-    await withCluster(connection, clusterTls(paths), uploadOwnData);
-    await store.join(connection);
+    await withCluster(connection, clusterTls(paths), (cluster) =>
+      store.whileFrozen(async () => {
+        await uploadOwnData(cluster);
+        await store.join(connection);
+      }),
+    );
   }
 
   /**
@@ -217,7 +221,9 @@ export class Membership {
 
   /** Makes this node standalone. Returns the path of a backup of the previous config. See leave.ts. */
   async leave(options: LeaveOptions): Promise<string> {
-    const backup = await detachFromCluster(this.parts, this.requireMembers(), options);
+    const backup = await detachFromCluster(this.parts, this.requireMembers(), options, () =>
+      this.hasQuorum(),
+    );
     await this.discardClusterState();
     return backup;
   }
@@ -228,6 +234,7 @@ export class Membership {
    */
   async discardClusterState(): Promise<void> {
     const { store, paths } = this.parts;
+    await store.thaw();
     const shared = store.list('cluster').concat(store.list('priv/cluster-ca'));
     await store.commit(
       [],
@@ -287,6 +294,13 @@ export class Membership {
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
     this.reconciler.restored.announce(node, time);
     await this.reconciler.loop.run();
+    if ((this.requireMembers().restored?.time ?? 0) < time)
+      throw new RyokanError(
+        'unavailable',
+        msg(
+          'cluster.notFollowingYet',
+        )`This node has not received the restored configuration from '${node}' yet. Check the connection between the nodes`,
+      );
   }
 
   /** Asks etcd whether the cluster has quorum. quorum.ts caches the result. */

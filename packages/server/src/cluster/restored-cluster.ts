@@ -6,13 +6,17 @@
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
-import { ownConnection } from '../config-store/etcd-connection.ts';
+import { EtcdClient } from '../config-store/etcd/client.ts';
+import { decode, encode, type RangeResponse } from '../config-store/etcd/wire.ts';
+import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
+import { restoreTimeOf } from '../config-store/sqlite/replica-membership.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { EtcdProcess } from './etcd/process.ts';
 import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
 import {
+  allMembers,
   clientUrls,
   type Members,
   membersPath,
@@ -20,6 +24,7 @@ import {
   peerUrls,
   readMembers,
 } from './members-document.ts';
+import { clusterTls } from './pki/cluster-certificates.ts';
 import { readServedCertificate } from './pki/served-certificate.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
 import { requestNode } from './rpc/node-request.ts';
@@ -42,6 +47,7 @@ export async function detachRestored(paths: DataPaths): Promise<void> {
 const path = '/cluster/config/follow';
 /** The timeout is long because the other node stops its etcd before it responds. */
 const responseTimeoutMs = 20_000;
+const ownMemberTimeoutMs = 1000;
 
 export class RestoredCluster {
   /** Nodes that have already switched to the restored config. */
@@ -63,7 +69,7 @@ export class RestoredCluster {
   async step(): Promise<boolean> {
     if (isForCluster(this.parts.paths)) await this.createCluster();
     else if (this.pendingRestore) await this.follow(this.pendingRestore.node, this.pendingRestore.time);
-    else return false;
+    else return this.dropReplacedMember();
     return true;
   }
 
@@ -95,10 +101,44 @@ export class RestoredCluster {
     const source = members?.nodes[node];
     if (source && (members.restored?.time ?? 0) < time) {
       log.info({ node }, 'follows a restored configuration');
-      await this.etcd.discard();
+      // If only config.db is old, this node's etcd is already a member of the restored cluster.
+      if (((await this.restoreTimeOfOwnMember(members)) ?? 0) < time) await this.etcd.discard();
       await store.join(ownConnection(paths, clientUrls(source)));
     }
     this.pendingRestore = undefined;
+  }
+
+  /**
+   * Discards this node's etcd if it still belongs to the cluster that a restore has replaced, and returns whether it
+   * did. The restoring node keeps its address, so the replica can receive the restored config before any notification.
+   */
+  private async dropReplacedMember(): Promise<boolean> {
+    const { store, paths, log } = this.parts;
+    const members = store.isClustered && store.removed === undefined ? readMembers(store) : undefined;
+    if (!members?.restored) return false;
+    const own = await this.restoreTimeOfOwnMember(members);
+    if (own === undefined || own >= members.restored.time) return false;
+    log.info({ node: members.restored.node }, 'follows a restored configuration');
+    const source = members.nodes[members.restored.node];
+    if (source) await store.connect(ownConnection(paths, clientUrls(source)));
+    await this.etcd.discard();
+    return true;
+  }
+
+  /** Needs no quorum. Returns undefined if this node's etcd does not respond or has no config yet. */
+  private async restoreTimeOfOwnMember(members: Members): Promise<number | undefined> {
+    const self = allMembers(members).get(this.parts.settings.node);
+    if (!self || !this.etcd.isRunning) return undefined;
+    const client = new EtcdClient(clientUrls(self), clusterTls(this.parts.paths));
+    try {
+      const request = { key: encode(`${prefix}/doc/${membersPath}`), serializable: true };
+      const { kvs } = await client.ping<RangeResponse>('/v3/kv/range', request, ownMemberTimeoutMs);
+      return kvs?.[0] && restoreTimeOf(decode(kvs[0].value));
+    } catch {
+      return undefined;
+    } finally {
+      client.close();
+    }
   }
 
   /** Notifies each node that has not yet switched to the restored config. */

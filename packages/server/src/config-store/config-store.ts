@@ -5,13 +5,13 @@
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { EtcdClient, type EtcdTls } from './etcd/client.ts';
-import { generationKey } from './etcd/follower.ts';
 import { HistoryRings } from './etcd/history.ts';
 import { type EtcdOptions, EtcdStore } from './etcd/store.ts';
 import { uploadDocuments } from './etcd/upload.ts';
 import { keysUnder, type RangeResponse, toNumber } from './etcd/wire.ts';
-import { raiseRevisions } from './generation.ts';
+import { generationKey, raiseRevisions } from './generation.ts';
 import { type Connection, generationText, Replicated } from './sqlite/replica.ts';
 import { openSqliteStore, type SqliteStore } from './sqlite/store.ts';
 import type { Change, CommitOptions, Condition, ConfigStore, Doc, HistoryEntry, Write } from './store.ts';
@@ -20,6 +20,8 @@ import { checkTransaction, closedError, defaultHistoryLimit } from './transactio
 export interface ConfigStoreOptions extends Pick<EtcdOptions, 'timeout' | 'limits'> {
   /** Whether this process replicates the cluster's changes into the local replica. Set in the daemon. */
   readonly follows?: boolean;
+  /** Name of this node. The replica keeps the node's guests if the cluster forgets the node. */
+  readonly node?: string;
   /** Returns this node's TLS credentials for etcd. */
   readonly tls?: () => EtcdTls | undefined;
   /** Returns an error if writes are currently known to be impossible. See cluster/quorum.ts. */
@@ -27,7 +29,7 @@ export interface ConfigStoreOptions extends Pick<EtcdOptions, 'timeout' | 'limit
 }
 
 export function openConfigStore(file: string, options: ConfigStoreOptions = {}): NodeStore {
-  return new NodeStore(openSqliteStore(file), options);
+  return new NodeStore(openSqliteStore(file, { node: options.node }), options);
 }
 
 export class NodeStore implements ConfigStore {
@@ -39,6 +41,9 @@ export class NodeStore implements ConfigStore {
   constructor(copy: SqliteStore, options: ConfigStoreOptions) {
     this.#copy = copy;
     this.#options = options;
+    // A power loss may have interrupted a join or the creation of a cluster.
+    if (options.follows)
+      this.thaw().catch((error: unknown) => recordUnexpected(error, 'the frozen configuration'));
     this.follow();
   }
 
@@ -46,7 +51,11 @@ export class NodeStore implements ConfigStore {
   follow(): void {
     if (!this.#options.follows || !this.isClustered) return;
     if (this.removed === undefined) this.#cluster().follower.begin();
-    else void this.#etcd?.store.close();
+    else {
+      void this.#etcd?.store.close();
+      // Another process clears the mark if a leave fails, and a closed store would never follow again.
+      this.#etcd = undefined;
+    }
   }
 
   /** When this node was removed from the cluster, in seconds since the epoch. */
@@ -157,7 +166,10 @@ export class NodeStore implements ConfigStore {
    * block during the upload and go to etcd afterward.
    */
   async createCluster(connection: Connection): Promise<void> {
-    await this.#copy.exclusively(() => this.#copy.replica.freeze(true));
+    await this.whileFrozen(() => this.#upload(connection));
+  }
+
+  async #upload(connection: Connection): Promise<void> {
     const client = new EtcdClient(connection.endpoints, this.#options.tls?.());
     const timeoutMs = this.#options.timeout ?? 10_000;
     try {
@@ -176,8 +188,26 @@ export class NodeStore implements ConfigStore {
       await this.join(connection);
     } finally {
       client.close();
-      await this.#copy.exclusively(() => this.#copy.replica.freeze(false));
     }
+  }
+
+  /**
+   * Blocks the commits of all processes while `work` copies this node's documents to a cluster. A change during that
+   * time would be lost when the cluster's config replaces the node's.
+   */
+  async whileFrozen(work: () => Promise<void>): Promise<void> {
+    await this.#copy.exclusively(() => this.#copy.replica.freeze(true));
+    try {
+      await work();
+    } finally {
+      await this.thaw();
+    }
+  }
+
+  /** Allows commits again. The block is stored in `config.db`, so it outlives a process that was interrupted. */
+  async thaw(): Promise<void> {
+    const { replica } = this.#copy;
+    if (replica.blocksCommits) await this.#copy.exclusively(() => replica.freeze(false));
   }
 
   /** Returns whether the local replica has everything that is in etcd. If not, a reload is triggered. */

@@ -3,7 +3,6 @@
  * revisions of its own.
  */
 import type { EtcdClient } from './etcd/client.ts';
-import { generationKey } from './etcd/follower.ts';
 import {
   decode,
   encode,
@@ -13,6 +12,8 @@ import {
   toNumber,
 } from './etcd/wire.ts';
 import { baseOf, withBase } from './sqlite/replica.ts';
+
+export const generationKey = (prefix: string): string => encode(`${prefix}/generation`);
 
 /**
  * Raises all document revisions above `own`, the joining node's last revision. Otherwise the processes on

@@ -106,6 +106,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   useReserve(paths.reserve);
   const engine = openConfigStore(paths.configDb, {
     follows: options.role === 'daemon',
+    node: settings.node,
     tls: () => clusterTls(paths),
     refusal: () => quorumLoss(paths),
   });

@@ -7,6 +7,7 @@
 import { connect } from 'node:net';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { formerMemberResponds } from '../cluster/former-member.ts';
 import { addressesOf, readMembers } from '../cluster/members-document.ts';
 import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
@@ -41,7 +42,7 @@ export async function assertRecoverable(services: GuestServices, { source }: Rec
   const member = readMembers(store)?.nodes[source];
   const responses = member
     ? await Promise.all(addressesOf(member).map((address) => acceptsConnection(address, member.port)))
-    : [];
+    : [await formerMemberResponds(store, source)];
   if (responses.includes(true))
     throw new RyokanError(
       'state',

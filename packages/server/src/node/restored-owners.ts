@@ -24,9 +24,16 @@ import type { ManagerStatus } from '../ha/status.ts';
 import type { Logger } from '../host/log.ts';
 import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
+import { keepPresentMembers } from './restored-members.ts';
 
 const author = 'restore-config';
 const responseTimeoutMs = 5000;
+
+/** Exists from a restore until the node has claimed the guests that it runs. */
+const unclaimedPath = (node: string): string => `cluster-unclaimed/${node}`;
+
+export const hasUnclaimedGuests = ({ store, settings }: RestoreHost): boolean =>
+  store.get(unclaimedPath(settings.node)) !== undefined;
 
 interface RestoreHost {
   readonly store: ConfigStore;
@@ -61,15 +68,25 @@ export async function correctRestoredOwners(paths: DataPaths, node: string, log:
   const store = openSqliteStore(paths.configDb);
   try {
     const host = { store, paths, settings: { node }, log };
+    await withReplacedStore(host, (replaced) => keepPresentMembers(host, replaced));
     const others = Object.entries(readMembers(store)?.nodes ?? {}).filter(([name]) => name !== node);
     const views = await Promise.all(others.map(([name, member]) => viewOf(host, name, member)));
     const running = localGuests(host).map((guest) => ({ ...guest, node, status: 'running' }));
     await applyViews(host, [
       { node, isCurrent: false, guests: running },
       ...views.flatMap((view) => view ?? []),
-      { node, isCurrent: true, guests: await movesInReplacedStore(host) },
+      {
+        node,
+        isCurrent: true,
+        guests: (await withReplacedStore(host, (replaced) => movesSince(store, replaced))) ?? [],
+      },
     ]);
     await recordUnconfirmedNodes(store, [node, ...views.flatMap((view) => view?.node ?? [])]);
+    await store.commit(
+      [],
+      others.map(([name]) => ({ path: unclaimedPath(name), text: '1\n' })),
+      { author },
+    );
   } finally {
     await store.close();
   }
@@ -139,6 +156,7 @@ export async function claimRunningGuests(host: RestoreHost): Promise<void> {
       log.error({ vmid, owner: from }, 'a guest runs on this node and on its owner; stop one of the two');
     else await handOver(store, { type, vmid, from, to: settings.node }, author);
   }
+  await store.commit([], [{ path: unclaimedPath(settings.node), text: null }], { author });
 }
 
 const isActive = ({ status }: GuestRow): boolean => status === 'running' || status === 'paused';
@@ -179,23 +197,30 @@ async function viewOf(host: RestoreHost, node: string, member: Member): Promise<
 }
 
 /** Returns the guests that have a newer epoch in the config that the restore replaced on this node. */
-async function movesInReplacedStore({ store, paths, log }: RestoreHost): Promise<GuestRow[]> {
+const movesSince = (store: ConfigStore, replaced: ConfigStore): GuestRow[] =>
+  [...usedVmids(replaced)].flatMap((vmid) => {
+    const owner = guestOwner(replaced, vmid);
+    return owner && epochOf(replaced, vmid) > epochOf(store, vmid) ? { vmid, ...owner } : [];
+  });
+
+/** Runs `work` on the config that the restore replaced on this node. Returns undefined if it cannot be read. */
+async function withReplacedStore<Result>(
+  { paths, log }: RestoreHost,
+  work: (replaced: ConfigStore) => Result | Promise<Result>,
+): Promise<Result | undefined> {
   const file = replacedByRestore(paths);
-  if (file === undefined || !existsSync(file)) return [];
+  if (file === undefined || !existsSync(file)) return undefined;
   try {
     const replaced = openSqliteStore(file);
     try {
-      return [...usedVmids(replaced)].flatMap((vmid) => {
-        const owner = guestOwner(replaced, vmid);
-        return owner && epochOf(replaced, vmid) > epochOf(store, vmid) ? { vmid, ...owner } : [];
-      });
+      return await work(replaced);
     } finally {
       await replaced.close();
     }
   } catch (error) {
     // A damaged file is a common reason for a restore.
     log.warn({ file, reason: messageOf(error) }, 'the replaced configuration could not be read');
-    return [];
+    return undefined;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Checks for quorum with a linearizable read from etcd. */
 import { EtcdClient } from '../../config-store/etcd/client.ts';
-import { generationKey } from '../../config-store/etcd/follower.ts';
 import { prefix } from '../../config-store/etcd-connection.ts';
+import { generationKey } from '../../config-store/generation.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
 import type { EtcdReconcilerOptions } from './reconciler.ts';
 

@@ -75,7 +75,7 @@ export class EtcdReconciler {
 
   private async runOnce(): Promise<void> {
     const { store, paths, settings } = this.parts;
-    this.loop.isDue ||= await this.restored.step();
+    if (await this.restored.step()) this.loop.isDue = true;
     store.follow();
     const members = store.isClustered ? readMembers(store) : undefined;
     if (!members) return;

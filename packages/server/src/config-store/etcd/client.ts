@@ -137,8 +137,8 @@ export class EtcdClient {
    * Pings the member that serves the watch. Rejects if that member does not respond in time. The ping does
    * not need quorum.
    */
-  async ping(path: string, body: object, milliseconds: number): Promise<void> {
-    await this.#once(this.#watched, path, body, milliseconds);
+  async ping<Answer>(path: string, body: object, milliseconds: number): Promise<Answer> {
+    return (await this.#once(this.#watched, path, body, milliseconds)) as Answer;
   }
 
   /** Switches to the next member for subsequent requests. */

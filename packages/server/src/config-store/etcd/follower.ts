@@ -7,7 +7,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { RemoteTransaction } from '../sqlite/replica.ts';
+import { generationKey, raiseRevisions } from '../generation.ts';
+import { baseOf, idOf, type RemoteTransaction } from '../sqlite/replica.ts';
 import type { SqliteStore } from '../sqlite/store.ts';
 import type { Doc, Write } from '../store.ts';
 import { closedError } from '../transaction.ts';
@@ -42,6 +43,14 @@ const maxSilenceMs = 1000;
 const eventDelayMs = 1000;
 
 type Events = NonNullable<WatchResponse['events']>;
+
+/** The etcd cluster to watch. During a restore, the endpoints belong to two different clusters. */
+interface Source {
+  readonly generation: string;
+  readonly clusterId: string | undefined;
+}
+
+const otherClusterError = (): Error => new Error('the member belongs to another etcd cluster');
 
 export class EtcdFollower {
   readonly #client: EtcdClient;
@@ -92,6 +101,15 @@ export class EtcdFollower {
       if (error instanceof RyokanError && error.code === 'unavailable') return this.#load(true);
       throw error;
     });
+    if (before && idOf(before.generation) !== idOf(all.generation)) {
+      if (this.#copy.replica.supersedes(all.generation, all.documents)) throw otherClusterError();
+      // The revisions of a restored cluster start again, and watchers would ignore those they have passed.
+      const own = this.#copy.lastRevision;
+      if (all.documents.some(({ revision }) => baseOf(all.generation) + revision <= own)) {
+        await raiseRevisions(this.#client, this.#prefix, own, this.#timeout);
+        return this.reload();
+      }
+    }
     const isReplaced = await this.#copy.exclusively(() =>
       this.#copy.replica.replace(all.generation, all.documents, all.revision, before),
     );
@@ -145,8 +163,7 @@ export class EtcdFollower {
     let delay = retryDelayMs.first;
     while (!this.#end.signal.aborted) {
       try {
-        await this.#resume();
-        await this.#watch(() => {
+        await this.#watch(await this.#resume(), () => {
           delay = retryDelayMs.first;
         });
       } catch {
@@ -163,28 +180,31 @@ export class EtcdFollower {
    * Reloads everything if the missed changes are no longer available, or if etcd was restored or belongs to a
    * different cluster.
    */
-  async #resume(): Promise<void> {
+  async #resume(): Promise<Source> {
     // Read the state first, because another process may advance the replica during the etcd request.
     const state = this.#copy.replica.state();
-    const { generation, revision } = await this.#generation();
+    const { header, kvs } = await this.#range({ key: generationKey(this.#prefix) });
+    const [generation, revision] = [generationOf(kvs), toNumber(header?.revision)];
     if (this.#stale || state?.generation !== generation || revision < state.applied) await this.reload();
-  }
-
-  async #generation(): Promise<{ generation: string; revision: number }> {
-    const response = await this.#range({ key: generationKey(this.#prefix) });
-    return { generation: generationOf(response.kvs), revision: toNumber(response.header?.revision) };
+    return { generation, clusterId: header?.cluster_id };
   }
 
   /** Follows the watch until the connection fails or the follower is closed. */
-  async #watch(onResponse: () => void): Promise<void> {
+  async #watch(source: Source, onResponse: () => void): Promise<void> {
     const state = this.#copy.replica.state();
-    if (!state) return;
+    if (state?.generation !== source.generation) return;
     const lost = new AbortController();
     this.#lost = lost;
     this.#heard = performance.now();
     const timer = setInterval(() => {
-      const request: RangeRequest = { key: generationKey(this.#prefix), keys_only: true, serializable: true };
-      this.#client.ping('/v3/kv/range', request, ping.timeoutMs).catch(() => lost.abort());
+      const request: RangeRequest = { key: generationKey(this.#prefix), serializable: true };
+      this.#client
+        .ping<RangeResponse>('/v3/kv/range', request, ping.timeoutMs)
+        .then(({ kvs }) => {
+          // A quiet watch would not reveal that another process has reloaded the replica from elsewhere.
+          if (generationOf(kvs) !== this.#copy.replica.state()?.generation) lost.abort();
+        })
+        .catch(() => lost.abort());
     }, ping.interval);
     let parts: Events = [];
     // Apply batches sequentially without blocking the connection.
@@ -193,9 +213,10 @@ export class EtcdFollower {
       onResponse();
       this.#heard = performance.now();
       if (message.canceled) {
-        this.#stale = message.compact_revision !== undefined;
+        this.#stale ||= message.compact_revision !== undefined;
         throw new Error(message.cancel_reason ?? 'etcd ended the watch');
       }
+      if (message.header?.cluster_id !== source.clusterId) throw otherClusterError();
       parts = [...parts, ...(message.events ?? [])];
       if (message.events?.some(({ kv }) => kv?.key === generationKey(this.#prefix)))
         throw new Error('the revisions of the cluster have another base');
@@ -259,6 +280,7 @@ export class EtcdFollower {
           'failed',
           msg('cluster.documentTooLarge')`A document in etcd is too large to be read`,
         );
+      if (page.header?.cluster_id !== first.header?.cluster_id) throw otherClusterError();
       for (const kv of page.kvs ?? []) documents.push(documentOf(kv, this.#prefix));
       const last = page.kvs?.at(-1);
       if (!page.more || !last) return { documents, revision: toNumber(revision), generation };
@@ -282,9 +304,6 @@ export class EtcdFollower {
     return this.#client.request<RangeResponse>('/v3/kv/range', request, Date.now() + this.#timeout);
   }
 }
-
-export const generationKey = (prefix: string): string =>
-  Buffer.from(`${prefix}/generation`).toString('base64');
 
 function generationOf(kvs: readonly KeyValue[] | undefined): string {
   if (kvs?.[0]) return decode(kvs[0].value);

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
+import { generationKey } from '../generation.ts';
 import type { ReplicaState } from '../sqlite/replica.ts';
 import type { SqliteStore } from '../sqlite/store.ts';
 import {
@@ -21,7 +22,7 @@ import {
 } from '../store.ts';
 import { closedError } from '../transaction.ts';
 import { EtcdClient, EtcdError, type EtcdTls } from './client.ts';
-import { EtcdFollower, generationKey } from './follower.ts';
+import { EtcdFollower } from './follower.ts';
 import { decodeEntry, HistoryRings, type RingEnd } from './history.ts';
 import {
   defaultLimits,

@@ -5,6 +5,13 @@
  */
 import type { SqliteDatabase } from '../../host/sqlite.ts';
 import type { Doc, Write } from '../store.ts';
+import {
+  forgetsGuestsOf,
+  leavesWithGuests,
+  membersPath,
+  membersTextOf,
+  restoreTimeOf,
+} from './replica-membership.ts';
 
 /** Replication state stored in `config.db`. */
 export interface ReplicaState {
@@ -45,7 +52,7 @@ export interface RemoteTransaction {
 export class Replicated extends Error {}
 
 /**
- * Thrown while documents are being uploaded to a new cluster. The commit waits, as it would for another
+ * Thrown while documents are being uploaded to a cluster. The commit waits, as it would for another
  * process's lock.
  */
 export class Frozen extends Error {}
@@ -55,8 +62,9 @@ export const generationText = (id: string, base: number): string => JSON.stringi
 export const baseOf = (generation: string): number =>
   Number((JSON.parse(generation) as { base: number }).base);
 
-export const withBase = (generation: string, base: number): string =>
-  generationText((JSON.parse(generation) as { id: string }).id, base);
+export const idOf = (generation: string): string => (JSON.parse(generation) as { id: string }).id;
+
+export const withBase = (generation: string, base: number): string => generationText(idOf(generation), base);
 
 type Set = (path: string, text: string, revision: number) => void;
 type RecordHistory = (
@@ -78,9 +86,12 @@ export interface ReplicaTables {
 export class Replica {
   readonly #tables: ReplicaTables;
   readonly #meta: ReturnType<typeof metaStatements>;
+  readonly #node: string | undefined;
   #parsed: { readonly text: string; readonly state: ReplicaState } | undefined;
 
-  constructor(database: SqliteDatabase, tables: ReplicaTables) {
+  /** With `node`, the replica keeps the guests of that node when the cluster forgets the node. */
+  constructor(database: SqliteDatabase, tables: ReplicaTables, node?: string) {
+    this.#node = node;
     this.#tables = tables;
     this.#meta = metaStatements(database);
   }
@@ -113,7 +124,11 @@ export class Replica {
   /** Throws unless local commits are allowed. Called inside the transaction of every local commit. */
   assertLocalWritable(): void {
     if (this.state()) throw new Replicated('the store has become part of a cluster');
-    if (this.#meta.get.get('frozen')) throw new Frozen('the store is being moved into a cluster');
+    if (this.blocksCommits) throw new Frozen('the store is being moved into a cluster');
+  }
+
+  get blocksCommits(): boolean {
+    return this.#meta.get.get('frozen') !== undefined;
   }
 
   freeze(frozen: boolean): void {
@@ -131,18 +146,24 @@ export class Replica {
     let { applied } = state;
     for (const { revision, time, author, writes } of transactions) {
       if (revision <= applied) continue;
+      const members = writes.find(({ path }) => path === membersPath)?.text;
+      if (this.#node && leavesWithGuests(members, this.#node)) {
+        this.#markRemoved();
+        break;
+      }
       for (const { path, text } of writes) this.#write(state.base + revision, time, author, path, text);
       applied = revision;
     }
     if (applied > state.applied) this.#save({ ...state, applied });
-    return true;
+    return !this.isFrozen;
   }
 
   /**
    * Replaces the replica with `documents`, the cluster's full content at etcd revision `applied`. `seen` is
    * the replica's state from before the documents were read. Returns false if another process has since
    * advanced the replica past `applied`. Replacing the replica would then lose the newer changes, because a
-   * watch delivers each change only once.
+   * watch delivers each change only once. Also returns false if the replica has since switched to another
+   * generation, or already contains a later restore.
    */
   replace(
     generation: string,
@@ -154,11 +175,20 @@ export class Replica {
     const now = this.state();
     if (now?.generation === generation && now.applied > applied && now.applied !== seen?.applied)
       return false;
+    if (now && now.generation !== generation && now.generation !== seen?.generation) return false;
+    if (this.supersedes(generation, documents)) return false;
+    const present = this.#tables.list();
+    if (now && this.#node && forgetsGuestsOf(this.#node, present, documents)) {
+      this.#markRemoved();
+      return true;
+    }
     const base = baseOf(generation);
-    const before = new Map(this.#tables.list().map((doc) => [doc.path, doc.revision]));
+    const before = new Map(present.map((doc) => [doc.path, doc]));
     const time = Date.now();
     for (const { path, text, revision } of documents) {
-      if (before.get(path) !== base + revision) this.#write(base + revision, time, '', path, text);
+      const known = before.get(path);
+      if (known?.revision !== base + revision || known.text !== text)
+        this.#write(base + revision, time, '', path, text);
       before.delete(path);
     }
     // The actual revision of these deletions is unknown.
@@ -166,6 +196,21 @@ export class Replica {
     this.#save({ generation, base, applied });
     this.freeze(false);
     return true;
+  }
+
+  /**
+   * Returns whether `documents` are those of a cluster that the replica's config has replaced in a restore. Its
+   * members keep responding, at the same addresses, until they have been notified.
+   */
+  supersedes(generation: string, documents: readonly Doc[]): boolean {
+    const now = this.state();
+    if (!now || idOf(now.generation) === idOf(generation)) return false;
+    return restoreTimeOf(membersTextOf(this.#tables.list())) > restoreTimeOf(membersTextOf(documents));
+  }
+
+  #markRemoved(): void {
+    const connection = this.connection();
+    if (connection) this.connect({ ...connection, removed: Math.floor(Date.now() / 1000) });
   }
 
   /** Makes the node standalone, keeping the documents for which `keeps` returns true. */

@@ -35,6 +35,8 @@ export interface SqliteStoreOptions {
   readonly timeout?: number;
   /** Page cache size in KiB. See host/sqlite.ts. */
   readonly cacheKiB?: number;
+  /** Name of the node that the file belongs to. See `Replica`. */
+  readonly node?: string | undefined;
 }
 
 /**
@@ -61,7 +63,7 @@ export function openSqliteStore(file: string, options: SqliteStoreOptions = {}):
   const database = openSqlite(file, { busyTimeout: busyTimeoutMs, cacheKiB: options.cacheKiB });
   try {
     prepareSchema(database);
-    return new SqliteStore(database, options.timeout ?? 5000);
+    return new SqliteStore(database, options.timeout ?? 5000, options.node);
   } catch (error) {
     database.close();
     throw error instanceof RyokanError ? error : storeError(file, error);
@@ -80,21 +82,25 @@ export class SqliteStore implements ConfigStore {
   #delivered = 0;
   #closed = false;
 
-  constructor(database: SqliteDatabase, timeout: number) {
+  constructor(database: SqliteDatabase, timeout: number, node?: string) {
     this.#database = database;
     this.#timeout = timeout;
     this.#statements = prepareStatements(database);
     this.#signal = new WalSignal(database.file);
     const { set, remove, remember, forget, from } = this.#statements;
-    this.replica = new Replica(database, {
-      set: (path, text, revision) => set.run(path, text, revision),
-      remove: (path) => remove.run(path),
-      remember: (revision, path, time, author, text) => {
-        remember.run(revision, path, time, author, text);
-        forget.run(path, Date.now() - watchGraceMs);
+    this.replica = new Replica(
+      database,
+      {
+        set: (path, text, revision) => set.run(path, text, revision),
+        remove: (path) => remove.run(path),
+        remember: (revision, path, time, author, text) => {
+          remember.run(revision, path, time, author, text);
+          forget.run(path, Date.now() - watchGraceMs);
+        },
+        list: () => from.all('').map(([path, text, revision]) => ({ path, text, revision })),
       },
-      list: () => from.all('').map(([path, text, revision]) => ({ path, text, revision })),
-    });
+      node,
+    );
   }
 
   get(path: string): Doc | undefined {
@@ -264,6 +270,13 @@ export class SqliteStore implements ConfigStore {
 
   #error(error: unknown): unknown {
     if (this.#closed) return closedError();
+    if (error instanceof Frozen)
+      return new RyokanError(
+        'unavailable',
+        msg(
+          'config.movingToCluster',
+        )`The configuration of this node is being moved into a cluster. Try again in a moment`,
+      );
     return error instanceof ConflictError || error instanceof RyokanError || sqliteCode(error) === undefined
       ? error
       : storeError(this.#database.file, error);
@@ -289,7 +302,8 @@ function prepareStatements(database: SqliteDatabase) {
     remove: prepare<[path: string]>('DELETE FROM documents WHERE path = ?'),
     revision: prepare<[], [revision: number | null]>('SELECT max(revision) FROM history'),
     remember: prepare<[revision: number, path: string, time: number, author: string, text: string | null]>(
-      'INSERT INTO history (revision, path, time, author, text) VALUES (?, ?, ?, ?, ?)',
+      // A replica can load the same revision twice, when it reloads a generation.
+      'INSERT OR REPLACE INTO history (revision, path, time, author, text) VALUES (?, ?, ?, ?, ?)',
     ),
     forget: prepare<[path: string, olderThan: number]>(
       `DELETE FROM history WHERE path = ?1 AND time < ?2 AND revision <

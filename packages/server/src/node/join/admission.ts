@@ -10,6 +10,7 @@ import { membersPath, peerPort, requireMembers } from '../../cluster/members-doc
 import { anyGuestHasUid } from '../../guests/core/identity.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
 import type { Services } from '../services.ts';
+import { comparableConfigs } from './guest-comparison.ts';
 import { probePort } from './port-probe.ts';
 import { joinApiVersion } from './preflight.ts';
 
@@ -33,9 +34,12 @@ export async function previewForApplicant(
     apiversion: joinApiVersion,
     time: Date.now(),
     members: store.get(membersPath)?.text ?? '',
-    documents: previewDocumentPrefixes.flatMap((prefix) =>
-      store.list(prefix).map(({ path, text }) => ({ path, text })),
-    ),
+    documents: [
+      ...previewDocumentPrefixes.flatMap((prefix) =>
+        store.list(prefix).map(({ path, text }) => ({ path, text })),
+      ),
+      ...comparableConfigs(store),
+    ],
     unreachable: await unreachable(addresses, port === 0 ? [] : [port]),
   };
 }

@@ -1,8 +1,9 @@
 /** Removes the settings of guests that leave with their node. A new guest with the same VMID would inherit them. */
 import { forgetGuest } from '../../access/acl.ts';
+import { guestsOfNode, guestsThatStay } from '../../cluster/member-changes.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { guestOwner, usedVmids } from '../../guests/core/guest-store.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
 import { purgeResource } from '../../ha/documents.ts';
 
 const author = 'leave';
@@ -16,7 +17,8 @@ export async function removeWithGuests(
   node: string,
   removeNode: () => Promise<unknown>,
 ): Promise<void> {
-  const vmids = [...usedVmids(store)].filter((vmid) => guestOwner(store, vmid)?.node === node);
+  const staying = guestsThatStay(store, node);
+  const vmids = guestsOfNode(store, node).filter((vmid) => !staying.includes(vmid));
   try {
     await removeNode();
   } finally {

@@ -193,3 +193,12 @@ it.each([
     expect(written.includes(setting), setting).toBe(isReturned);
   expect(written).not.toContain('PVEAuditor');
 });
+
+it('keeps the default storage on all nodes of a cluster that has no storage.cfg yet', () => {
+  const fresh = { ...parts, cluster: documents({}), isRunning: () => false };
+  const text = sharedDocuments(fresh, planJoin(fresh).renames).find(
+    ({ path }) => path === 'storage.cfg',
+  )?.text;
+  expect(text).toContain('dir: local\n');
+  expect(text).not.toMatch(/dir: local\n(\t.*\n)*\tnodes/);
+});

@@ -10,7 +10,8 @@ import { parseSections } from '../../config-store/documents/section-document.ts'
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
-import { parseStorageConfig } from '../../storage/storage-config.ts';
+import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
+import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 
 export type Documents = Pick<ConfigStore, 'get' | 'list'>;
 
@@ -21,7 +22,18 @@ export interface Renames {
   readonly jobs: ReadonlyMap<string, string>;
   readonly groups: ReadonlyMap<string, string>;
   readonly roles: ReadonlyMap<string, string>;
+  /** VMIDs of the guests that are not transferred. */
+  readonly omitted: ReadonlySet<number>;
 }
+
+export const noRenames: Renames = {
+  vmids: new Map(),
+  storages: new Map(),
+  jobs: new Map(),
+  groups: new Map(),
+  roles: new Map(),
+  omitted: new Set(),
+};
 
 export interface JoinPlan {
   readonly renames: Renames;
@@ -53,9 +65,10 @@ export function planJoin(parts: PlanParts): JoinPlan {
     );
   const users = usersOf(own);
   const theirs = usersOf(cluster);
+  const storages = planStorages(parts, conflicts);
   const renames: Renames = {
-    vmids: planGuests(parts, blockers, conflicts),
-    storages: planStorages(parts, conflicts),
+    ...planGuests(parts, storages, blockers, conflicts),
+    storages,
     jobs: planJobs(parts, conflicts),
     groups: planGroups(node, users, theirs, conflicts),
     roles: planRoles(node, users, theirs, conflicts),
@@ -105,13 +118,48 @@ function isDefaultAccess(users: UserConfig, path: string): boolean {
   return path === '/' && entry?.groups.size === 0 && [...entry.users.keys()].every((id) => id === adminUser);
 }
 
-function planGuests({ node, own, cluster, isRunning }: PlanParts, blockers: Text[], conflicts: Text[]) {
+function planGuests(
+  { node, own, cluster, isRunning }: PlanParts,
+  storages: Renames['storages'],
+  blockers: Text[],
+  conflicts: Text[],
+) {
   const renames = new Map<number, number>();
+  const omitted = new Set<number>();
   const taken = new Set([...usedVmids(cluster as ConfigStore), ...usedVmids(own as ConfigStore)]);
   for (const vmid of usedVmids(own as ConfigStore)) {
     const inCluster = guestOwner(cluster as ConfigStore, vmid);
-    if (!inCluster || inCluster.node === node) continue;
+    const owner = guestOwner(own as ConfigStore, vmid)?.node ?? node;
+    if (owner !== node) {
+      omitted.add(vmid);
+      conflicts.push(
+        msg(
+          'join.foreignGuest',
+        )`Guest ${vmid} belongs to the former node '${owner}' and is not transferred. To keep it, first run 'pvecm recover-guests ${owner} --powered-off 1'`,
+      );
+      continue;
+    }
+    // Under this node's name, the cluster may have the guests of an earlier installation.
+    if (!inCluster || (inCluster.node === node && !isOtherGuest(own, cluster, vmid))) continue;
     const name = nameOfGuest(own, vmid);
+    // A second VMID would make two guests write to the same disk.
+    const volid = commonSharedVolumes(own, cluster, vmid).find((id) => !storages.has(id.split(':')[0] ?? ''));
+    if (volid !== undefined) {
+      omitted.add(vmid);
+      if (isRunning(vmid))
+        blockers.push(
+          msg(
+            'join.runningTakenOver',
+          )`Guest ${vmid} (${name}) runs on this node, but node '${inCluster.node}' has taken it over with its disk '${volid}': stop it here`,
+        );
+      else
+        conflicts.push(
+          msg(
+            'join.takenOver',
+          )`Node '${inCluster.node}' has taken over guest ${vmid} (${name}) with its disk '${volid}': the configuration in the cluster is kept, and that on this node is dropped`,
+        );
+      continue;
+    }
     if (isRunning(vmid)) {
       blockers.push(
         msg(
@@ -130,7 +178,7 @@ function planGuests({ node, own, cluster, isRunning }: PlanParts, blockers: Text
       )`VMID ${vmid} (${name}) is in use on node '${inCluster.node}': the guest on this node gets VMID ${free}`,
     );
   }
-  return renames;
+  return { vmids: renames, omitted };
 }
 
 function nameOfGuest(own: Documents, vmid: number): string {
@@ -152,7 +200,7 @@ function locationKeyOf({ type, properties }: StorageConfig): string {
 
 function planStorages({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
   const theirs = new Map(storagesOf(cluster).map((config) => [config.storage, config]));
-  const mine = storagesOf(own);
+  const mine = ownStoragesOf(own);
   const names = new Set([...theirs.keys(), ...mine.map(({ storage }) => storage)]);
   const renames = new Map<string, string>();
   for (const ownStorage of mine) {
@@ -169,8 +217,15 @@ function planStorages({ node, own, cluster }: PlanParts, conflicts: Text[]): Map
   return renames;
 }
 
+/** Without storage.cfg, a cluster has the default storage. */
 export const storagesOf = (store: Documents): readonly StorageConfig[] =>
-  parseStorageConfig(store.get('storage.cfg')?.text ?? '').storages;
+  parseStorageConfig(store.get('storage.cfg')?.text ?? defaultStorageConfig({ storage: 'storage' })).storages;
+
+/** A joining node brings its default storage only if one of its guests uses it. */
+export const ownStoragesOf = (own: Documents): readonly StorageConfig[] =>
+  own.get('storage.cfg') || own.list('nodes/').some(({ text }) => text.includes(': local:'))
+    ? storagesOf(own)
+    : [];
 
 function freeName(name: string, node: string, taken: Set<string>): string {
   const base = `${name}-${node}`;

@@ -16,7 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import type { Services } from '../services.ts';
 import { checkLink } from './change-checks.ts';
-import { type Documents, type JoinPlan, planJoin, type Renames } from './join-plan.ts';
+import { type Documents, type JoinPlan, type PlanParts, planJoin, type Renames } from './join-plan.ts';
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
 import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, joinMessages } from './preflight.ts';
 import { renameVolumes } from './rename-volumes.ts';
@@ -131,13 +131,14 @@ function assertResolved(blockers: readonly Text[], plan: JoinPlan, resolve: bool
  * Writes the node's documents to the cluster store. The node's own config is not modified, so this can be
  * retried or rolled back.
  */
-async function importIntoCluster(
-  { store, settings }: Services,
+export async function importIntoCluster(
+  { store, settings }: Pick<Services, 'store' | 'settings'>,
   renames: Renames,
   cluster: ConfigStore,
 ): Promise<void> {
   const { node } = settings;
   const parts = { node, own: store, cluster };
+  assertPlanHolds(parts, renames);
   // The secrets come first, because a conflict between disk keys must stop the join before a guest is imported.
   const secrets = storageSecretWrites(parts, renames);
   const unchanged = secrets.map(({ path }) => ({ path, revision: cluster.get(path)?.revision ?? 0 }));
@@ -161,6 +162,21 @@ async function importIntoCluster(
       if (!(error instanceof ConflictError) || attempt >= 20) throw error;
     }
   }
+}
+
+/** Throws if the guests or storages conflict in other ways than planned, because one side has changed since. */
+function assertPlanHolds(parts: Omit<PlanParts, 'isRunning'>, planned: Renames): void {
+  const { renames } = planJoin({ ...parts, isRunning: () => false });
+  const conflictsOf = ({ vmids, omitted, storages }: Renames) =>
+    JSON.stringify([[...vmids.keys()], [...omitted], [...storages.keys()]]);
+  const isTaken = (vmid: number) => [parts.own, parts.cluster].some((store) => store.get(`vmlist/${vmid}`));
+  if (conflictsOf(renames) === conflictsOf(planned) && ![...planned.vmids.values()].some(isTaken)) return;
+  throw new RyokanError(
+    'conflict',
+    msg(
+      'join.planOutdated',
+    )`The guests or storages of this node and the cluster conflict in a way that the checks did not show. Join again. If the cluster runs an older release, upgrade it first`,
+  );
 }
 
 /**

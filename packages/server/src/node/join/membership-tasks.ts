@@ -1,6 +1,10 @@
 /** The tasks that create and leave a cluster. See join-task.ts for joining. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { guardStatus } from '../../cluster/fencing/guard.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
+import { haGuests } from '../../guests/core/ha-start.ts';
+import { isGuestRunning } from '../../guests/drivers.ts';
 import { haPaths, readConfiguration, vmidOf } from '../../ha/configuration.ts';
 import { purgeResource } from '../../ha/documents.ts';
 import { keptReplicaNotices, replicatedGuests } from '../../replication/target/after-leave.ts';
@@ -48,6 +52,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   const backup = await membership.leave({
     force,
     recoverable,
+    beforeUnnoticedLeave: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
   });
   // Remove the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and
@@ -59,6 +64,18 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
     msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
   );
   for (const notice of keptReplicaNotices(services)) task.log(notice);
+}
+
+/** A leave ends the guard, but the other nodes rely on it to stop the guests before they start them. */
+async function assertGuardedGuestsStopped({ store, paths }: Services): Promise<void> {
+  const running = [...haGuests(store).keys()].filter((vmid) => isGuestRunning(paths, vmid));
+  if (running.length === 0 || ((await guardStatus(paths))?.phase ?? 'waiting') === 'waiting') return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'cluster.leaveWhileGuarded',
+    )`The other nodes may be about to start these highly available guests, which still run here: ${running.join(', ')}. Without a quorum, this node stops them within seconds. Try again when they have stopped`,
+  );
 }
 
 /** Returns a node to standalone mode after its cluster has removed it, so that it can join a cluster again. */

@@ -22,6 +22,7 @@ import {
   type Documents,
   isRejoin,
   isWithinNode,
+  ownStoragesOf,
   type PlanParts,
   type Renames,
   storagesOf,
@@ -56,7 +57,10 @@ export function sharedDocuments(parts: Parts, renames: Renames): Batch {
 
 /** Returns one batch with the node's own documents, followed by one batch per guest. */
 export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
-  const guests = own.list('vmlist/').map(({ path, text }): Batch => {
+  const claims = own
+    .list('vmlist/')
+    .filter(({ path }) => !renames.omitted.has(Number(path.slice('vmlist/'.length))));
+  const guests = claims.map(({ path, text }): Batch => {
     const vmid = Number(path.slice('vmlist/'.length));
     const next = renames.vmids.get(vmid) ?? vmid;
     const folder = text.startsWith('lxc') ? 'lxc' : 'qemu-server';
@@ -96,8 +100,8 @@ export function renameStorages(text: string, { storages }: Pick<Renames, 'storag
 const withNode = (nodes: string | undefined, node: string): string | undefined =>
   nodes === undefined || nodes.split(',').includes(node) ? nodes : `${nodes},${node}`;
 
-function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): string {
-  const mine = storagesOf(own).filter(
+export function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): string {
+  const mine = ownStoragesOf(own).filter(
     ({ properties }) => withNode(properties.nodes, node) === properties.nodes,
   );
   const shared = new Set(mine.map(({ storage }) => storage).filter((storage) => !storages.has(storage)));
@@ -197,7 +201,7 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
     const pool = all.pools.get(id) ?? { comment, vms: new Set<number>(), storages: new Set<string>() };
     for (const vmid of vms) {
       const next = renames.vmids.get(vmid) ?? vmid;
-      if (!pooled.has(next)) pool.vms.add(next);
+      if (!pooled.has(next) && !renames.omitted.has(vmid)) pool.vms.add(next);
     }
     for (const storage of storages) pool.storages.add(renames.storages.get(storage) ?? storage);
     all.pools.set(id, pool);
@@ -221,7 +225,7 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
   const rolesOf = (flags: RoleFlags): RoleFlags =>
     new Map([...flags].map(([role, propagate]) => [renames.roles.get(role) ?? role, propagate]));
   for (const [path, entry] of mine.acl) {
-    if (!isWithinNode(path, parts)) continue;
+    if (!isWithinNode(path, parts) || renames.omitted.has(Number(/^\/vms\/(\d+)/.exec(path)?.[1]))) continue;
     const node = aclNode(all, renamePath(path, renames));
     for (const [id, flags] of entry.users) if (keeps(id, path)) node.users.set(id, rolesOf(flags));
     for (const [id, flags] of entry.tokens)

@@ -19,13 +19,19 @@ const resourcesOf = (rule: Section): string[] =>
   (sectionValue(rule, 'resources') ?? '').split(/[,;\s]+/).filter(Boolean);
 
 /** Returns the merged HA documents. Settings that the cluster has for a VMID are kept as they are. */
-export function rejoinedHaDocuments(parts: Parts, { vmids }: Renames): [path: string, text: string][] {
+export function rejoinedHaDocuments(
+  parts: Parts,
+  { vmids, omitted }: Renames,
+): [path: string, text: string][] {
   const { own, cluster } = parts;
   if (!isRejoin(parts)) return [];
   const resources = sectionsOf(cluster, haPaths.resources);
   const newId = (vmid: number) => String(vmids.get(vmid) ?? vmid);
   const added = sectionsOf(own, haPaths.resources).filter(
-    ({ id }) => own.get(`vmlist/${id}`) && !resources.some((known) => known.id === newId(Number(id))),
+    ({ id }) =>
+      own.get(`vmlist/${id}`) &&
+      !omitted.has(Number(id)) &&
+      !resources.some((known) => known.id === newId(Number(id))),
   );
   if (added.length === 0) return [];
   const rules = sectionsOf(cluster, haPaths.rules);

@@ -13,47 +13,58 @@ const disks = { 100: 'local:ha', 101: 'local:replicated', 102: 'nfs:a', 103: 'un
 const configPath = (vmid: string) => `nodes/pve1/qemu-server/${vmid}.conf`;
 const forcedLeave: typeof leaveFormerCluster = (services, task) => leaveCluster(services, true, task);
 
-test.each([
+test.each<[string, number | undefined, typeof forcedLeave, string[], object?]>([
   ['a removed node leaves', 1, forcedLeave, ['104']],
   ['a removed node joins again', 1, leaveFormerCluster, ['104']],
+  [
+    'a node that is cut off from the majority leaves',
+    undefined,
+    forcedLeave,
+    ['104'],
+    { pve2: {}, pve1: {} },
+  ],
   ['the last surviving node leaves', undefined, forcedLeave, Object.keys(disks)],
-])('keeps onboot only for guests that cannot run elsewhere when %s', async (_title, removed, leave, kept) => {
-  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-removed-')));
-  const store = openConfigStore(paths.configDb);
-  onTestFinished(async () => {
-    vi.restoreAllMocks();
-    await store.close();
-    rmSync(paths.root, { recursive: true });
-  });
-  await store.commit(
-    [],
-    [
-      { path: 'ha/resources.cfg', text: 'vm: 100\n' },
-      { path: 'replication.cfg', text: 'local: 101-0\n\ttarget pve2\n' },
-      ...Object.entries(disks).flatMap(([vmid, volid]) => [
-        { path: `vmlist/${vmid}`, text: 'qemu pve1\n' },
-        { path: configPath(vmid), text: `onboot: 1\nscsi0: ${volid}\n` },
-      ]),
-    ],
-  );
-  const summary = async (name: string) => {
-    if (name === 'unknown') throw new Error('no such storage');
-    return { shared: name === 'nfs' };
-  };
-  const parts = { store, paths, settings: { node: 'pve1' }, storage: { summary } };
-  const membership = new Membership(parts as never);
-  const mark = vi.spyOn(store, 'removed', 'get').mockReturnValue(removed);
-  vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(removed !== undefined);
-  vi.spyOn(membership, 'members', 'get').mockReturnValue({ nodes: { pve1: {}, pve2: {} } } as never);
-  vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
-  const warn = vi.fn();
-  await leave({ ...parts, membership } as never, { log() {}, warn } as never);
-  mark.mockRestore();
-  const starting = Object.keys(disks).filter((vmid) =>
-    store.get(configPath(vmid))?.text.includes('onboot: 1'),
-  );
-  expect(starting).toEqual(kept);
-  expect(warn).toHaveBeenCalledTimes(5 - kept.length);
-  const { revision = 0 } = store.get(configPath('100')) ?? {};
-  expect(await store.commit([], [{ path: 'later', text: '' }])).toBeGreaterThan(revision);
-});
+])(
+  'keeps onboot only for guests that cannot run elsewhere when %s',
+  async (_title, removed, leave, kept, nodes: object = { pve1: {}, pve2: {} }) => {
+    const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-removed-')));
+    const store = openConfigStore(paths.configDb);
+    onTestFinished(async () => {
+      vi.restoreAllMocks();
+      await store.close();
+      rmSync(paths.root, { recursive: true });
+    });
+    await store.commit(
+      [],
+      [
+        { path: 'ha/resources.cfg', text: 'vm: 100\n' },
+        { path: 'replication.cfg', text: 'local: 101-0\n\ttarget pve2\n' },
+        ...Object.entries(disks).flatMap(([vmid, volid]) => [
+          { path: `vmlist/${vmid}`, text: 'qemu pve1\n' },
+          { path: configPath(vmid), text: `onboot: 1\nscsi0: ${volid}\n` },
+        ]),
+      ],
+    );
+    const summary = async (name: string) => {
+      if (name === 'unknown') throw new Error('no such storage');
+      return { shared: name === 'nfs' };
+    };
+    const parts = { store, paths, settings: { node: 'pve1' }, storage: { summary } };
+    const membership = new Membership(parts as never);
+    const mark = vi.spyOn(store, 'removed', 'get').mockReturnValue(removed);
+    vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(removed !== undefined);
+    vi.spyOn(membership, 'members', 'get').mockReturnValue({ nodes } as never);
+    vi.spyOn(membership, 'hasQuorum').mockResolvedValue(false);
+    vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
+    const warn = vi.fn();
+    await leave({ ...parts, membership } as never, { log() {}, warn } as never);
+    mark.mockRestore();
+    const starting = Object.keys(disks).filter((vmid) =>
+      store.get(configPath(vmid))?.text.includes('onboot: 1'),
+    );
+    expect(starting).toEqual(kept);
+    expect(warn).toHaveBeenCalledTimes(5 - kept.length);
+    const { revision = 0 } = store.get(configPath('100')) ?? {};
+    expect(await store.commit([], [{ path: 'later', text: '' }])).toBeGreaterThan(revision);
+  },
+);

@@ -4,7 +4,7 @@
  */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import { leaderOf, type MemberHealth } from '../../../cluster/etcd/health.ts';
-import { claimRunningGuests } from '../../../node/restored-owners.ts';
+import { claimRunningGuests, hasUnclaimedGuests } from '../../../node/restored-owners.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
@@ -22,7 +22,9 @@ export function clusterHealthHandlers(table: HandlerTable, services: DaemonServi
   table.on(clusterFollow, async ({ node, time }) => {
     const before = membership.members?.restored?.time;
     await membership.follow(node, time);
-    if (membership.members?.restored?.time !== before) await claimRunningGuests(services);
+    // The replica may have received the restored config before this request.
+    if (membership.members?.restored?.time !== before || hasUnclaimedGuests(services))
+      await claimRunningGuests(services);
     return null;
   });
 }

@@ -6,6 +6,7 @@ export const config = {
   'config.nulCharacter': 'NUL 文字を含むテキストは保存できません。',
   'config.storeDamaged':
     '設定ストア「{0}」が破損しています。ノードを停止し、ryokan restore-config でバックアップをリストアしてください。',
+  'config.movingToCluster': 'このノードの設定をクラスタに移しています。しばらくしてからやり直してください。',
   'config.storeLocked': '設定ストア「{0}」は別のプロセスがロックしています。',
   'config.storeFailed': '設定ストア「{0}」でエラーが発生しました: {1}',
   'config.newerFormat':

@@ -1,0 +1,54 @@
+/** Compares a guest of a joining node with the cluster's guest of the same VMID. */
+import type { ConfigStore } from '../../config-store/store.ts';
+import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
+import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
+import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
+import { isShared, parseStorageConfig } from '../../storage/storage-config.ts';
+
+type Documents = Pick<ConfigStore, 'get' | 'list'>;
+
+const identityKey = /^(?:meta|smbios1|net0|hostname|name)$/;
+const volumeKey = /^(?:rootfs|(?:ide|sata|scsi|virtio|efidisk|tpmstate|mp|unused)\d+)$/;
+
+function configOf(
+  store: Documents,
+  vmid: number,
+): { path: string; properties: ConfigProperties } | undefined {
+  const owner = guestOwner(store as ConfigStore, vmid);
+  const doc = owner && store.get(guestPath(owner.type, owner.node, vmid));
+  return doc && { path: doc.path, properties: salvageConfigFile(doc.text).file.properties };
+}
+
+/** Returns the guest configs, reduced to the keys that the comparison needs. These keys contain no secrets. */
+export const comparableConfigs = (store: ConfigStore): { path: string; text: string }[] =>
+  [...usedVmids(store)]
+    .flatMap((vmid) => configOf(store, vmid) ?? [])
+    .map(({ path, properties }) => ({
+      path,
+      text: Object.entries(properties)
+        .filter(([key]) => identityKey.test(key) || volumeKey.test(key))
+        .map(([key, value]) => `${key}: ${value}\n`)
+        .join(''),
+    }));
+
+/** Returns true if both have a config for the VMID, and the configs belong to different guests. */
+export function isOtherGuest(own: Documents, cluster: Documents, vmid: number): boolean {
+  const [mine, theirs] = [configOf(own, vmid), configOf(cluster, vmid)];
+  if (!mine || !theirs) return false;
+  return (
+    mine.path !== theirs.path || !isSameGuest(identityOf(mine.properties), identityOf(theirs.properties))
+  );
+}
+
+/** Returns the volumes on the cluster's shared storages that both configs of the VMID refer to, except for ISO images. */
+export function commonSharedVolumes(own: Documents, cluster: Documents, vmid: number): string[] {
+  const volumesOf = (store: Documents) =>
+    Object.entries(configOf(store, vmid)?.properties ?? {})
+      .filter(([key, value]) => volumeKey.test(key) && !value.includes('media=cdrom'))
+      .map(([, value]) => value.split(',')[0] ?? '');
+  const shared = parseStorageConfig(cluster.get('storage.cfg')?.text ?? '').storages.filter(isShared);
+  const theirs = volumesOf(cluster);
+  return volumesOf(own).filter(
+    (volid) => theirs.includes(volid) && shared.some(({ storage }) => volid.startsWith(`${storage}:`)),
+  );
+}

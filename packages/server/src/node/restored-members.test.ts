@@ -1,0 +1,68 @@
+/** @module-tag safety */
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { readMembers } from '../cluster/members-document.ts';
+import { markForCluster, restoreConfig } from '../config-store/backup-files.ts';
+import { openSqliteStore } from '../config-store/sqlite/store.ts';
+import { createLogger } from '../host/log.ts';
+import { dataPaths } from '../host/paths.ts';
+import { correctRestoredOwners } from './restored-owners.ts';
+
+function temporaryPaths() {
+  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-restore-')));
+  onTestFinished(() => rmSync(paths.root, { recursive: true }));
+  return paths;
+}
+
+function open(file: string) {
+  const store = openSqliteStore(file);
+  onTestFinished(() => store.close());
+  return store;
+}
+
+async function write(file: string, documents: Readonly<Record<string, string>>): Promise<void> {
+  const store = openSqliteStore(file);
+  await store.commit(
+    [],
+    Object.entries(documents).map(([path, text]) => ({ path, text })),
+  );
+  await store.close();
+}
+
+test('keeps a node that has joined since the backup, with its guests and storages', async () => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  await write(backup, {
+    'cluster.json': JSON.stringify({ version: 1, nodes: { pve1: { id: 1 }, gone: { id: 2 } } }),
+    'storage.cfg': 'dir: local\n\tpath storage\n',
+  });
+  await write(paths.configDb, {
+    'cluster.json': JSON.stringify({ version: 5, nodes: { pve1: { id: 1 }, pve3: { id: 3 } } }),
+    'storage.cfg': 'dir: local\n\tpath storage\n\ndir: fast\n\tpath /fast\n\tnodes pve3\n',
+    'vmlist/100': 'qemu pve1\n',
+    'nodes/pve1/qemu-server/100.conf': 'memory: 32\n',
+    'vmlist/300': 'qemu pve3\n',
+    'nodes/pve3/qemu-server/300.conf': 'scsi0: fast:300/vm-300-disk-0.raw\n',
+  });
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  // This node has no cluster key, so its requests to the other nodes fail before they are sent.
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  const store = open(paths.configDb);
+  expect(Object.keys(readMembers(store)?.nodes ?? {})).toEqual(['pve1', 'pve3']);
+  expect(store.list('vmlist/').map(({ path }) => path)).toEqual(['vmlist/300']);
+  expect(store.get('nodes/pve3/qemu-server/300.conf')?.text).toContain('fast:');
+  expect(store.get('storage.cfg')?.text).toContain('dir: fast');
+  expect(store.get('storage.cfg')?.text.match(/nodes pve3/g)).toHaveLength(1);
+});
+
+test('restores the changes that a crash has left in the write-ahead log', async () => {
+  const paths = temporaryPaths();
+  const live = join(paths.root, 'live.db');
+  await write(live, { a: 'old' });
+  await open(live).commit([], [{ path: 'a', text: 'new' }]);
+  for (const ending of ['', '-wal']) copyFileSync(live + ending, paths.configDb + ending);
+  await restoreConfig(paths, paths.configDb);
+  expect(open(paths.configDb).get('a')?.text).toBe('new');
+});
