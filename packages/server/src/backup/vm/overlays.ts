@@ -5,9 +5,9 @@
 
 import { join } from 'node:path';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { run } from '../../host/process/exec.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { StoredDisk } from '../../storage/datastore/stored-disk.ts';
+import { createImage } from '../../storage/images/qemu-img.ts';
 import { NbdServer } from '../../storage/nbd/server.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { RestoredGuest, RestoreOptions } from '../strategy.ts';
@@ -27,8 +27,13 @@ export async function withOverlays<T>(
     const layOver = async (disk: NewDisk) => {
       const image = await services.storage.path(disk.volid);
       const nbd = { driver: 'nbd', export: disk.device, server: { type: 'unix', path: socket } };
-      const backing = `json:${JSON.stringify({ driver: 'raw', file: nbd })}`;
-      await run('qemu-img', ['rebase', '-u', '-f', 'qcow2', '-F', 'raw', '-b', backing, image]);
+      const backing = {
+        file: `json:${JSON.stringify({ driver: 'raw', file: nbd })}`,
+        format: 'raw',
+      } as const;
+      const { size } = await services.storage.info(disk.volid);
+      // Recreate the image in place. The storage may have preallocated its clusters, which would hide the backup.
+      await createImage(image, { format: 'qcow2', size, backing, subclusters: false });
       disks.push(disk);
     };
     return work(await restoreVmDisks(services, vmid, { ...options, layOver }, task), disks);

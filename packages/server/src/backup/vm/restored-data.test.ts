@@ -9,11 +9,13 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { withImage } from '../../storage/images/image-server.ts';
+import { defaultStorageConfig } from '../../storage/storage-config.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { withStoredBackup } from '../restore/source.ts';
 import type { RestoredGuest } from '../strategy.ts';
 import { configForBackup } from './disk-map.ts';
+import { withOverlays } from './overlays.ts';
 import { restoreVmDisks } from './restore-vm.ts';
 import { storeDisk } from './store-disk.ts';
 
@@ -65,4 +67,20 @@ test('restores the zero ranges of an encrypted disk', { timeout: 120_000 }, () =
   withBackupOf('luks', async (source) =>
     expectContent(await restoreVmDisks(bed.services, 101, { ...options, source }, task), 'luks'),
   ),
+);
+
+test.each(['metadata', 'falloc', 'full'])(
+  'reads the backup through an overlay on a storage with preallocation=%s',
+  { timeout: 120_000 },
+  async (preallocation) => {
+    const { store, paths, storage } = bed.services;
+    const text = `${defaultStorageConfig(paths).trimEnd()}\n\tpreallocation ${preallocation}\n`;
+    await store.commit([], [{ path: 'storage.cfg', text }], { author: 'test' });
+    expect(storage.config('local').properties.preallocation).toBe(preallocation);
+    await withBackupOf('qcow2', (source) =>
+      withOverlays(bed.services, 101, { ...options, source }, task, (restored) =>
+        expectContent(restored, 'qcow2'),
+      ),
+    );
+  },
 );
