@@ -43,8 +43,8 @@ export type RestoreDisksOptions = Pick<RestoreOptions, 'source' | 'storage' | 'l
 
 interface RestoreVmOptions extends RestoreOptions {
   /**
-   * If set, the new disks are not filled, except for `stateDiskKeys`. This callback turns each into an overlay on
-   * the backup instead. See overlays.ts.
+   * If set, the new disks are not filled, except for `stateDiskKeys` and encrypted disks. This callback turns each
+   * into an overlay on the backup instead. See overlays.ts.
    */
   readonly layOver?: ((disk: NewDisk) => Promise<void>) | undefined;
 }
@@ -77,7 +77,10 @@ export function restoreVmDisks(
     for (const problem of problems)
       task.warn(msg('backup.configProblem')`configuration in the backup: ${problem}`);
     const { layOver } = options;
-    const layered = layOver ? disks.filter(({ key }) => !stateDiskKeys.includes(key)) : [];
+    // An overlay is not encrypted. Only the temporary guest of a boot test may use one for an encrypted disk.
+    const canBeOverlay = ({ key, format }: MappedDisk) =>
+      !stateDiskKeys.includes(key) && (format !== 'luks' || options.isolated);
+    const layered = layOver ? disks.filter(canBeOverlay) : [];
     const copied = disks.filter((disk) => !layered.includes(disk));
     const overlays = await makeDisks(services, vmid, source, layered, options, task);
     for (const overlay of overlays) await layOver?.(overlay);

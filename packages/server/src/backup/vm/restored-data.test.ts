@@ -84,3 +84,12 @@ test.each(['metadata', 'falloc', 'full'])(
     );
   },
 );
+
+test('keeps an encrypted disk encrypted in a live restore', { timeout: 120_000 }, () =>
+  withBackupOf('luks', (source) =>
+    withOverlays(bed.services, 101, { ...options, source }, task, async (restored, overlays) => {
+      expect(overlays).toEqual([]);
+      await expectContent(restored, 'luks');
+    }),
+  ),
+);
