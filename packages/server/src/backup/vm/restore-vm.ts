@@ -76,6 +76,13 @@ export function restoreVmDisks(
     const { properties, disks, problems } = configFromBackup(source.config);
     for (const problem of problems)
       task.warn(msg('backup.configProblem')`configuration in the backup: ${problem}`);
+    for (const device of source.sizes.keys())
+      if (!disks.some((disk) => disk.device === device))
+        task.warn(
+          msg(
+            'backup.deviceNotMapped',
+          )`the backup contains '${device}', but its configuration assigns no disk to it, so it is not restored. Keep the backup if you need this data`,
+        );
     const { layOver } = options;
     // An overlay is not encrypted. Only the temporary guest of a boot test may use one for an encrypted disk.
     const canBeOverlay = ({ key, format }: MappedDisk) =>

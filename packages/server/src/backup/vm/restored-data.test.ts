@@ -36,12 +36,16 @@ beforeEach(async () => {
 });
 afterEach(() => bed.cleanup());
 
-async function withBackupOf(format: string, work: (source: StoredBackup) => Promise<void>): Promise<void> {
+/** Without a format, the config in the backup does not map the disk. */
+async function withBackupOf(
+  format: string | undefined,
+  work: (source: StoredBackup) => Promise<void>,
+): Promise<void> {
   const { datastore } = await bed.services.storage.driver('local');
   if (!datastore) throw new Error('the storage has no datastore');
   const backup = await datastore.begin({ type: 'vm', vmid: 100, time: 1000 });
-  const map = [{ key: 'scsi0', device: 'drive-scsi0', storage: 'local', format }];
-  const config = configForBackup({ scsi0: `local:100/vm-100-disk-0.${format}` }, map);
+  const map = format === undefined ? [] : [{ key: 'scsi0', device: 'drive-scsi0', storage: 'local', format }];
+  const config = configForBackup({ scsi0: `local:100/vm-100-disk-0.${format ?? 'raw'}` }, map);
   await backup.addBlob('qemu-server.conf', Buffer.from(config));
   const disk = {
     size: content.length,
@@ -93,3 +97,11 @@ test('keeps an encrypted disk encrypted in a live restore', { timeout: 120_000 }
     }),
   ),
 );
+
+test('warns about a disk in the backup that the config does not map', () =>
+  withBackupOf(undefined, async (source) => {
+    const warnings: string[] = [];
+    const warn = (text: unknown) => void warnings.push(String(text));
+    await restoreVmDisks(bed.services, 101, { ...options, source }, { ...task, warn });
+    expect(warnings).toEqual([expect.stringContaining("contains 'drive-scsi0'")]);
+  }));
