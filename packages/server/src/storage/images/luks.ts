@@ -66,7 +66,7 @@ export async function formatLuks(image: ImageSource, key: KeyFile, folder: strin
     await file.write(sectors, 0, sectors.length, payloadOffset);
     await file.close();
     const from = { source: { driver: 'file', filename: header }, format: 'raw' } as const;
-    await fillImage({ from, to: { source: image.source, format: 'raw' }, zeroed: false });
+    await fillImage({ from, to: { source: image.source, format: 'raw' }, zeroed: false, writeThrough: true });
   } finally {
     await rm(header, { force: true });
   }

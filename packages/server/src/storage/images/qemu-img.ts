@@ -3,12 +3,14 @@
  * never probed from the content.
  */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { open } from 'node:fs/promises';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
 import type { ImageSource, KeyFile } from '../driver.ts';
 import { imageInUseError } from '../errors.ts';
+import { asDiskFullError } from '../uploads/staging.ts';
 
 export type Preallocation = 'off' | 'metadata' | 'falloc' | 'full';
 
@@ -29,7 +31,12 @@ export interface ImageDetails {
 /** Runs qemu-img and translates its common failures into readable errors. */
 async function qemuImg(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   try {
-    return await run('qemu-img', args, options);
+    const result = await run('qemu-img', args, options);
+    // qemu-img writes the cached tables of a qcow2 image when it closes the image. A failure at that point loses
+    // data but does not change the exit status (`qcow2_inactivate` in block/qcow2.c).
+    if (/^qemu-img: Failed to flush /m.test(result.stderr))
+      throw new ExecError('qemu-img', result.code, result.stderr, 'could not complete the image');
+    return result;
   } catch (error) {
     throw error instanceof ExecError ? translateError(error) : error;
   }
@@ -177,31 +184,7 @@ export async function relinkImage(path: string, backingFile: string): Promise<vo
   await qemuImg(['rebase', '-q', '-u', '-f', 'qcow2', '-b', backingFile, '-F', 'qcow2', path]);
 }
 
-/** A local image file. */
-export interface ImageFile {
-  readonly path: string;
-  readonly format: ImageFormat;
-}
-
-interface ConvertOptions extends Pick<RunOptions, 'mustWait'> {
-  readonly signal?: AbortSignal;
-  /** Reports progress from 0 to 1. */
-  readonly onProgress?: (fraction: number) => void;
-  /** Limit in bytes per second. Unlimited if undefined. */
-  readonly rateLimit?: number;
-}
-
-export interface ConvertImage extends ConvertOptions {
-  readonly from: ImageFile;
-  readonly to: ImageFile;
-}
-
-/** Converts an image to a new file, replacing the target. Holes are preserved. */
-export async function convertImage({ from, to, ...options }: ConvertImage): Promise<void> {
-  await convert(['-f', from.format, '-O', to.format, from.path, to.path], options);
-}
-
-export interface FillImage extends ConvertOptions {
+export interface FillImage {
   readonly from: ImageSource;
   /** A newly created image that is at least as large as the source. */
   readonly to: ImageSource;
@@ -214,40 +197,62 @@ export interface FillImage extends ConvertOptions {
   readonly inUse?: boolean;
   /** JSON definition of a QEMU object that the images need, such as the key for an encrypted connection. */
   readonly object?: string;
+  /** Flushes every write. Use it for a small image, so that this process does not open a file on a slow storage. */
+  readonly writeThrough?: boolean;
+  readonly signal?: AbortSignal;
+  /** Reports progress from 0 to 1. */
+  readonly onProgress?: (fraction: number) => void;
+  /** Limit in bytes per second. Unlimited if undefined. */
+  readonly rateLimit?: number;
 }
 
 /**
  * Copies an image or one of its snapshots into a new image, over any protocol that QEMU supports. Holes are
- * preserved.
+ * preserved. The copy is durable once the promise resolves.
+ *
+ * qemu-img ignores a failure of its final flush. The kernel reports a writeback error to every descriptor that was
+ * open at the time, so a local target is held open and synced here. Any other target is flushed with each write.
  */
-export async function fillImage({ from, to, zeroed, inUse, object, ...options }: FillImage): Promise<void> {
-  await convert(
-    [
-      ...(object === undefined ? [] : ['--object', object]),
-      ...keyObjects(from, to),
-      // The default cache mode of `convert` does not flush, but a copy that is reported as done must survive
-      // a power failure.
-      ...['-n', '-t', 'writeback', '--image-opts', '--target-image-opts'],
-      ...(zeroed ? ['--target-is-zero'] : []),
-      ...(inUse ? ['-U'] : []),
-      ...(from.snapshot === undefined ? [] : ['-l', `snapshot.name=${from.snapshot}`]),
-      ...[imageOptions(from), imageOptions(to)],
-    ],
-    { ...options, mustWait: to.mustWait },
-  );
+export async function fillImage(request: FillImage): Promise<void> {
+  const { driver, filename } = request.to.source;
+  if (request.writeThrough || (driver !== 'file' && driver !== 'host_device'))
+    // Parallel writes that are not split at small holes make up for the flushes.
+    return convert(request, ['-t', 'writethrough', '-W', '-S', '64k']);
+  const target = await open(String(filename), 'r');
+  try {
+    await convert(request, ['-t', 'writeback']);
+    await target.datasync().catch((cause: unknown) => {
+      const text = msg(
+        'storage.imageAccess',
+      )`'${String(filename)}' could not be read or written: ${textOf(cause)}`;
+      throw asDiskFullError(cause) ?? new RyokanError('failed', text, { cause });
+    });
+  } finally {
+    await target.close();
+  }
 }
 
 async function convert(
-  args: readonly string[],
-  { signal, onProgress, rateLimit, mustWait }: ConvertOptions,
+  { from, to, zeroed, inUse, object, signal, onProgress, rateLimit }: FillImage,
+  writeOptions: readonly string[],
 ): Promise<void> {
   const onLine = (line: string) => {
     const percent = /\(\s*([\d.]+)\/100%\)/.exec(line)?.[1];
     if (percent !== undefined) onProgress?.(Number(percent) / 100);
   };
-  const limit = rateLimit === undefined ? [] : ['-r', String(rateLimit)];
-  const options = { onLine, mustWait, ...(signal ? { signal } : {}) };
-  await qemuImg(['convert', '-p', ...limit, ...args], options);
+  await qemuImg(
+    [
+      ...['convert', '-p', ...(rateLimit === undefined ? [] : ['-r', String(rateLimit)])],
+      ...(object === undefined ? [] : ['--object', object]),
+      ...keyObjects(from, to),
+      ...['-n', ...writeOptions, '--image-opts', '--target-image-opts'],
+      ...(zeroed ? ['--target-is-zero'] : []),
+      ...(inUse ? ['-U'] : []),
+      ...(from.snapshot === undefined ? [] : ['-l', `snapshot.name=${from.snapshot}`]),
+      ...[imageOptions(from), imageOptions(to)],
+    ],
+    { onLine, mustWait: to.mustWait, ...(signal ? { signal } : {}) },
+  );
 }
 
 /**

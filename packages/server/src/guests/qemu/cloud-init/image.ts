@@ -42,7 +42,8 @@ export async function writeImage(
     const target = imageOptions({ source, format: format as ImageFormat });
     await run(
       'qemu-img',
-      ['convert', '-n', '-t', 'writeback', '-f', 'raw', '--target-image-opts', iso, target],
+      // With a writeback cache, qemu-img would ignore a failure of the final flush.
+      ['convert', '-n', '-t', 'writethrough', '-f', 'raw', '--target-image-opts', iso, target],
       { ...user, timeout: commandTimeoutMs },
     );
   } catch (cause) {

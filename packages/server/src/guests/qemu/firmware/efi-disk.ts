@@ -48,7 +48,7 @@ export async function createEfiDisk(
   const { size } = statSync(template);
   const volid = await services.storage.allocate(storage, { vmid, format, size, onStaged, onPlaced });
   const from = { source: { driver: 'file', filename: template }, format: 'raw' } as const;
-  await fillImage({ from, to: await services.storage.imageSource(volid), zeroed: false });
+  await fillImage({ from, to: await services.storage.imageSource(volid), zeroed: false, writeThrough: true });
   return { volid, size };
 }
 
