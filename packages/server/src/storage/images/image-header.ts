@@ -21,21 +21,25 @@ const maxBackingNameBytes = 1023;
  * Reads the header of an image file. Returns undefined if the file is not a valid image of this format. Does
  * not apply to raw images, whose size is the file size.
  */
-export async function readImageHeader(path: string, format: ImageFormat): Promise<ImageHeader | undefined> {
+export const readImageHeader = (path: string, format: ImageFormat): Promise<ImageHeader | undefined> =>
+  withImageFile(path, (read) => readImageHeaderOf(read, format));
+
+/** Opens a local image file for `work`. */
+export async function withImageFile<T>(path: string, work: (read: Read) => Promise<T>): Promise<T> {
   const file = await open(path, 'r');
   try {
-    return await readImageHeaderOf(async (offset, length) => {
+    return await work(async (offset, length) => {
       const bytes = Buffer.alloc(length);
       const { bytesRead } = await file.read(bytes, 0, length, offset);
       return bytes.subarray(0, bytesRead);
-    }, format);
+    });
   } finally {
     await file.close();
   }
 }
 
 /** Reads a byte range of an image. Returns fewer bytes at the end of the image. */
-type Read = (offset: number, length: number) => Promise<Buffer>;
+export type Read = (offset: number, length: number) => Promise<Buffer>;
 
 /** Like `readImageHeader`, but uses a `read` callback for images that are not local files. */
 export async function readImageHeaderOf(read: Read, format: ImageFormat): Promise<ImageHeader | undefined> {

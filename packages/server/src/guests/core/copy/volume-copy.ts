@@ -10,7 +10,7 @@ import type { MustWait } from '../../../host/process/pause-when-full.ts';
 import type { VolumeFormat } from '../../../storage/driver.ts';
 import { noSpace } from '../../../storage/images/image-names.ts';
 import { readsAsZeros } from '../../../storage/images/new-image.ts';
-import { fillImage } from '../../../storage/images/qemu-img.ts';
+import { fillImage, imageSizeOf } from '../../../storage/images/qemu-img.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
@@ -110,16 +110,22 @@ export async function allocateCopyTarget(
   context: Pick<ChangeContext, 'log' | 'undo'>,
   onPlaced: (volid: string) => void,
 ): Promise<NewVolume> {
+  const { source, snapshot } = plan;
+  // The disk may have been resized or rolled back since the snapshot was taken.
+  const wantedSize =
+    snapshot === undefined || source.format === 'subvol'
+      ? plan.size
+      : await imageSizeOf(await services.storage.imageSource(source.volid, snapshot));
   const volid = await services.storage.allocate(plan.storage, {
     vmid,
     format: plan.format,
-    size: plan.size,
+    size: wantedSize,
     onStaged: (path) => context.undo(stagedFileUndo, { path }),
     onPlaced,
   });
   context.log(msg('storage.volumeCreated')`created volume '${volid}'`);
   const { size } = await services.storage.info(volid);
-  return { volid, size: size || plan.size };
+  return { volid, size: size || wantedSize };
 }
 
 export interface FillOptions {

@@ -36,6 +36,7 @@ import { type ImageHeader, readImageHeaderOf } from '../../images/image-header.t
 import { freeDiskNumber } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
 import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
+import { assertSnapshotFits } from '../../images/snapshot-size.ts';
 import { NfsClient, type NfsEntry, NfsError } from '../../nfs/client.ts';
 import { isOn } from '../../storage-config.ts';
 import { stagingPrefix } from '../../uploads/staging.ts';
@@ -209,6 +210,9 @@ class NfsImages implements StorageDriver {
 
   async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
     await this.withSnapshot(name, snapshot);
+    const read = (offset: number, length: number) =>
+      this.translateErrors(this.client.read(`images/${name}`, offset, length));
+    await assertSnapshotFits(read, name, snapshot);
     return { source: this.blockSource(name), format: 'qcow2', snapshot };
   }
 

@@ -166,6 +166,8 @@ export const storage = {
   'storage.snapshotExists': '「{1}」のスナップショット「{0}」はすでにあります。',
   'storage.snapshotFormats':
     'ストレージ「{0}」でスナップショットを使用できる形式は {1} だけです (対象:「{2}」)。',
+  'storage.snapshotLarger':
+    '「{1}」のスナップショット「{0}」は現在のディスクより大きいため、完全にはコピーできません。ディスクを {2} バイト以上に拡張するか、このスナップショットにロールバックしてから、もう一度実行してください。',
   'storage.snapshotMissing': 'スナップショット「{0}」は存在しません。',
   'storage.snapshotName': '「{0}」はスナップショット名として使用できません。',
   'storage.snippetChanged': '「{0}」はほかのユーザーが変更しました。読み込み直してください。',
