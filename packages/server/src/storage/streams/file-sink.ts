@@ -1,7 +1,11 @@
 import { createWriteStream } from 'node:fs';
+import { open, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { finished } from 'node:stream/promises';
+import { syncFolder } from '../../host/files.ts';
 import type { ByteSink } from './format.ts';
 
-/** Returns a sink that writes to a new file, an empty file or a pipe. */
+/** Returns a sink that writes to a new file, an empty file or a pipe. `finish` makes a file durable. */
 export function fileSink(path: string): { readonly sink: ByteSink; finish(): Promise<void> } {
   const output = createWriteStream(path, { mode: 0o600 });
   let problem: Error | undefined;
@@ -14,10 +18,13 @@ export function fileSink(path: string): { readonly sink: ByteSink; finish(): Pro
         if (problem) return reject(problem);
         output.write(bytes, (error) => (error ? reject(error) : resolve()));
       }),
-    finish: () =>
-      new Promise((resolve, reject) => {
-        output.once('close', () => (problem ? reject(problem) : resolve()));
-        output.end();
-      }),
+    async finish() {
+      await finished(output.end());
+      const stats = await stat(path);
+      if (!stats.isFile() && !stats.isBlockDevice()) return;
+      const file = await open(path, 'r');
+      await file.sync().finally(() => file.close());
+      await syncFolder(dirname(path));
+    },
   };
 }

@@ -10,10 +10,10 @@ import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, fileContents, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { syncFolder } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { pausableInput } from '../../host/process/pause-when-full.ts';
-import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReceiveRequest, VolumeFormat } from '../driver.ts';
@@ -34,6 +34,7 @@ import {
   streamTruncatedError,
 } from './format.ts';
 import { receiveDisk, sendDisk } from './image-stream.ts';
+import { extractTree, treeOptions } from './tree-stream.ts';
 
 export interface StreamServices {
   readonly storage: StorageManager;
@@ -129,8 +130,6 @@ async function sendFile(path: string, sink: ByteSink, task: StreamTask): Promise
   }
 }
 
-const treeOptions = ['--numeric-owner', ...allAttributeOptions, '--sparse', '--one-file-system'];
-
 async function sendTree(
   { storage }: StreamServices,
   { volid, size }: Volume,
@@ -143,7 +142,7 @@ async function sendTree(
       ? await storage.path(volid)
       : String((await storage.imageSource(volid, snapshot)).source.filename);
   await sink(sizeHeader(size));
-  const args = ['--create', ...treeOptions, `--directory=${folder}`, '.'];
+  const args = ['--create', ...treeOptions, '--sparse', `--directory=${folder}`, '.'];
   await run('tar', args, { onData: sink, signal });
 }
 
@@ -192,21 +191,7 @@ export async function receiveVolume(
   if (format === 'qcow2+size') return receiveImageFile(services, storageId, wanted, size, bytes, task);
   const volid = await storage.allocate(storageId, { ...wanted, format: request.volume, size });
   if (format === 'tar+size') {
-    const args = [
-      '--extract',
-      ...treeOptions,
-      '--preserve-permissions',
-      `--directory=${await storage.path(volid)}`,
-    ];
-    await run(
-      'tar',
-      args.filter((arg) => arg !== '--sparse'),
-      {
-        inputFrom: bytes.rest(),
-        signal: task.signal,
-        mustWait,
-      },
-    );
+    await extractTree(bytes.rest(), await storage.path(volid), { signal: task.signal, mustWait });
     return volid;
   }
   const image = await storage.imageSource(volid);
@@ -265,6 +250,8 @@ async function receiveImageFile(
     await file.sync();
     await file.close();
     await rename(staged, path);
+    // Otherwise a power failure could bring back the empty image.
+    await syncFolder(dirname(path));
     return volid;
   } finally {
     await rm(staged, { force: true });
@@ -282,7 +269,7 @@ async function writeExactly(path: string, size: number, bytes: ByteReader, task:
         yield chunk;
       }
     },
-    createWriteStream(path, { flags: 'wx', mode: 0o600 }),
+    createWriteStream(path, { flags: 'wx', mode: 0o600, flush: true }),
     { signal: task.signal },
   );
   if (done !== size) throw streamTruncatedError();
