@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { flushTree, type SentTree } from '../../guests/lxc/copy/rsync.ts';
-import { forEachMountedTree, sendMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
+import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
 import { monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
 import { waitForImageUnmount } from '../../guests/lxc/volumes/foreign-use.ts';
@@ -57,6 +57,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
     volumes.map(({ storage }) => storage),
   );
   const sending: SendContext = { ...migration, volumes, address, mustWait };
+  const firstPass = running ? Math.floor(Date.now() / 1000) : 0;
   if (running) {
     await updateReplica(migration);
     await sendWhileRunning(sending);
@@ -67,7 +68,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
     for (const { volid } of usedVolumes(origin.file)) await releaseImage(services, volid);
   }
   await updateReplica(migration);
-  await sendStopped(sending);
+  await sendStopped(sending, firstPass);
   await callNode(services, target, { method: 'DELETE', path }, task.signal);
   await waitForTargetTask(migration, upid);
   const interruption = Math.round(performance.now() - begin);
@@ -118,10 +119,10 @@ async function sendWhileRunning(sending: SendContext): Promise<void> {
   }
 }
 
-async function sendStopped(sending: SendContext): Promise<void> {
+async function sendStopped(sending: SendContext, since: number): Promise<void> {
   const { services, volumes, task } = sending;
   await forEachMountedTree(services, volumes, undefined, async (tree, volume) => {
-    await send(sending, volume, tree);
+    await send(sending, volume, tree, since);
     task.log(msg('migration.copied')`copied '${volume.volid}'`);
   });
 }
@@ -130,10 +131,11 @@ function send(
   { volumes, address, mustWait, rateLimit, task }: SendContext,
   volume: MovingTree,
   tree: SentTree,
+  since = 0,
 ): Promise<void> {
   const done = volumes.indexOf(volume);
   const note = msg('migration.copying')`copying '${parseVolumeId(volume.volid).name}'`;
-  return sendMountedTree(address, tree, {
+  return updateMountedTree(address, tree, since, {
     signal: task.signal,
     mustWait,
     rateLimit,

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
-import { forEachMountedTree, sendMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
+import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -57,14 +57,14 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
 }
 
 async function sendVolumes(
-  { services, job: { rate }, task }: OutgoingReplica,
+  { services, job: { rate }, previous, task }: OutgoingReplica,
   address: StreamAddress,
   volumes: readonly ReplicaVolume[],
   snapshot: string | undefined,
 ): Promise<void> {
   await forEachMountedTree(services, volumes, snapshot, async (tree, volume) => {
     const { key, volid } = volume;
-    await sendMountedTree(address, tree, {
+    await updateMountedTree(address, tree, previous.lastSync, {
       signal: task.signal,
       rateLimit: rate === undefined ? undefined : rate * 1024 ** 2,
       onProgress: (fraction) => task.progress((volumes.indexOf(volume) + fraction) / volumes.length, key),

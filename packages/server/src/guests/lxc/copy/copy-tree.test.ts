@@ -1,11 +1,23 @@
 /** @module-tag safety */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { copyTree } from './copy-tree.ts';
+import { findHiddenChanges } from './hidden-changes.ts';
 import { receiveTree, sendTree } from './rsync.ts';
 
 const options = { signal: new AbortController().signal, onProgress: () => {} };
@@ -20,14 +32,18 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-async function copyWithRsync(): Promise<void> {
+async function copyWithRsync(only?: Buffer): Promise<void> {
   const path = join(folder, 'socket');
   const server = createServer().listen(path);
   const connection = connect(path);
   const [accepted] = (await once(server, 'connection')) as [Socket];
   server.close();
   await Promise.all([
-    sendTree(connection, { namespace, folder: source, key: 'rootfs', isInUse: false }, options),
+    sendTree(
+      connection,
+      { namespace, folder: source, key: 'rootfs', isInUse: false, ...(only ? { only } : {}) },
+      options,
+    ),
     receiveTree(accepted, () => ({ namespace, folder: copy }), options.signal),
   ]).finally(() => {
     for (const socket of [connection, accepted]) socket.destroy();
@@ -36,7 +52,7 @@ async function copyWithRsync(): Promise<void> {
 
 describe.skipIf(process.getuid?.() !== 0).each([
   ['tar', () => copyTree({ namespace, key: 'rootfs', source, copy }, options)],
-  ['rsync', copyWithRsync],
+  ['rsync', () => copyWithRsync()],
 ])('a copy with %s', (_program, copyFiles) => {
   test('keeps the extended attributes of Samba and overlayfs', async () => {
     writeFileSync(join(source, 'file'), '');
@@ -57,3 +73,34 @@ describe.skipIf(process.getuid?.() !== 0).each([
     expect(existsSync(join(copy, 'lost+found/#12'))).toBe(true);
   });
 });
+
+test.skipIf(process.getuid?.() !== 0)(
+  'sends changed files that have the same size and mtime again',
+  async () => {
+    const write = (path: string, content: string) => {
+      writeFileSync(join(source, path), content);
+      utimesSync(join(source, path), 1, 1);
+    };
+    for (const name of ['live', 'next', 'rest']) {
+      mkdirSync(join(source, name));
+      write(`${name}/app`, name);
+    }
+    write('my file', 'old');
+    await copyWithRsync();
+    // The search allows for a second of clock error, so the files above must be older than that.
+    const since = Math.ceil(statSync(join(source, 'my file')).ctimeMs / 1000) + 1;
+    await sleep(Math.max(0, since * 1000 - 900 - Date.now()));
+    renameSync(join(source, 'live'), join(source, 'old'));
+    renameSync(join(source, 'next'), join(source, 'live'));
+    write('my file', 'new');
+    writeFileSync(join(source, 'rest/log'), '');
+    const only = await findHiddenChanges({ namespace, folder: source }, since, options.signal);
+    expect(only.toString().split('\0').sort()).toEqual(['', './live/app', './my file', './old/app']);
+    await copyWithRsync(only);
+    expect(existsSync(join(copy, 'rest/app'))).toBe(true);
+    await copyWithRsync();
+    const read = (path: string) => readFileSync(join(copy, path), 'utf8');
+    expect(['live/app', 'old/app', 'my file'].map(read)).toEqual(['next', 'live', 'new']);
+  },
+  30_000,
+);

@@ -33,6 +33,8 @@ export interface SentTree extends TreePlace {
    * True if the container is running. Files that vanish or cannot be read are then left for the next pass.
    */
   readonly isInUse: boolean;
+  /** NUL-terminated paths. If given, only these files are sent, and they are compared by content. */
+  readonly only?: Buffer;
 }
 
 export interface SyncOptions {
@@ -65,7 +67,8 @@ export async function sendTree(connection: Duplex, tree: SentTree, options: Sync
   // `pipeBothWays` handles a connection that fails before rsync has started.
   connection.on('error', () => {});
   const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
-  await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args: skipped }));
+  const args = tree.only ? ['--checksum', '--force', '--from0', '--files-from=-'] : skipped;
+  await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args }));
 }
 
 async function runSender(
@@ -80,9 +83,10 @@ async function runSender(
   const child = rsync(
     tree,
     [...rsyncSendArgs, ...args, ...limit, '/rootfs/', `${tree.key}:/rootfs/`],
-    'ignore',
+    'sender',
     filter,
   );
+  child.stdin?.on('error', () => {}).end(tree.only);
   if (mustWait) pauseProcessWhile(child, mustWait);
   child.stdout?.on('data', (data) => {
     const text = String(data);
@@ -114,7 +118,7 @@ export async function receiveTree(
     signal.throwIfAborted();
     // An older node sends neither `-XX` nor the filters that protect the attributes in which XFS stores ACLs.
     const hasFilters = /^-\w*XX/.test(args[1] ?? '');
-    const child = rsync(placeOf(key), args, 'pipe', hasFilters ? filter : undefined);
+    const child = rsync(placeOf(key), args, 'receiver', hasFilters ? filter : undefined);
     const ended = waitForRsyncExit(child, signal);
     if (child.stdin && child.stdout) {
       pipeline(connection, child.stdin, { end: true }).catch(() => {});
@@ -146,7 +150,7 @@ async function readCommand(connection: Duplex): Promise<string[]> {
 function rsync(
   { namespace, folder }: TreePlace,
   args: readonly string[],
-  stdin: 'ignore' | 'pipe',
+  role: 'sender' | 'receiver',
   filter: number | undefined,
 ): ChildProcess {
   const enter = [
@@ -157,7 +161,7 @@ function rsync(
     ...enterRoot(folder, filter === undefined ? undefined : 4),
   ];
   return spawn('nsenter', [...enter, '/usr/bin/rsync', ...args], {
-    stdio: [stdin, 'pipe', 'pipe', stdin === 'ignore' ? 'pipe' : 'ignore', filter ?? 'ignore'],
+    stdio: ['pipe', 'pipe', 'pipe', role === 'sender' ? 'pipe' : 'ignore', filter ?? 'ignore'],
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
   });
 }

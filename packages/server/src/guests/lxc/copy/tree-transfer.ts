@@ -7,6 +7,7 @@ import { openStream, type StreamAddress } from '../../../storage/streams/node-st
 import type { GuestServices } from '../../core/guest-services.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { mountOf } from './fill-volume.ts';
+import { findHiddenChanges } from './hidden-changes.ts';
 import {
   flushTree,
   receiveTree,
@@ -35,6 +36,22 @@ export async function sendMountedTree(
   } finally {
     connection.destroy();
   }
+}
+
+/**
+ * Like `sendMountedTree`, for a tree that is not in use and that the other node has in a state from `since` (seconds
+ * since the epoch) or later. Pass 0 if the other node has no files yet.
+ */
+export async function updateMountedTree(
+  address: StreamAddress,
+  tree: SentTree,
+  since: number,
+  options: SyncOptions,
+): Promise<void> {
+  const only = since > 0 ? await findHiddenChanges(tree, since, options.signal) : undefined;
+  // This pass comes first, because the full pass restores the hard links and the times of directories.
+  if (only?.length) await sendMountedTree(address, { ...tree, only }, { ...options, onProgress: () => {} });
+  await sendMountedTree(address, tree, options);
 }
 
 /**
