@@ -108,7 +108,7 @@ const mib = 1024 ** 2;
  */
 export async function imageSizeForDirectory({ storage }: GuestServices, volid: string): Promise<number> {
   const path = await storage.path(volid);
-  const { stdout } = await run('du', ['--summarize', '--one-file-system', '--block-size=1', path]);
+  const { stdout } = await run('du', ['--summarize', '--block-size=1', path]);
   const used = Number(/^\d+/.exec(stdout)?.[0] ?? 0);
   return Math.ceil((used * 1.25 + 256 * mib) / (1024 * mib)) * 1024 * mib;
 }
