@@ -4,6 +4,7 @@ import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../tas
 import { dropMissingVolume, settleBase, settleRename } from './core/copy/copy-undos.ts';
 import { finishTemplate, finishTemplateUndo } from './core/copy/template.ts';
 import {
+  awaitQuorumUndo,
   dropMissingVolumeUndo,
   settleBaseUndo,
   settleCopyUndo,
@@ -54,6 +55,7 @@ function isBeingCreated(services: GuestServices, vmid: number): boolean {
 
 /** Registers the undos of copies, template conversions and removals. */
 function volumeUndos(undos: UndoTable, services: GuestServices): void {
+  undos.on(awaitQuorumUndo, async () => {});
   undos.on(settleCopyUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);

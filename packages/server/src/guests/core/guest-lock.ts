@@ -74,3 +74,13 @@ export function hasUnfinishedTask(paths: DataPaths, type: GuestType, vmid: numbe
     db.close();
   }
 }
+
+/** Returns true if a task of this node has an undo of this name for the guest that has not run yet. */
+export function hasOpenUndo(paths: DataPaths, name: string, vmid: number): boolean {
+  const db = new NodeDb(paths.nodeDb);
+  try {
+    return db.undosNamed(name).some((args) => args.vmid === vmid);
+  } finally {
+    db.close();
+  }
+}

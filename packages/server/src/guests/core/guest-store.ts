@@ -229,6 +229,13 @@ export async function writeGuest(
   return { ...guest, file, revision, digest };
 }
 
+/** Throws 'unavailable' without a quorum, and 'conflict' if the config has changed since it was read. */
+export async function assertGuestCurrent(store: ConfigStore, { path, revision }: StoredGuest): Promise<void> {
+  await store.commit([{ path, revision }], []).catch((error: unknown) => {
+    throw error instanceof ConflictError ? digestMismatch() : error;
+  });
+}
+
 /** Writes the configs of several guests atomically. Throws 'conflict' like `writeGuest`. */
 export async function writeGuests(
   store: ConfigStore,

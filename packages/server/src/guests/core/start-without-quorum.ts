@@ -4,6 +4,8 @@
  * only this node can run the guest, it starts normally. Otherwise the user must confirm that the guest is not
  * running elsewhere.
  */
+import { awaitQuorumUndo } from './copy/undo-names.ts';
+import { hasOpenUndo } from './guest-lock.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
@@ -43,6 +45,14 @@ export async function assertNotRunningElsewhere(
       msg(
         'ha.needsQuorum',
       )`The cluster has no quorum, so ${guestLabel(rules.type)} ${vmid} cannot start, not even with the option without-quorum: it is under high availability, and the other nodes may take it over at any time. Restore the quorum. If the other nodes are powered off for good, run 'pvecm leave --force' on this node and start it again`,
+      { context: { vmid } },
+    );
+  if (hasOpenUndo(services.paths, awaitQuorumUndo, vmid))
+    throw new RyokanError(
+      'state',
+      msg(
+        'guest.changeUnconfirmed',
+      )`${guestLabel(rules.type)} ${vmid} cannot start, because the quorum was lost during a disk move or rollback, and this node cannot tell which data is the current one. Restore the quorum`,
       { context: { vmid } },
     );
   const risk = confirmed ? undefined : await riskOf(services, rules, vmid);

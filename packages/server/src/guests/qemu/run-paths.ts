@@ -24,6 +24,11 @@ export interface QemuRunPaths extends GuestRunPaths {
    * guests/core/config/pending-reasons.ts.
    */
   readonly waiting: string;
+  /**
+   * Exists while QEMU may be using the target of a disk move that the config does not name yet. The VM must stay
+   * paused for that time. See copy/copy-undos.ts.
+   */
+  readonly diskSwitch: string;
   /** JSON files that record the VM's reserved PCI functions and allocated huge pages. */
   readonly hostpci: string;
   readonly hugepages: string;
@@ -42,6 +47,7 @@ export function qemuRunPaths(paths: DataPaths, vmid: number): QemuRunPaths {
     nbd: join(paths.qemuRun, `${vmid}.nbd`),
     hook: join(paths.qemuRun, `${vmid}.hookscript`),
     waiting: join(paths.qemuRun, `${vmid}.waiting`),
+    diskSwitch: join(paths.qemuRun, `${vmid}.disk-switch`),
     hostpci: join(paths.qemuRun, `${vmid}.hostpci`),
     hugepages: join(paths.qemuRun, `${vmid}.hugepages`),
   };

@@ -3,6 +3,7 @@
  * that both guest types share.
  */
 
+import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import {
@@ -162,6 +163,6 @@ function resetAndSuspendHandlers(table: HandlerTable, services: Services): void 
     run: ({ vmid, skiplock }, task) =>
       suspendedState(services, vmid)
         ? withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) => guest.start({ skiplock }))
-        : resumeVm(services, vmid, task),
+        : settleDiskSwitch(services, vmid).then(() => resumeVm(services, vmid, task)),
   });
 }

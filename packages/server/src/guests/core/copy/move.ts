@@ -8,10 +8,10 @@ import { formatSize } from '../config/disk-size.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { assertGuestCurrent, assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
 import type { LimitFor } from './bandwidth.ts';
-import { dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
+import { awaitQuorumUndo, dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
 import {
   allocateCopyTarget,
   assertSpaceForCopies,
@@ -121,7 +121,25 @@ export async function moveStopped(
     signal: task.signal,
     onProgress: (fraction) => task.progress(fraction, msg('storage.copying')`copying ${copy.key}`),
   });
+  await prepareSwitch(services, driver, vmid, copy, target, task);
   await switchConfig(services, driver, vmid, copy, target, task.user);
+}
+
+/** Throws if `switchConfig` is bound to fail or the copy is gone. The guest is still on its source volume then. */
+export async function prepareSwitch(
+  services: GuestServices,
+  driver: GuestDriver,
+  vmid: number,
+  { source }: CopyPlan,
+  target: NewVolume,
+  task: Pick<TaskContext, 'undo'>,
+): Promise<void> {
+  // No config protects the target yet, and a copy into a removed file succeeds.
+  await services.storage.info(target.volid);
+  const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
+  moveToVolume(driver.config, guest.file, source.volid, target.volid);
+  await assertGuestCurrent(services.store, guest);
+  task.undo(awaitQuorumUndo, { vmid });
 }
 
 /** Updates the config to reference the new volume. */

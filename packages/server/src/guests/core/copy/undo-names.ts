@@ -23,3 +23,9 @@ export const settleRenameUndo = 'copy.settle-rename';
  * reference if the volume no longer exists.
  */
 export const dropMissingVolumeUndo = 'copy.forget-gone';
+/**
+ * Undo for a config write that decides which data a guest has, with arguments `{ vmid }`. A write that fails for lack
+ * of a quorum may still have reached the other nodes. The undo only waits for the quorum, and the guest cannot
+ * start while it is deferred.
+ */
+export const awaitQuorumUndo = 'guest.await-quorum';

@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type MustWait, pauseWriterWhile } from '../../../host/process/pause-when-full.ts';
-import { type NodeNames, removeNodes, rootNode } from '../qmp/block-graph.ts';
+import { type NodeNames, removeNodes, rootNode, runningDiskSize } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
 /** A mirror in progress, with its job ID and the names of its target nodes from top to bottom. */
@@ -80,6 +80,20 @@ export async function startMirror(
  */
 export function sparseTarget(image: JsonObject): JsonObject {
   return { ...image, discard: 'unmap', file: { ...(image.file as JsonObject), discard: 'unmap' } };
+}
+
+/**
+ * Limits a raw mirror target of `targetSize` bytes to the size of the disk `key`. Storages such as LVM and ZFS round
+ * sizes up, and QEMU mirrors only between images of the same size.
+ */
+export async function limitedToSource(
+  qmp: QmpClient,
+  key: string,
+  image: JsonObject,
+  targetSize: number,
+): Promise<JsonObject> {
+  const size = await runningDiskSize(qmp, key);
+  return image.driver === 'raw' && targetSize > size ? { ...image, size } : image;
 }
 
 export interface WatchOptions {

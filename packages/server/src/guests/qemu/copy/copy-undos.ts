@@ -3,6 +3,10 @@
  * tasks/undo.ts.
  */
 
+import { rm } from 'node:fs/promises';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { hasUnrecordedDiskSwitch } from '../lifecycle/pause.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
   textArg,
@@ -14,7 +18,7 @@ import {
 import { moveToVolume } from '../../core/copy/volume-switch.ts';
 import { withGuestLockForUndo } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { type StoredGuest, tryReadGuest, writeGuest } from '../../core/guest-store.ts';
+import { readGuest, type StoredGuest, tryReadGuest, writeGuest } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { setLimits } from '../command-line/throttle-group.ts';
@@ -50,8 +54,10 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
   undos.onLocal(endMirrorUndo, (args) =>
     whileRunning(Number(args.vmid), (qmp) => abortMirror(qmp, mirrorFromArgs(args))),
   );
-  undos.onLocal(resumeUndo, (args) =>
+  undos.onLocal(resumeUndo, (args, context) =>
     whileRunning(Number(args.vmid), async (qmp) => {
+      if (hasUnrecordedDiskSwitch(services.paths, Number(args.vmid))) await context.catchUp();
+      await settleSwitchInProgress(services, Number(args.vmid), qmp);
       const { status } = await qmp.execute<{ status: string }>('query-status');
       if (status === 'paused') await qmp.execute('cont');
     }),
@@ -68,36 +74,76 @@ const mirrorFromArgs = (args: UndoArgs): Mirror => ({
 
 async function settleMove(services: GuestServices, args: UndoArgs, context: UndoContext): Promise<void> {
   const [vmid, from, volid] = [Number(args.vmid), textArg(args, 'from'), textArg(args, 'volid')];
+  // Once the mirror is known to have ended without a switch, its names may belong to a later move.
   const switched =
+    args.switched !== 0 &&
     isRunning(services.paths, vmid) &&
     (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorFromArgs(args))));
-  if (switched) context.remember({ switched: 1 });
+  context.remember({ switched: switched || args.switched === 1 ? 1 : 0 });
+  if (!switched && switchInProgress(services, vmid)?.volid === volid) await endSwitch(services, vmid);
   await context.catchUp();
-  const guest = tryReadGuest(services, 'qemu', vmid);
-  if (!guest || !switched || referencesVolume(guest.file, volid)) {
-    // If `switched` is recorded in the arguments, the VM had switched to the new volume and then stopped
-    // while this undo was deferred.
-    if (!switched && args.switched === 1)
-      throw new UndoSkipped(
-        msg(
-          'task.volumeWritten',
-        )`volume '${volid}' was kept because it may contain newer data than '${from}'`,
-      );
-    return removeUnusedVolume(services, volid, context);
+  if (switched && tryReadGuest(services, 'qemu', vmid))
+    return withQmp(services, vmid, (qmp) => recordSwitch(services, vmid, qmp, args));
+  // If `switched` is recorded in the arguments, the VM had switched to the new volume and then stopped
+  // while this undo was deferred.
+  if (!switched && args.switched === 1)
+    throw new UndoSkipped(
+      msg('task.volumeWritten')`volume '${volid}' was kept because it may contain newer data than '${from}'`,
+    );
+  await removeUnusedVolume(services, volid, context);
+}
+
+/**
+ * Saves the disk move that keeps a VM paused in its config, if there is one. The move's own undo does this too,
+ * but is not repeated after errors such as a full disk.
+ */
+export async function settleDiskSwitch(services: GuestServices, vmid: number): Promise<void> {
+  if (!hasUnrecordedDiskSwitch(services.paths, vmid)) return;
+  await withGuestLockForUndo(services, 'qemu', vmid, () =>
+    withQmp(services, vmid, (qmp) => settleSwitchInProgress(services, vmid, qmp)),
+  );
+}
+
+async function settleSwitchInProgress(services: GuestServices, vmid: number, qmp: QmpClient): Promise<void> {
+  const move = switchInProgress(services, vmid);
+  if (!move) return;
+  if (await settleMirror(qmp, textArg(move, 'disk'), mirrorFromArgs(move)))
+    await recordSwitch(services, vmid, qmp, move);
+  else await endSwitch(services, vmid);
+}
+
+/** Returns the `settleMoveUndo` arguments of the move that keeps the VM paused. */
+function switchInProgress({ paths }: GuestServices, vmid: number): UndoArgs | undefined {
+  const text = readTextIfPresent(qemuRunPaths(paths, vmid).diskSwitch);
+  return text === undefined ? undefined : (JSON.parse(text) as UndoArgs);
+}
+
+/** Allows the VM to run again. Its config must name the volume that QEMU uses. */
+export const endSwitch = ({ paths }: GuestServices, vmid: number): Promise<void> =>
+  rm(qemuRunPaths(paths, vmid).diskSwitch, { force: true });
+
+/** Updates the config after QEMU has switched to the target of a move. */
+async function recordSwitch(
+  services: GuestServices,
+  vmid: number,
+  qmp: QmpClient,
+  move: UndoArgs,
+): Promise<void> {
+  const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  const volid = textArg(move, 'volid');
+  if (!referencesVolume(guest.file, volid)) {
+    const file = moveToVolume(vmConfigRules, guest.file, textArg(move, 'from'), volid);
+    await writeGuest(services.store, guest, file, 'undo');
   }
-  await writeGuest(services.store, guest, moveToVolume(vmConfigRules, guest.file, from, volid), 'undo');
-  await restoreIoLimits(services, guest, textArg(args, 'disk'));
+  await endSwitch(services, vmid);
+  await restoreIoLimits(qmp, guest, textArg(move, 'disk'));
 }
 
 /** Reapplies the disk's I/O limits. The target of a move is unthrottled while the copy runs. */
-async function restoreIoLimits(
-  services: GuestServices,
-  { vmid, file }: StoredGuest,
-  disk: string,
-): Promise<void> {
+async function restoreIoLimits(qmp: QmpClient, { vmid, file }: StoredGuest, disk: string): Promise<void> {
   const drives = configuredDrives(requireQemuConfig(file.properties, vmid));
   const drive = drives.find(({ key }) => key === disk);
-  if (drive) await withQmp(services, vmid, (qmp) => setLimits(qmp, disk, drive.options));
+  if (drive) await setLimits(qmp, disk, drive.options);
 }
 
 /** Ends the mirror job of a move and returns true if the disk has already switched to the target. */

@@ -16,6 +16,7 @@ import {
   abortMirror,
   closeTargets,
   finishReadyMirrors,
+  limitedToSource,
   type Mirror,
   mirrorOf,
   sparseTarget,
@@ -43,7 +44,8 @@ export async function copyLive(
         mirrors.push(mirror);
         task.undo(endMirrorUndo, { vmid, job: mirror.job, nodes: mirror.nodes.join(' ') });
         await addDiskKey(services, qmp, copy.target.volid);
-        const target = await targetNode(services, copy.target.volid, mirror);
+        const image = await targetNode(services, copy.target.volid, mirror);
+        const target = await limitedToSource(qmp, copy.plan.key, image, copy.target.size);
         const speed = rateLimit === undefined ? undefined : Math.ceil(rateLimit / copies.length);
         await startMirror(qmp, copy.plan.key, target, mirror, { speed });
       }

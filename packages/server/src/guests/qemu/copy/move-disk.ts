@@ -1,5 +1,7 @@
 /** Moves a disk to another storage or format, even while the VM is running. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { writeFileAtomic } from '../../../host/files.ts';
+import { qemuRunPaths } from '../run-paths.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
@@ -9,6 +11,7 @@ import {
   moveStopped,
   moveVolume,
   planVolumeMove,
+  prepareSwitch,
   readForMove,
   switchConfig,
 } from '../../core/copy/move.ts';
@@ -22,16 +25,16 @@ import { requireQemuConfig } from '../config.ts';
 import { addDiskKey } from '../disk-key.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { qemuDriver } from '../driver.ts';
-import { whilePaused } from '../lifecycle/pause.ts';
+import { assertDiskSwitchRecorded, pauseIfRunning } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
-import { type NodeNames, unusedNodeNames } from '../qmp/block-graph.ts';
-import type { JsonObject } from '../qmp/client.ts';
+import { canReopen, type NodeNames, unusedNodeNames } from '../qmp/block-graph.ts';
+import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { movingMirrorOf, sparseTarget, startMirror, switchOver, waitForBlockJobs } from './block-jobs.ts';
-import { resumeUndo, settleMoveUndo } from './copy-undos.ts';
+import { limitedToSource, movingMirrorOf, sparseTarget, startMirror, switchOver, waitForBlockJobs } from './block-jobs.ts';
+import { endSwitch, resumeUndo, settleMoveUndo } from './copy-undos.ts';
 
 /** Plans the move. Throws if the disk cannot be moved. */
 export async function planMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {
@@ -78,7 +81,8 @@ export async function moveDisk(
 /**
  * Mirrors the disk while the VM keeps running. Once the target is in sync, the VM is paused while the disk
  * and the config are switched over. This ensures that every write goes to the volume that the config names.
- * If the move is interrupted, the undo step asks QEMU which volume the disk is on.
+ * If the move is interrupted, the undo step asks QEMU which volume the disk is on, and the VM stays paused until
+ * the config agrees. Both volumes have the same content for that time.
  */
 async function moveLive(
   services: GuestServices,
@@ -88,53 +92,67 @@ async function moveLive(
   task: TaskContext,
 ): Promise<void> {
   const { key, source } = copy;
+  assertDiskSwitchRecorded(services.paths, vmid);
   await withQmp(services, vmid, async (qmp) => {
     const names = await unusedNodeNames(qmp, key);
     const mirror = movingMirrorOf(names);
     // Undo steps run in reverse order, so the move is resolved before the VM is resumed.
     const { status } = await qmp.execute<{ status: string }>('query-status');
-    if (status === 'running') task.undo(resumeUndo, { vmid });
-    const undo = (volid: string) =>
-      task.undo(settleMoveUndo, {
-        vmid,
-        disk: key,
-        from: source.volid,
-        volid,
-        job: mirror.job,
-        nodes: mirror.nodes.join(' '),
-      });
+    if (status === 'running' || status === 'suspended') task.undo(resumeUndo, { vmid });
+    const move = { vmid, disk: key, from: source.volid, job: mirror.job, nodes: mirror.nodes.join(' ') };
+    const undo = (volid: string) => task.undo(settleMoveUndo, { ...move, volid });
     const target = await allocateCopyTarget(services, copy, vmid, task, undo);
     await addDiskKey(services, qmp, target.volid);
-    const { drive, node } = await targetNode(services, vmid, key, target.volid, names);
+    const { drive, filter, image } = await targetNodes(services, vmid, key, target.volid, names);
+    const limited = await limitedToSource(qmp, key, image, target.size);
     await addUnlimitedThrottleGroup(qmp, names.root);
-    await startMirror(qmp, key, node, mirror, { speed: rateLimit });
+    await startMirror(qmp, key, { ...filter, file: limited }, mirror, { speed: rateLimit });
     const onProgress = (fraction: number) => task.progress(fraction, msg('storage.copying')`copying ${key}`);
     const mustWait = () => services.storage.mustWait(copy.storage);
     await waitForBlockJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, mustWait });
-    await whilePaused(
-      qmp,
-      () => {},
-      async () => {
-        await switchOver(qmp, mirror);
-        await setLimits(qmp, key, drive.options);
-        await switchConfig(services, qemuDriver, vmid, copy, target, task.user);
-      },
-    );
+    await prepareSwitch(services, qemuDriver, vmid, copy, target, task);
+    const wasRunning = await pauseIfRunning(qmp);
+    const { diskSwitch } = qemuRunPaths(services.paths, vmid);
+    await writeFileAtomic(diskSwitch, JSON.stringify({ ...move, volid: target.volid }));
+    await switchOver(qmp, mirror);
+    await switchConfig(services, qemuDriver, vmid, copy, target, task.user);
+    await endSwitch(services, vmid);
+    await setLimits(qmp, key, drive.options);
+    if (wasRunning) await qmp.execute('cont');
     await closeUnused(qmp, key);
+    if (limited.size === undefined || drive.options.ro) return;
+    const isWhole = await useWholeVolume(qmp, image, names, target.size).catch((error: unknown) => {
+      task.log(textOf(error));
+      return false;
+    });
+    if (!isWhole)
+      task.warn(
+        msg(
+          'qemu.movedDiskRounded',
+        )`the new volume of '${key}' is slightly larger than the old one. Restart the VM before you resize the disk or migrate the VM`,
+      );
   });
 }
 
 /**
- * Returns the configured drive and the node tree for its new image, with the drive's options and a throttle
- * filter on top.
+ * Removes the size limit of `limitedToSource`, so that the disk has the same size as after the next start. Returns
+ * false if this QEMU cannot do that.
  */
-async function targetNode(
+async function useWholeVolume(qmp: QmpClient, image: JsonObject, names: NodeNames, size: number): Promise<boolean> {
+  if (!(await canReopen(qmp))) return false;
+  await qmp.execute('blockdev-reopen', { options: [{ ...image, file: names.file }] });
+  await qmp.execute('block_resize', { 'node-name': names.root, size });
+  return true;
+}
+
+/** Returns the configured drive, and the throttle filter and image node of its new volume with the drive's options. */
+async function targetNodes(
   services: GuestServices,
   vmid: number,
   key: string,
   volid: string,
   names: NodeNames,
-): Promise<{ drive: ConfiguredDrive; node: JsonObject }> {
+): Promise<{ drive: ConfiguredDrive; filter: JsonObject; image: JsonObject }> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const config = requireQemuConfig(file.properties, vmid);
   const drive = configuredDrives(config).find((candidate) => candidate.key === key);
@@ -142,7 +160,14 @@ async function targetNode(
   if (!drive || !volume)
     throw new RyokanError('state', msg('qemu.noRunningDisk')`The running VM has no disk '${key}'.`);
   const { root } = driveNodes(drive, volume, hasIoUring(), names);
-  // Enable discard on the filter too, or the copy would not be sparse.
-  const node = { ...root, discard: 'unmap', file: sparseTarget(root.file as JsonObject) };
-  return { drive, node };
+  // The mirror writes to the target even if the disk is read-only. At the switch, QEMU makes the filter
+  // read-only, and the nodes below inherit that unless they set the option themselves.
+  const writable = (node: JsonObject): JsonObject => ({ ...node, 'read-only': undefined });
+  const image = sparseTarget(root.file as JsonObject);
+  return {
+    drive,
+    // Enable discard on the filter too, or the copy would not be sparse.
+    filter: { ...writable(root), discard: 'unmap' },
+    image: { ...writable(image), file: writable(image.file as JsonObject) },
+  };
 }

@@ -1,5 +1,10 @@
 /** Pauses a VM temporarily for the duration of an operation. */
+import { existsSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { DataPaths } from '../../../host/paths.ts';
 import type { QmpClient } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 
 /**
  * QMP timeout in ms for `stop`. QEMU flushes pending writes first, which can take a long time on slow
@@ -16,13 +21,35 @@ export async function whilePaused(
   prepare: () => void,
   work: () => Promise<void>,
 ): Promise<void> {
-  const { status } = await qmp.execute<{ status: string }>('query-status');
-  if (status !== 'running') return work();
-  prepare();
-  await qmp.execute('stop', {}, stopCommandOptions);
+  if (!(await pauseIfRunning(qmp, prepare))) return work();
   try {
     await work();
   } finally {
     await qmp.execute('cont');
   }
+}
+
+/** Pauses the VM and returns true, unless it is not in the running state. `prepare` is called before the pause. */
+export async function pauseIfRunning(qmp: QmpClient, prepare?: () => void): Promise<boolean> {
+  const { status } = await qmp.execute<{ status: string }>('query-status');
+  if (status !== 'running') return false;
+  prepare?.();
+  await qmp.execute('stop', {}, stopCommandOptions);
+  return true;
+}
+
+/** Returns true if QEMU may be using the target of a disk move that the config does not name yet. */
+export const hasUnrecordedDiskSwitch = (paths: DataPaths, vmid: number): boolean =>
+  existsSync(qemuRunPaths(paths, vmid).diskSwitch);
+
+/** Throws 'state' if the VM must stay paused, because its next start would not see what it writes now. */
+export function assertDiskSwitchRecorded(paths: DataPaths, vmid: number): void {
+  if (!hasUnrecordedDiskSwitch(paths, vmid)) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'qemu.switchUnrecorded',
+    )`VM ${vmid} is paused, because the move of a disk could not be saved in its configuration. Restore the quorum or free up space on the node, then resume the VM`,
+    { context: { vmid } },
+  );
 }

@@ -1,5 +1,6 @@
 /** Stops, pauses, resumes and resets a running VM. */
 
+import { assertDiskSwitchRecorded } from './pause.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -151,6 +152,7 @@ export async function suspendVm(services: GuestServices, vmid: number, task: Tas
 export async function resumeVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   await withVmLock(services, vmid, task, async () => {
     requireRunningVm(services, vmid);
+    assertDiskSwitchRecorded(services.paths, vmid);
     await withQmp(services, vmid, async (qmp) => {
       const state = await qmp.execute<{ status: string }>('query-status');
       // After an ACPI suspend, the VM needs `system_wakeup` instead of `cont`.

@@ -73,6 +73,7 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
     run.nbd,
     run.efiVars,
     run.waiting,
+    run.diskSwitch,
     ...[0, 1, 2, 3].map((n) => run.serial(n)),
   ]);
   removePidFile(run.pid);

@@ -1,5 +1,6 @@
 /** `GuestRuntime` for VMs. */
 
+import { hasUnrecordedDiskSwitch } from './pause.ts';
 import type { GuestRuntime } from '../../core/driver.ts';
 import { hasUnfinishedTask } from '../../core/guest-lock.ts';
 import { connectQmp } from '../qmp/client.ts';
@@ -12,6 +13,7 @@ export const vmRuntime: GuestRuntime = {
   isRunning,
   runningVmids: runningVms,
   async requestShutdown(paths, vmid) {
+    if (hasUnrecordedDiskSwitch(paths, vmid)) return;
     const qmp = await connectQmp(qemuRunPaths(paths, vmid).qmp);
     try {
       const { status } = await qmp.execute<{ status: string }>('query-status');

@@ -1,5 +1,6 @@
 /** Shuts down a VM gracefully and handles guests that do not comply. */
 
+import { assertDiskSwitchRecorded } from './pause.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
@@ -88,6 +89,7 @@ async function requestShutdown(
   qmp: QmpClient,
   task: TaskContext,
 ): Promise<void> {
+  assertDiskSwitchRecorded(services.paths, vmid);
   const state = await qmp.execute<{ status: string }>('query-status');
   if (state.status === 'paused') {
     task.log(msg('qemu.resumingToShutDown')`the guest is paused; resuming it so that it can shut down`);

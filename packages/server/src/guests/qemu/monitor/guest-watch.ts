@@ -1,5 +1,6 @@
 /** Tracks the state of one running VM through QMP events and periodic status queries. */
 
+import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -178,10 +179,11 @@ export class GuestWatch {
     const { locks, log } = this.services;
     const { vmid } = this;
     try {
-      await locks.with(`qemu-${vmid}`, async () => void (await this.qmp.execute('cont')), {
-        timeout: 0,
-        allowsBackground: true,
-      });
+      const resume = async () => {
+        assertDiskSwitchRecorded(this.services.paths, vmid);
+        await this.qmp.execute('cont');
+      };
+      await locks.with(`qemu-${vmid}`, resume, { timeout: 0, allowsBackground: true });
       log.info({ vmid }, 'there is room on the storage again: the guest goes on');
     } catch (error) {
       if (error instanceof RyokanError && error.code === 'locked') return;

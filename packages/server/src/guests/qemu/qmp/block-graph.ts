@@ -59,6 +59,11 @@ export async function removeNodes(qmp: QmpClient, names: readonly string[]): Pro
 /** First QEMU major version that can safely reopen a node that uses an I/O thread. Earlier versions may abort. */
 export const minReopenQemuVersion = 9;
 
+export async function canReopen(qmp: QmpClient): Promise<boolean> {
+  if (qmp.greeting.version.qemu.major >= minReopenQemuVersion) return true;
+  return (await qmp.execute<unknown[]>('query-iothreads')).length === 0;
+}
+
 /** A flush can take a long time on slow storage. */
 const flushTimeoutMs = 600_000;
 
@@ -71,8 +76,7 @@ const flushTimeoutMs = 600_000;
  * here are invalid on purpose, so that the node stays unchanged. Their rejection means that the flush succeeded.
  */
 export async function flushNode(qmp: QmpClient, name: string): Promise<void> {
-  const isOldQemu = qmp.greeting.version.qemu.major < minReopenQemuVersion;
-  if (isOldQemu && (await qmp.execute<unknown[]>('query-iothreads')).length > 0) {
+  if (!(await canReopen(qmp))) {
     // An unreported error is a smaller risk than a crash of the running VM.
     const command = { 'command-line': `qemu-io ${name} flush` };
     await qmp.execute('human-monitor-command', command, { timeout: flushTimeoutMs });
@@ -128,6 +132,18 @@ export async function rootNode(qmp: QmpClient, key: string): Promise<string> {
   const root = await driveGraph(qmp, key);
   if (root) return root.name;
   throw noSuchDisk(key);
+}
+
+/** Returns the size in bytes that the guest sees for a disk. Rejects with 'state' if QEMU has no such disk. */
+export async function runningDiskSize(qmp: QmpClient, key: string): Promise<number> {
+  const root = await rootNode(qmp, key);
+  const nodes = await qmp.execute<{ 'node-name': string; image: { 'virtual-size': number } }[]>(
+    'query-named-block-nodes',
+    { flat: true },
+  );
+  const node = nodes.find((candidate) => candidate['node-name'] === root);
+  if (!node) throw noSuchDisk(key);
+  return node.image['virtual-size'];
 }
 
 const noSuchDisk = (key: string) =>

@@ -1,5 +1,6 @@
 /** Takes VM snapshots, with or without memory. */
 
+import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
@@ -23,6 +24,7 @@ export async function takeVmSnapshot(
   task: TaskContext,
 ): Promise<void> {
   await withQmpIfRunning(services, vmid, async (qmp) => {
+    if (qmp) assertDiskSwitchRecorded(services.paths, vmid);
     const memory = qmp && vmstate ? await memoryKeys(services, vmid, qmp, name, task) : {};
     await enter(memory);
     const prepared = await prepareSnapshot({ services, vmid, qmp, signal: task.signal }, disks, name);

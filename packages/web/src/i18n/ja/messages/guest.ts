@@ -8,6 +8,7 @@ export const guest = {
   'guest.bulkNotPossible': 'ゲスト {0}: コンテナではこの操作を実行できません',
   'guest.bulkStep': 'ゲスト {0}',
   'guest.changeApplied': '{0}: 実行中のゲストに適用しました',
+  'guest.changeUnconfirmed': 'ディスクの移動またはロールバックの途中でクォーラムが失われ、どのデータが最新かをこのノードでは判断できないため、{0} {1} を起動できません。クォーラムを回復してください。',
   'guest.changeWaits': '{0}: ゲストの再起動後に適用されます: {1}',
   'guest.cloneTargetStorage':
     'ストレージ「{0}」はノード「{1}」と共有されていません。共有ストレージにフルクローンを作成するか、クローンの作成後にマイグレーションしてください。',
