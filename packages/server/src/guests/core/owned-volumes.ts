@@ -8,7 +8,7 @@ import type { Volume } from '../../storage/manager.ts';
 import { isShared } from '../../storage/storage-config.ts';
 import { allProperties } from './config/config-change.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
-import type { GuestDriver } from './driver.ts';
+import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { parseGuestPath } from './guest-store.ts';
 
@@ -34,15 +34,24 @@ export async function volumesOfGuest(
   return found.filter(({ setAside }) => !setAside);
 }
 
+/**
+ * Returns the volumes that a config section refers to, including unused ones. Unlike `disksOf`, it skips devices and
+ * directories of the host instead of throwing.
+ */
+export function volumesIn(properties: ConfigProperties, { isVolumeKey, volumeOf }: ConfigRules): GuestDisk[] {
+  return Object.entries(properties).flatMap(([key, text]) => {
+    const volid = isVolumeKey(key) ? volumeOf(key, text) : undefined;
+    return volid === undefined ? [] : [{ key, volid }];
+  });
+}
+
+/** Like `volumesIn`, but without unused volumes. */
+export const attachedVolumesIn = (properties: ConfigProperties, rules: ConfigRules): GuestDisk[] =>
+  volumesIn(properties, rules).filter(({ key }) => !rules.unusedKeys.includes(key));
+
 /** Returns the IDs of the storages that hold the volumes referenced by a config. */
-export function storagesIn(
-  properties: ConfigProperties,
-  { config: { isVolumeKey, volumeOf } }: GuestDriver,
-): string[] {
-  const volumes = Object.entries(properties)
-    .filter(([key]) => isVolumeKey(key))
-    .flatMap(([key, text]) => volumeOf(key, text) ?? []);
-  return [...new Set(volumes.map((volid) => parseVolumeId(volid).storage))];
+export function storagesIn(properties: ConfigProperties, { config }: GuestDriver): string[] {
+  return [...new Set(volumesIn(properties, config).map(({ volid }) => parseVolumeId(volid).storage))];
 }
 
 export async function volumeExists(

@@ -4,6 +4,7 @@
  * only this node can run the guest, it starts normally. Otherwise the user must confirm that the guest is not
  * running elsewhere.
  */
+import { attachedVolumesIn } from './owned-volumes.ts';
 import { awaitQuorumUndo } from './copy/undo-names.ts';
 import { hasOpenUndo } from './guest-lock.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -111,7 +112,7 @@ export async function riskOf(
     return msg('guest.riskHa')`it is managed by high availability`;
   if (sectionIds('replication.cfg').some((id) => id.startsWith(`${vmid}-`)))
     return msg('guest.riskReplica')`it is replicated to another node`;
-  const storages = new Set(rules.disksOf(properties).map(({ volid }) => volid.split(':')[0] ?? ''));
+  const storages = new Set(attachedVolumesIn(properties, rules).map(({ volid }) => volid.split(':')[0] ?? ''));
   for (const name of storages) {
     if ((await storage.summary(name)).shared)
       return msg('guest.riskShared')`the storage '${name}' is shared between the nodes`;

@@ -3,6 +3,7 @@
  * to its disks.
  */
 
+import { attachedVolumesIn } from './owned-volumes.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigRules } from './driver.ts';
@@ -21,7 +22,7 @@ export async function fenceDisks(services: GuestServices, rules: ConfigRules, vm
     const { storage: storageId, name } = parseVolumeId(volid);
     await (await storage.driver(storageId)).seize?.(name);
   };
-  const disks = rules.disksOf(properties);
+  const disks = attachedVolumesIn(properties, rules);
   await Promise.all(
     disks.map(({ volid }) =>
       fence(volid).catch((error: unknown) =>

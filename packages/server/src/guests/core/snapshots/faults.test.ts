@@ -10,8 +10,8 @@ import { withPointInTime } from '../../lxc/copy/point-in-time.ts';
 import { planClone } from '../copy/clone.ts';
 import { readGuest, registerGuest } from '../guest-store.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
-import { recoverSnapshotRemoval } from './removal.ts';
-import { assertCanRollBack } from './rollback.ts';
+import { recoverSnapshotRemoval, removeSnapshot } from './removal.ts';
+import { assertCanRollBack, finishRollback, rollbackGuest } from './rollback.ts';
 import { abandonSnapshot, takeSnapshot } from './snapshot.ts';
 
 const { qemu } = guestDrivers;
@@ -75,4 +75,31 @@ test("keeps a container's snapshot that has the name of a task's temporary snaps
   await withPointInTime(bed.services, 100, 'vzdump', disks, task, async () => {});
   const { driver, name } = await driverOf(bed.services, volid);
   expect(await driver.snapshotList(name)).toEqual(['vzdump']);
+});
+
+const config = () => readGuest(bed.services.store, 'qemu', 'pve1', 100).file;
+
+test('keeps the protection that was turned on after the snapshot', async () => {
+  await snapshotOnStorage('one');
+  await register(`protection: 1\nscsi0: ${volid}\n\n[one]\nscsi0: ${volid}\n`);
+  await rollbackGuest(bed.services, qemu, 100, 'one', task);
+  expect(config().properties.protection).toBe('1');
+});
+
+test('rolls back to and removes a snapshot that was taken before a host disk was added', async () => {
+  for (const name of ['one', 'two']) await snapshotOnStorage(name);
+  const section = `scsi0: ${volid}\n`;
+  await register(`${section}scsi1: /dev/disk/by-id/example\n\n[one]\n${section}\n[two]\n${section}`);
+  await removeSnapshot(bed.services, qemu, 100, { name: 'two', force: false }, task);
+  await rollbackGuest(bed.services, qemu, 100, 'one', task);
+  expect(config().properties).toEqual({ parent: 'one', scsi0: volid });
+});
+
+test('does not finish an interrupted rollback under a running guest', async () => {
+  await snapshotOnStorage('one');
+  await io('write -P 2 0 4k');
+  await register(`lock: rollback\nscsi0: ${volid}\n\n[one]\nscsi0: ${volid}\n`);
+  const running = { ...qemu, lifecycle: { ...qemu.lifecycle, isRunning: () => true } };
+  await expect(finishRollback(bed.services, running, 100, 'one')).rejects.toThrow('was started');
+  await io('read -P 2 0 4k');
 });

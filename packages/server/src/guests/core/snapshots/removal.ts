@@ -8,7 +8,7 @@ import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
-import { removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
+import { attachedVolumesIn, removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
@@ -77,7 +77,7 @@ export async function recoverSnapshotRemoval(
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     if (file.properties.lock !== 'snapshot-delete') return;
     await driver.snapshots.withDisks(services, vmid, undefined, async ({ settleRemoval }) => {
-      for (const disk of driver.config.disksOf(file.properties)) await settleRemoval(disk, name);
+      for (const disk of attachedVolumesIn(file.properties, driver.config)) await settleRemoval(disk, name);
     });
     const gone = await removedParts(services, driver, sectionOf(file, name), name);
     const mayBeChanged = await hasVolumeChain(services, driver.config.disksOf(sectionOf(file, name)));
@@ -146,7 +146,7 @@ function currentKeys(
   file: GuestConfigFile,
   disks: readonly GuestDisk[],
 ): { then: GuestDisk; now: GuestDisk }[] {
-  const present = driver.config.disksOf(file.properties);
+  const present = attachedVolumesIn(file.properties, driver.config);
   return disks.map((then) => {
     const now = present.find((disk) => disk.volid === then.volid);
     return { then, now: now ?? { key: 'unused', volid: then.volid } };

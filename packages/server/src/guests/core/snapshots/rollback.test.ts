@@ -24,5 +24,5 @@ test('does not roll back a guest that a waiting task started after the rollback 
   const task = { signal: new AbortController().signal, user: 'test', undo, keep() {} };
   const services = { store, locks, settings: { node: 'pve1' } };
   await rollbackGuest(services as never, driver as never, 100, 'one', task as never);
-  expect(runningAtRollback).toEqual([false]);
+  expect(runningAtRollback).toEqual([false, false]);
 });

@@ -1,5 +1,6 @@
 /** Rolls a guest back to a snapshot. */
 
+import { awaitQuorumUndo } from '../copy/undo-names.ts';
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -8,8 +9,8 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
-import { volumeExists } from '../owned-volumes.ts';
+import { assertGuestCurrent, assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
+import { volumeExists, volumesIn } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
@@ -68,6 +69,8 @@ export async function rollbackGuest(
     // A start that was waiting for the lock may have run in between.
     if (driver.lifecycle.isRunning(services.paths, vmid)) await driver.lifecycle.stop(services, vmid, task);
     task.signal.throwIfAborted();
+    await assertGuestCurrent(services.store, readGuest(services.store, driver.type, services.settings.node, vmid));
+    task.undo(awaitQuorumUndo, { vmid });
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.
     task.undo('snapshot.finish-rollback', { vmid, name });
@@ -89,7 +92,15 @@ export async function finishRollback(
 ): Promise<void> {
   await services.locks.with(`${driver.type}-${vmid}`, async () => {
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-    if (file.properties.lock === 'rollback') await applyRollback(services, driver, vmid, name, 'undo');
+    if (file.properties.lock !== 'rollback') return;
+    if (driver.lifecycle.isRunning(services.paths, vmid))
+      throw new RyokanError(
+        'state',
+        msg(
+          'snapshot.startedDuringRollback',
+        )`${driver.label} ${vmid} was started before its rollback to '${name}' was complete. Unlock it and roll back again`,
+      );
+    await applyRollback(services, driver, vmid, name, 'undo');
   });
 }
 
@@ -105,19 +116,11 @@ async function applyRollback(
     const { driver: storageDriver, name: volume } = await driverOf(services, volid);
     await storageDriver.snapshotRollback(volume, name);
   }
-  const before = [
-    ...driver.config.disksOf(file.properties),
-    ...driver.config.disksOf(file.pending.properties),
-  ];
-  const unused = driver.config.unusedKeys.flatMap((key) => {
-    const text = file.properties[key];
-    const volid = text === undefined ? undefined : driver.config.volumeOf(key, text);
-    return volid === undefined ? [] : [{ key, volid }];
-  });
+  const before = [file.properties, file.pending.properties].flatMap((section) => volumesIn(section, driver.config));
   await updateGuestConfigFile(services, vmid, author, (now) =>
     keepUnreferencedAsUnused(
       driver,
-      [...before, ...unused],
+      before,
       withoutConfigLock(rolledBack(now, name, randomUUID())),
     ),
   );

@@ -117,15 +117,16 @@ export function withoutSnapshot(file: GuestConfigFile, name: string): GuestConfi
 }
 
 /**
- * Returns the config as it was in the snapshot, with the current description and uid and no pending changes. The
- * caller must preserve any volumes that were added after the snapshot.
+ * Returns the config as it was in the snapshot, with the current description and uid and no pending changes. A
+ * protected guest stays protected. The caller must preserve any volumes that were added after the snapshot.
  */
 export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string): GuestConfigFile {
   const section = sectionOf(file, name);
-  const { description } = file.properties;
+  const { description, protection } = file.properties;
   const properties: Record<string, string> = {
     ...Object.fromEntries(Object.entries(section).filter(([key]) => !snapshotMetadataKeys.test(key))),
     ...(description === undefined ? {} : { description }),
+    ...(protection === '1' ? { protection } : {}),
     parent: name,
   };
   // A new generation ID tells the guest that it was rolled back, so that it does not reuse random numbers or
