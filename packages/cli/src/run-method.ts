@@ -27,7 +27,8 @@ export async function runMethod(
   const params = await readParams(session, spec, parsed);
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
-  const { data } = await session.api.call(method.verb, path, rest);
+  const { data, warnings = [] } = await session.api.call(method.verb, path, rest);
+  for (const warning of warnings) session.system.err(`WARN: ${warning}\n`);
   await warnOfUnknownNodes(session, method, rest);
   if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
   if (method.command?.startsWith('ha-manager ')) assertMoveNotBlocked(data);

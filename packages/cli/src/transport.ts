@@ -13,6 +13,8 @@ import type { Verb } from './manifest.ts';
 export interface Envelope {
   readonly data: unknown;
   readonly total?: number;
+  /** Warnings of a change that runs without a task. */
+  readonly warnings?: readonly string[];
 }
 
 export interface CallOptions {

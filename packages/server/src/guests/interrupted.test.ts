@@ -1,5 +1,6 @@
 /** Tests recovery from guest removals and template conversions whose worker died partway. */
 
+import { removeDroppedVolumes } from './core/owned-volumes.ts';
 import { access, link, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +21,6 @@ import { claimGuest, readGuest, registerGuest, writeGuest } from './core/guest-s
 import { removeWithVolumes } from './core/removal.ts';
 import { guestUndos } from './guest-undos.ts';
 import { lxcDriver } from './lxc/driver.ts';
-import { removeVolumes } from './qemu/disks.ts';
 import { qemuDriver } from './qemu/driver.ts';
 
 const disks = { scsi0: 'vm-100-disk-0.raw', scsi1: 'vm-100-disk-1.raw', scsi2: 'vm-100-disk-2.raw' };
@@ -139,7 +139,7 @@ describe('a volume that another guest has attached', { tags: ['safety'] }, () =>
 
   test('is kept when its owner deletes the disk', async () => {
     await attach();
-    await removeVolumes(services, 100, volumes, task());
+    await removeDroppedVolumes(services, 100, volumes, task());
     expect(await images()).toEqual([disks.scsi0]);
   });
 

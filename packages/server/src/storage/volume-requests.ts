@@ -8,7 +8,7 @@ import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
 import { formatVolumeId, imageFormats, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
-import type { ConfigStore } from '../config-store/store.ts';
+import { findVolumeUsers, isAttached, type VolumeUserServices } from './deletion/volume-users.ts';
 import type { VolumeFormat } from './driver.ts';
 import type { StorageManager, Volume } from './manager.ts';
 
@@ -73,28 +73,18 @@ function parseSize(text: string): number {
 
 /**
  * Throws 'state' if the owner's config refers to the disk or another guest has it attached, because that guest could
- * not start without it. With `node`, only the guests of that node count.
+ * not start without it. A guest on another node counts if the storage is shared, or if it may be migrating here.
  */
-export function assertVolumeUnused(
-  store: ConfigStore,
-  { volid, vmid, content }: Volume,
-  node?: string,
-): void {
+export function assertVolumeUnused(services: VolumeUserServices, { volid, vmid, content }: Volume): void {
   if (vmid === undefined || (content !== 'images' && content !== 'rootdir')) return;
-  for (const { path, text } of store.list(node === undefined ? 'nodes/' : `nodes/${node}/`)) {
-    const guest = Number(/\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path)?.[1]);
-    if (!guest || !text.includes(volid)) continue;
-    const line = text
-      .split('\n')
-      .filter((configLine) => guest === vmid || !/^(#|unused\d+:)/.test(configLine))
-      .find((configLine) => configLine.split(/[\s,=]+/).includes(volid));
-    if (line === undefined) continue;
-    const key = /^([^:\s]+):/.exec(line)?.[1] ?? '';
-    throw new RyokanError(
-      'state',
-      msg(
-        'storage.volumeInUse',
-      )`volume '${volid}' is used by guest ${guest} as '${key}'. Detach it there first.`,
-    );
-  }
+  const user = findVolumeUsers(services, volid)
+    .filter(({ isSameVolume, text }) => isSameVolume || /^lock: migrate$/m.test(text))
+    .find((candidate) => isAttached(candidate) || (candidate.vmid === vmid && !candidate.isClone));
+  if (!user) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.volumeInUse',
+    )`volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
+  );
 }

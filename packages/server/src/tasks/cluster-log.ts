@@ -7,7 +7,7 @@ import type { LogLine, NodeDb } from './node-db.ts';
 import type { TaskRow } from './tasks.ts';
 
 const maxLines = 5000;
-const priorities = { info: 6, error: 3 } as const;
+const priorities = { info: 6, warning: 4, error: 3 } as const;
 
 /** A failure to write the log, for example on a full disk, never causes a login or task to fail. */
 export class ClusterLog {

@@ -5,12 +5,12 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
 import type { Volume } from '../../storage/manager.ts';
-import { isShared } from '../../storage/storage-config.ts';
-import { allProperties } from './config/config-change.ts';
+import { findVolumeUsers, isAttached, type VolumeUser } from '../../storage/deletion/volume-users.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
-import { parseGuestPath } from './guest-store.ts';
+import { settleCopyUndo } from './copy/undo-names.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 
 /**
  * Returns all volumes that a guest owns across all storages, except those that were set aside. Logs a warning for
@@ -84,53 +84,78 @@ export async function removeVolumeIfExists(
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'settings'>;
 
-/** Returns the volumes that no guest other than `vmid` uses, and logs a warning for each of the others. */
+/**
+ * Returns the volumes that may be removed, and logs a warning for each of the others. A volume is kept if its storage
+ * is not defined or a guest other than `vmid` has it attached. A linked clone does not count for its base image: the
+ * storage refuses to remove such an image, and that must fail the removal of the template.
+ */
 export function withoutForeignReferences(
   services: Services,
-  vmid: number,
+  vmid: number | undefined,
   volids: Iterable<string>,
   context: Pick<ChangeContext, 'warn'>,
 ): string[] {
   return [...volids].filter((volid) => {
-    const reason = findForeignReference(services, vmid, volid);
-    if (reason) context.warn(reason);
-    return !reason;
+    try {
+      const user = findOtherUser(services, vmid, volid);
+      if (user) context.warn(reasonToKeep(volid, user));
+      return !user;
+    } catch (error) {
+      if (!(error instanceof RyokanError && error.code === 'not-found')) throw error;
+      context.warn(notRemoved(volid, error));
+      return false;
+    }
   });
 }
 
-/**
- * Unlike in `findReference`, a linked clone does not count as a reference to its base image. The storage refuses to
- * remove such an image, and that must fail the removal of the template. Unused disks do not count either, because
- * they are not attached.
- */
-function findForeignReference(
-  { store, storage, settings }: Services,
-  vmid: number,
-  volid: string,
-): Text | undefined {
-  const id = parseVolumeId(volid);
-  const config = storage.configs().find((candidate) => candidate.storage === id.storage);
-  const isSame = (word: string) => word.startsWith(`${id.storage}:`) && fileOf(word) === fileOf(volid);
-  // On a local storage, the same volume ID on another node refers to a different volume.
-  for (const { path, text } of store.list(
-    config && isShared(config) ? 'nodes/' : `nodes/${settings.node}/`,
-  )) {
-    const guest = parseGuestPath(path);
-    if (!guest || guest.vmid === vmid || !text.includes(fileOf(volid))) continue;
-    const { file, problems } = salvageConfigFile(text);
-    // The parser drops the lines that it cannot read, so search the raw text of a damaged config.
-    const values =
-      problems.length > 0
-        ? [text]
-        : allProperties(file)
-            .flatMap((section) => Object.entries(section))
-            .flatMap(([key, value]) => (/^(description|unused\d+)$/.test(key) ? [] : value));
-    if (values.some((value) => value.split(/[,=\s]/).some(isSame)))
-      return msg(
-        'task.volumeInUse',
-      )`volume '${volid}' was kept because guest ${guest.vmid} on node '${guest.node}' uses it`;
-  }
-  return undefined;
+/** Throws 'state' if a guest other than `vmid` has the volume attached, and would lose it in a rename. */
+export function assertNoOtherUser(services: Services, vmid: number, volid: string): void {
+  const user = findOtherUser(services, vmid, volid);
+  if (!user) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.volumeInUse',
+    )`volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
+  );
 }
 
-const fileOf = (volid: string): string => volid.replace(/^.*[:/]/, '');
+const findOtherUser = (services: Services, vmid: number | undefined, volid: string): VolumeUser | undefined =>
+  findVolumeUsers(services, volid).find((user) => user.vmid !== vmid && user.isSameVolume && isAttached(user));
+
+export function reasonToKeep(volid: string, { vmid, node, path, text }: VolumeUser): Text {
+  return salvageConfigFile(text).problems.length > 0
+    ? msg(
+        'task.volumeUseUnknown',
+      )`volume '${volid}' was kept because the configuration '${path}' is damaged and may refer to it`
+    : msg('task.volumeInUse')`volume '${volid}' was kept because guest ${vmid} on node '${node}' uses it`;
+}
+
+const notRemoved = (volid: string, error: unknown): Text =>
+  msg('storage.volumeNotRemoved')`volume '${volid}' was not removed: ${textOf(error)}`;
+
+/**
+ * Removes the volumes that a config change has dropped, if the guest owns them, and logs a warning for each one that
+ * is kept. The new config must already be stored.
+ */
+export async function removeDroppedVolumes(
+  services: Services,
+  vmid: number,
+  volids: Iterable<string>,
+  context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
+): Promise<void> {
+  const own: string[] = [];
+  // The guest's own config counts too, because it may still have the volume under another name.
+  for (const volid of withoutForeignReferences(services, undefined, new Set(volids), context)) {
+    const volume = await services.storage.info(volid).catch((error: unknown) => {
+      const isGone = error instanceof RyokanError && error.code === 'not-found';
+      context.warn(isGone ? msg('storage.volumeGone')`volume '${volid}' no longer exists` : notRemoved(volid, error));
+    });
+    if (volume && volume.vmid === vmid && !skipInDryRun(`removes the volume '${volid}'`)) own.push(volid);
+  }
+  for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
+  for (const volid of own) {
+    await services.storage.remove(volid, 'requested');
+    context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+  }
+}

@@ -1,13 +1,14 @@
 /** Defines the single rule that decides whether an undo may delete a volume. */
 
+import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { isShared } from '../../storage/storage-config.ts';
 import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
-import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
+import { salvageConfigFile } from './config/config-file.ts';
 import type { GuestServices } from './guest-services.ts';
-import { guestOwner, guestPath, parseGuestPath } from './guest-store.ts';
-import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
+import { guestOwner, guestPath } from './guest-store.ts';
+import { reasonToKeep, removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
 import { setAsideVolume } from './set-aside.ts';
 
 /**
@@ -64,50 +65,17 @@ export function assertNotMoved({ store, settings }: GuestServices, vmid: number)
 
 /** Returns the reason to keep a volume that the config of a guest refers to, or may refer to. */
 export function findReference(
-  { store, settings }: GuestServices,
+  services: GuestServices,
   volid: string,
   shared: boolean,
   discarded: Discarded | undefined,
 ): Text | undefined {
-  // For local storage, search only this node's guests. The same volume ID on another node refers to a
-  // different volume, such as the source of a migration.
-  for (const { path, text } of store.list(shared ? 'nodes/' : `nodes/${settings.node}/`)) {
-    const guest = parseGuestPath(path);
-    if (!guest) continue;
-    const ignored = guest.node === settings.node && guest.vmid === discarded?.vmid ? discarded : undefined;
-    if (ignored && ignored.snapshot === undefined) continue;
-    const { file, problems } = salvageConfigFile(text);
-    // The parser drops the lines that it cannot read, so search the raw text of a damaged config.
-    if (problems.length > 0 && text.includes(fileNameOf(volid)))
-      return msg(
-        'task.volumeUseUnknown',
-      )`volume '${volid}' was kept because the configuration '${path}' is damaged and may refer to it`;
-    const snapshots = Object.entries(file.snapshots).filter(([name]) => name !== ignored?.snapshot);
-    const sections = [file.properties, file.pending.properties, ...snapshots.map(([, section]) => section)];
-    if (sections.some((section) => refersTo(section, volid)))
-      return msg(
-        'task.volumeInUse',
-      )`volume '${volid}' was kept because guest ${guest.vmid} on node '${guest.node}' uses it`;
-  }
-  return undefined;
-}
-
-/**
- * Returns whether the properties reference the volume. The raw values are searched, so that a drive with
- * invalid or unknown options still counts. Path components are compared, because the ID of a linked clone
- * also contains the name of its base image.
- */
-function refersTo({ description: _notes, ...properties }: ConfigProperties, volid: string): boolean {
-  const { storage } = parseVolumeId(volid);
-  const file = fileNameOf(volid);
-  return Object.values(properties)
-    .flatMap((value) => value.split(/[,=\s]/))
-    .some((word) => word.startsWith(`${storage}:`) && word.split(/[:/]/).includes(file));
-}
-
-function fileNameOf(volid: string): string {
-  const { name } = parseVolumeId(volid);
-  return name.slice(name.lastIndexOf('/') + 1);
+  const user = findVolumeUsers(services, volid).find(({ vmid, node, section, isSameVolume }) => {
+    const isOwn = node === services.settings.node && vmid === discarded?.vmid;
+    const isDiscarded = isOwn && [undefined, section].includes(discarded?.snapshot);
+    return (shared || isSameVolume) && !isDiscarded;
+  });
+  return user && reasonToKeep(volid, user);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Updates a container's config. */
 
+import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,14 +17,12 @@ import {
   droppedVolumes,
   isVolumeKey,
   mergeChange,
-  referencesVolume,
   volumeOf,
 } from './config-change.ts';
 import { applyToRunning } from './hotplug/apply.ts';
 import { idRanges, isUnprivileged } from './ids.ts';
 import { isRunning } from './lifecycle/process.ts';
 import { completeNetDevice } from './net-device.ts';
-import { removeVolumes } from './volumes/owned-volumes.ts';
 import { newVolumeRequest, parseVolume } from './volumes/volume-value.ts';
 import { prepareVolume } from './volumes/volumes.ts';
 
@@ -78,10 +77,10 @@ async function applyUpdate(
   assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);
   const dropped = droppedVolumes(properties, file.properties);
-  await removeVolumes(
+  await removeDroppedVolumes(
     services,
     vmid,
-    dropped.filter((volid) => !referencesVolume(file, volid)),
+    dropped,
     context,
   );
   if (!running) return {};

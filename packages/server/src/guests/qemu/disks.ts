@@ -11,9 +11,7 @@ import type { VolumeFormat } from '../../storage/driver.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
-import { settleCopyUndo } from '../core/copy/undo-names.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { withoutForeignReferences } from '../core/owned-volumes.ts';
 import { assertSingleCloudInitDrive, createCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
@@ -203,29 +201,6 @@ export function assertDistinctVolumes(properties: ConfigProperties): void {
         msg('qemu.sameVolume')`${key} and ${other} refer to the same volume '${volid}'`,
       );
     seen.set(volid, key);
-  }
-}
-
-/**
- * Removes the volumes that a config change dropped, skipping any that the VM does not own. The new config
- * must already be stored.
- */
-export async function removeVolumes(
-  services: GuestServices,
-  vmid: number,
-  volids: Iterable<string>,
-  context: ChangeContext,
-): Promise<void> {
-  const own: string[] = [];
-  for (const volid of new Set(volids)) {
-    const volume = await services.storage.info(volid).catch(() => undefined);
-    if (volume?.vmid === vmid) own.push(volid);
-  }
-  const removable = withoutForeignReferences(services, vmid, own, context);
-  for (const volid of removable) context.undo(settleCopyUndo, { vmid, volid });
-  for (const volid of removable) {
-    await services.storage.remove(volid, 'requested');
-    context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Updates the config of a VM. */
 
+import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { join } from 'node:path';
 import { digestMismatch, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -17,7 +18,7 @@ import { cloudInitKey } from './cloud-init/drive.ts';
 import { regenerateCloudInit } from './cloud-init/regenerate.ts';
 import { pinMachine } from './command-line/machine-pin.ts';
 import { applyPending, droppedVolumes, isVolumeKey, mergeChange, referencesVolume } from './config-change.ts';
-import { assertDistinctVolumes, planVolumes, prepareDrive, removeVolumes } from './disks.ts';
+import { assertDistinctVolumes, planVolumes, prepareDrive } from './disks.ts';
 import {
   formatDrive,
   isCdrom,
@@ -66,10 +67,10 @@ export async function updateVm(
     assertDistinctVolumes(applyPending(file).properties);
     await writeGuest(store, guest, file, options.author);
     const dropped = droppedVolumes(guest.file.properties, file.properties);
-    await removeVolumes(
+    await removeDroppedVolumes(
       services,
       vmid,
-      dropped.filter((volid) => !referencesVolume(file, volid)),
+      dropped,
       context,
     );
     if (!running) return {};

@@ -87,11 +87,11 @@ function configHandlers(table: HandlerTable, services: LxcDaemonServices): void 
     async (params, call) => {
       const options = authorizeUpdate(params, call);
       let problems: HotplugProblems = {};
-      await withUndo(services, call, async (context) => {
+      const reply = await withUndo(services, call, async (context) => {
         problems = await updateContainer(services, params.vmid, options, context);
       });
       assertHotplugged(problems);
-      return null;
+      return reply;
     },
     {
       plan: async (params, call) => {

@@ -85,12 +85,12 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
     await check(params, wanted, call);
     const { digest, skiplock } = params;
     let problems: HotplugProblems = {};
-    await withUndo(services, call, async (context) => {
+    const reply = await withUndo(services, call, async (context) => {
       const options = { change: wanted, digest, skiplock, author: call.user };
       problems = await updateVm(services, params.vmid, options, context);
     });
     assertHotplugged(problems);
-    return null;
+    return reply;
   };
   const plan = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     await check(params, wanted, call);

@@ -28,7 +28,6 @@ import {
 import type { Volume } from '../../../storage/manager.ts';
 import { createOrphanFilter } from '../../../storage/orphans.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
-import { isShared } from '../../../storage/storage-config.ts';
 import { checkCopyToNode, copyToNode } from '../../../storage/streams/node-copy.ts';
 import { queryUrl } from '../../../storage/uploads/download.ts';
 import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
@@ -163,7 +162,7 @@ function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
 }
 
 function removalHandlers(table: HandlerTable, services: Services): void {
-  const { storage: manager, store, tasks } = services;
+  const { storage: manager, tasks } = services;
 
   const checkVolumeRemoval = async (params: ParamsOf<typeof volumeDelete>, call: Call) => {
     const { storage, volid } = volumeIdOf(params);
@@ -178,9 +177,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
         msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
       );
     }
-    // A guest on another node has its own volume of that name, unless the storage is shared.
-    const isLocalOnly = volume.setAside !== undefined && !isShared(manager.config(storage));
-    assertVolumeUnused(store, volume, isLocalOnly ? services.settings.node : undefined);
+    assertVolumeUnused(services, volume);
   };
   const remove = async (volid: string, task: TaskContext) => {
     await (isLeftoverId(volid) ? removeKeptLeftover(manager, volid) : manager.remove(volid, 'requested'));
@@ -220,6 +217,8 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       if (!params.delete) return;
       // Keep the copy even if removing the source fails.
       task.keep();
+      // A guest may have attached the source during the copy.
+      assertVolumeUnused(services, await manager.info(copy.source));
       await remove(copy.source, task);
     },
   });

@@ -96,7 +96,7 @@ export async function moveVolume(
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
     // The disk has been moved to its new volume. A later failure must not roll back the move.
     task.keep();
-    if (!request.delete || withoutForeignReferences(services, vmid, [source], task).length === 0) return;
+    if (!request.delete || withoutForeignReferences(services, undefined, [source], task).length === 0) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source, 'requested');
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);

@@ -3,6 +3,7 @@
  * data is copied.
  */
 
+import { assertNoOtherUser } from '../owned-volumes.ts';
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -51,6 +52,7 @@ export async function planReassign(
   }
   const volid = driver.volumes.requireReassignable(disk, text);
   assertMovable(services, driver, source, disk, volid);
+  assertNoOtherUser(services, vmid, volid);
   if (target.file.properties[targetDisk] !== undefined || targetDisk in target.file.pending.properties) {
     throw new RyokanError(
       'exists',

@@ -1,5 +1,6 @@
 /** Converts a guest to a template. Its disks become read-only base volumes. */
 
+import { assertNoOtherUser } from '../owned-volumes.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -68,7 +69,10 @@ export async function planTemplateConversion(
   if (disk !== undefined && disks.length === 0) {
     throw new RyokanError('not-found', msg('guest.diskMissing')`disk '${disk}' does not exist`);
   }
-  for (const candidate of disks) await assertSupportsBaseImage(services, candidate);
+  for (const candidate of disks) {
+    await assertSupportsBaseImage(services, candidate);
+    if (!isBaseVolume(candidate.volid)) assertNoOtherUser(services, vmid, candidate.volid);
+  }
   return { guest, disks };
 }
 

@@ -3,6 +3,7 @@
  * launches LXC in that namespace.
  */
 
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -29,7 +30,6 @@ import { ensureLxcfs } from '../lxcfs.ts';
 import { loadContainerFirewall } from '../net-device.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
-import { removeVolumes } from '../volumes/owned-volumes.ts';
 import { hasLeftovers, isRunning, lxcLogErrors } from './process.ts';
 import { runContainerSetup } from './run-setup.ts';
 import { containerRuntime } from './runtime.ts';
@@ -117,7 +117,7 @@ async function configForStart(
     context.warn(line),
   );
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
-  await removeVolumes(
+  await removeDroppedVolumes(
     services,
     vmid,
     dropped.filter((volid) => !referencesVolume(guest.file, volid)),

@@ -4,6 +4,7 @@
  * attempted.
  */
 
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { driveAddress, qemuNetKeys, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -20,7 +21,6 @@ import { recordPendingReasons } from '../../core/config/pending-reasons.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, type StoredGuest, writeGuest } from '../../core/guest-store.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
-import { removeVolumes } from '../disks.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
@@ -173,5 +173,5 @@ async function removeDropped(
 ): Promise<void> {
   const dropped = droppedVolumes(before.file.properties, file.properties);
   const gone = dropped.filter((volid) => !referencesVolume(file, volid));
-  await removeVolumes(services, vmid, gone, context);
+  await removeDroppedVolumes(services, vmid, gone, context);
 }

@@ -3,6 +3,7 @@
  * respond.
  */
 
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -30,7 +31,6 @@ import { requireQemuConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
-import { removeVolumes } from '../disks.ts';
 import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
 import { warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
 import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
@@ -184,7 +184,7 @@ async function configForStart(
   // Remove the volumes of disks whose deletion was pending until this start.
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
   const gone = dropped.filter((volid) => !referencesVolume(guest.file, volid));
-  await removeVolumes(services, vmid, gone, context);
+  await removeDroppedVolumes(services, vmid, gone, context);
   const { properties } = await upgradeEfiDisk(services, vmid, guest, context);
   const machine: Record<string, string> = options.machine === undefined ? {} : { machine: options.machine };
   return requireQemuConfig({ ...withHardware(properties), ...machine }, vmid);

@@ -202,6 +202,7 @@ export const storage = {
   'storage.volumeLink': 'ボリューム「{0}」は、シンボリックリンクでストレージの外を指しています。',
   'storage.volumeMissing': 'ボリューム「{0}」は存在しません。',
   'storage.volumeNotFile': 'ボリューム「{0}」は通常のファイルではありません。',
+  'storage.volumeNotRemoved': 'ボリューム「{0}」は削除していません: {1}',
   'storage.volumeRemoved': 'ボリューム「{0}」を削除しました',
   'storage.volumeRenamed': 'ボリューム「{0}」の名前を「{1}」に変更しました',
   'storage.volumeWithoutStorage': 'ボリュームのストレージを指定してください。',

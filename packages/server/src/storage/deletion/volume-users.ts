@@ -1,0 +1,113 @@
+/**
+ * Finds the guest configs that refer to a volume. Everything that asks whether a volume is in use starts here. The raw
+ * text is searched, so that invalid values and damaged configs count too. A config may name a volume by its ID, by
+ * another storage on the same backend, with or without the base of a linked clone, or by its path on the host.
+ */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { StorageConfig } from '../driver.ts';
+import type { StorageManager } from '../manager.ts';
+import { backendId, isShared, mountPointOf, mountsItself } from '../storage-config.ts';
+
+export interface VolumeUserServices {
+  readonly store: ConfigStore;
+  readonly storage: Pick<StorageManager, 'config' | 'configs'>;
+  readonly settings: { readonly node: string };
+}
+
+/** A config line that refers to a volume. */
+export interface VolumeUser {
+  readonly vmid: number;
+  readonly node: string;
+  /** Path and text of the whole config. */
+  readonly path: string;
+  readonly text: string;
+  /** Name of the snapshot or `PENDING`. Undefined for the current config. */
+  readonly section: string | undefined;
+  /** Undefined if the line is damaged. */
+  readonly key: string | undefined;
+  /** True if the line refers to a linked clone of the volume. */
+  readonly isClone: boolean;
+  /** False if the guest is on another node and the storage is local, so that the name means a volume of that node. */
+  readonly isSameVolume: boolean;
+}
+
+/** Returns true unless the line only lists the volume as an unused disk or as the base of a linked clone. */
+export const isAttached = ({ key = '', isClone }: VolumeUser): boolean => !isClone && !/^unused\d+$/.test(key);
+
+export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>
+  indexVolumeUsers(services, parseVolumeId(volid).storage)(volid);
+
+/** Reads all configs once, and returns a function that looks up the users of a volume of the storage. */
+export function indexVolumeUsers(
+  { store, storage, settings }: VolumeUserServices,
+  storageId: string,
+): (volid: string) => VolumeUser[] {
+  const own = storage.config(storageId);
+  const aliases = storage.configs().filter((config) => locationOf(config) === locationOf(own));
+  const ids = new Set([storageId, ...aliases.map((config) => config.storage)]);
+  const shared = [own, ...aliases].some(isShared);
+  const byName = new Map<string, VolumeUser[]>();
+  const damaged: { line: string; user: VolumeUser }[] = [];
+  const add = (name: string, user: VolumeUser) => byName.set(name, [...(byName.get(name) ?? []), user]);
+  for (const { line, ...place } of configLines(store)) {
+    const user = { ...place, isClone: false, isSameVolume: shared || place.node === settings.node };
+    if (user.key === undefined) damaged.push({ line, user });
+    for (const word of line.split(/[\s,="']+/)) {
+      const colon = word.indexOf(':');
+      if (word.startsWith('/') && mayBeOn(own, word)) for (const name of namesInPath(word)) add(name, user);
+      else if (colon > 0 && ids.has(word.slice(0, colon)))
+        for (const [i, name] of imageNames(word.slice(colon + 1)).reverse().entries())
+          add(name, { ...user, isClone: i > 0 });
+    }
+  }
+  return (volid) => {
+    const name = imageNames(parseVolumeId(volid).name).at(-1) ?? '';
+    const file = name.slice(name.indexOf('/') + 1);
+    // On btrfs, a raw image is stored in a directory without the extension.
+    const names = own.type === 'btrfs' ? new Set([name, name.replace(/\.raw$/, '')]) : [name];
+    return [
+      ...[...names].flatMap((candidate) => byName.get(candidate) ?? []),
+      ...damaged.flatMap(({ line, user }) => (line.includes(file) ? user : [])),
+    ];
+  };
+}
+
+/** Like `backendId`, but the same whether or not the storage is marked as shared. */
+const locationOf = (config: StorageConfig): string =>
+  backendId({ ...config, properties: { ...config.properties, shared: '1' } }, '');
+
+type ConfigLine = Omit<VolumeUser, 'isClone' | 'isSameVolume'> & { readonly line: string };
+
+/** Yields the lines of all guest configs, except for notes and the previous values of cloud-init options. */
+function* configLines(store: ConfigStore): Generator<ConfigLine> {
+  for (const { path, text } of store.list('nodes/')) {
+    const [, node, vmid] = /^nodes\/([^/]+)\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path) ?? [];
+    if (node === undefined) continue;
+    let section: string | undefined;
+    for (const line of text.split('\n')) {
+      const header = /^\[(.+)\]\s*$/.exec(line)?.[1];
+      if (header !== undefined) section = header;
+      else if (!/^(#|description:|$)/.test(line) && section !== 'special:cloudinit')
+        yield { vmid: Number(vmid), node, path, text, section, key: /^([\w.-]+):\s/.exec(line)?.[1], line };
+    }
+  }
+}
+
+/** Splits a name such as `99/base-99-disk-0.raw/100/vm-100-disk-0.qcow2` into images, each with its VMID folder. */
+const imageNames = (name: string): string[] => name.match(/(?:(?<![^/])\d+\/)?[^/]+/g) ?? [];
+
+/** Returns the volume names that a host path may contain. The device mapper doubles the hyphens in a name. */
+function namesInPath(path: string): Set<string> {
+  const device = /(?:vm|base)-\d+-[^/]+?(?=(?:-part\d+)?$)/.exec(path.replaceAll('--', '-'));
+  return new Set([...imageNames(path), ...path.split('/'), ...(device ?? [])].filter(Boolean));
+}
+
+/** Returns false if the host path is certainly on another storage, where the same name means another volume. */
+function mayBeOn(config: StorageConfig, path: string): boolean {
+  const { vgname, pool, path: folder } = config.properties;
+  if (folder !== undefined || mountsItself(config))
+    return path.startsWith(`${mountPointOf(config).replace(/\/+$/, '')}/`);
+  if (!path.startsWith('/dev/')) return vgname === undefined;
+  return path.replaceAll('--', '-').includes(vgname ?? pool ?? '');
+}
