@@ -103,6 +103,14 @@ describe('guest removal', () => {
     expect(() => config()).toThrow(/does not exist/);
   });
 
+  test('removes no disk of a template if one of them has a linked clone', async () => {
+    const base = await services.storage.makeBase('local:100/vm-100-disk-2.raw');
+    await services.storage.linkedClone(base, 200);
+    const removal = removeWithVolumes(services, qemuDriver, 100, new Set(volumes.with(2, base)), task());
+    await expect(removal).rejects.toThrow('still in use by linked clone');
+    expect(await images()).toHaveLength(3);
+  });
+
   test('leaves the guest unchanged if interrupted before the first disk is removed', async () => {
     await killedAfter(0, 'remove', remove);
     expect(await images()).toHaveLength(3);

@@ -154,8 +154,7 @@ class CheckedDriver implements StorageDriver {
         msg('storage.immutable')`backup '${name}' is immutable and cannot be removed before ${until}`,
       );
     }
-    const volume = parseVolumeName(name);
-    if (volume.kind === 'image' && volume.isBase) await this.assertNoClones(volume);
+    await assertNoLinkedClones(this.driver, name);
     await this.driver.remove(name);
   }
 
@@ -296,16 +295,6 @@ class CheckedDriver implements StorageDriver {
     assertNotBaseImage(image);
   }
 
-  private async assertNoClones(base: ImageName): Promise<void> {
-    const parent = formatImageName(base);
-    const clone = (await this.driver.list({ content: 'images' })).find((info) => info.parent === parent);
-    if (!clone) return;
-    throw new RyokanError(
-      'state',
-      msg('storage.baseInUse')`base volume '${parent}' is still in use by linked clone '${clone.name}'`,
-    );
-  }
-
   private assertValidName(name: string, vmid: number, format: VolumeFormat): void {
     const plain = this.capabilities.flatNames && format !== 'qcow2' && format !== 'luks';
     assertImageName(name, vmid, plain ? '' : `.${format}`, imagePrefix(format));
@@ -357,6 +346,19 @@ class CheckedDriver implements StorageDriver {
       )`storage '${this.storage}' does not support ${what} in format '${format}'; possible: ${possible.join(', ') || 'none'}`,
     );
   }
+}
+
+/** Throws 'state' if the volume is a base image that a linked clone depends on. */
+export async function assertNoLinkedClones(driver: StorageDriver, name: string): Promise<void> {
+  const base = parseVolumeName(name);
+  if (base.kind !== 'image' || !base.isBase) return;
+  const parent = formatImageName(base);
+  const clone = (await driver.list({ content: 'images' })).find((info) => info.parent === parent);
+  if (!clone) return;
+  throw new RyokanError(
+    'state',
+    msg('storage.baseInUse')`base volume '${parent}' is still in use by linked clone '${clone.name}'`,
+  );
 }
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */

@@ -4,6 +4,9 @@
  * completed instead of rolled back. The daemon does this if the worker has died.
  */
 
+import { assertNoLinkedClones } from '../../storage/volumes.ts';
+import { isBaseVolume } from './copy/base-volume.ts';
+import { driverOf } from './snapshots/operations.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
@@ -33,6 +36,11 @@ export async function removeWithVolumes(
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
 ): Promise<void> {
   const removable = withoutForeignReferences(services, vmid, volumes, context);
+  // Check all base images first, so that a refused removal leaves the template whole.
+  for (const volid of removable.filter(isBaseVolume)) {
+    const { driver: storageDriver, name } = await driverOf(services, volid);
+    await assertNoLinkedClones(storageDriver, name);
+  }
   context.undo(settleRemovalUndo, { vmid, volumes: removable.join('\n') });
   for (const volid of removable) {
     if (await removeVolumeIfExists(services, volid, 'requested'))

@@ -1,11 +1,12 @@
 /** Grows disks and checks that there is enough free space for new ones. */
 
+import { driveAddress } from '@ryokan/api/schema/qemu-config.ts';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { formatSize, parseSize } from '../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
   type DriveValue,
@@ -17,7 +18,7 @@ import {
 } from './drive-value.ts';
 import { withQmp, withVmLock } from './lifecycle/power.ts';
 import { isRunning } from './lifecycle/process.ts';
-import { rootNode } from './qmp/block-graph.ts';
+import { rootNode, runningDiskSize } from './qmp/block-graph.ts';
 
 /**
  * Throws if a new disk is larger than the free space on its storage, because such a disk could never fit.
@@ -109,13 +110,15 @@ export async function resizeDisk(
   const { store, storage, paths } = services;
   await withVmLock(services, vmid, context, async () => {
     const { guest, drive, present, wanted } = await resizeTarget(services, vmid, request);
-    if (wanted === present)
-      return context.log(msg('storage.sameSize')`${request.disk} already has this size`);
+    // The VM may have been hibernated while this task waited for its lock.
+    if (!request.skiplock) assertGuestUnlocked(guest.file.properties);
     const running = isRunning(paths, vmid);
-    await storage.resize(drive.file, wanted, running);
-    // QEMU has the image of a running VM open and must resize it itself.
+    if (wanted > present) await storage.resize(drive.file, wanted, running);
+    // QEMU has the image of a running VM open and must resize it itself. An interrupted resize may have grown only the
+    // volume, so QEMU and the config are checked even if the volume has the size already.
     if (running) {
       await withQmp(services, vmid, async (qmp) => {
+        if (wanted === present && (!driveAddress(request.disk) || (await runningDiskSize(qmp, request.disk)) >= wanted)) return;
         const node = await rootNode(qmp, request.disk);
         await qmp.execute('block_resize', { 'node-name': node, size: wanted });
       });
@@ -126,6 +129,7 @@ export async function resizeDisk(
       [request.disk]: formatDrive(request.disk, { ...drive, size }),
     };
     await writeGuest(store, guest, { ...guest.file, properties }, context.user);
-    context.log(msg('storage.resized')`new size of ${request.disk}: ${size}`);
+    if (wanted === present) context.log(msg('storage.sameSize')`${request.disk} already has this size`);
+    else context.log(msg('storage.resized')`new size of ${request.disk}: ${size}`);
   });
 }

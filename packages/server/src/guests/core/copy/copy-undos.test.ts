@@ -79,3 +79,9 @@ test('does not touch an unrelated volume that the target guest has since created
   await expect(settle()).rejects.toThrow("guest 200 on node 'test1' uses it");
   expect(await images()).toEqual(['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']);
 });
+
+test('sets the renamed volume aside if another volume has taken its old name', async () => {
+  for (const name of ['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']) await writeFile(image(name), name);
+  await expect(settle()).rejects.toThrow('that name is taken');
+  expect((await services.storage.info(to)).setAside).toBeDefined();
+});

@@ -1,11 +1,15 @@
 /** Undo handlers that clean up after a disk copy task fails or is killed. See tasks/undo.ts. */
 
-import { textArg, type UndoArgs, type UndoContext } from '../../../tasks/undo.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { stat } from 'node:fs/promises';
+import { msg } from '@ryokan/api/text.ts';
+import { setAsideVolume } from '../set-aside.ts';
+import { textArg, type UndoArgs, type UndoContext, UndoSkipped } from '../../../tasks/undo.ts';
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { tryReadGuest, writeGuest } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
-import { removeUnusedVolume } from '../undo-volume.ts';
+import { assertUnused, removeUnusedVolume } from '../undo-volume.ts';
 import { baseVolumeOf } from './base-volume.ts';
 import { dropVolume, replaceVolume } from './volume-switch.ts';
 
@@ -50,11 +54,25 @@ export async function settleRename(
   if (await volumeExists(services, from)) {
     // The rename was interrupted while the image existed under both the old and the new name. Remove the new
     // name.
-    await removeUnusedVolume(services, to, context);
-    return;
+    if (await isSameFile(services, from, to)) return removeUnusedVolume(services, to, context);
+    // The old name was free for a while and now belongs to another volume, so `to` is the only copy.
+    await assertUnused(services, to, context);
+    const reason = msg(
+      'task.renameNotReverted',
+    )`volume '${to}' holds the data of '${from}' from an interrupted reassignment, and that name is taken`;
+    await setAsideVolume(services, to, { reason });
+    throw new UndoSkipped(reason);
   }
   const name = from.slice(from.lastIndexOf('/') + 1).replace(/^.*:/, '');
   // The old volume name may contain a different VMID if the guest was renumbered when its node joined a
   // cluster.
   await services.storage.rename(to, Number(args.formerly ?? vmid), { name });
+}
+
+/** Returns true if both volumes are hard links to one file. */
+async function isSameFile({ storage }: GuestServices, first: string, second: string): Promise<boolean> {
+  if (!(await storage.driver(parseVolumeId(first).storage)).capabilities.localPath) return false;
+  const statOf = async (volid: string) => stat(await storage.path(volid), { bigint: true });
+  const [a, b] = [await statOf(first), await statOf(second)];
+  return a.isFile() && a.dev === b.dev && a.ino === b.ino;
 }

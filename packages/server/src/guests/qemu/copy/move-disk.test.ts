@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -175,4 +175,13 @@ test('moves a disk to a storage that rounds its size up, and can resize it there
   expect(await sizeInGuest()).toBe(4 * mib);
   await resizeDisk(services, 100, { disk: 'scsi0', size: '8M' }, task);
   expect(await sizeInGuest()).toBe(8 * mib);
+});
+
+test('completes a resize that grew only the volume', async () => {
+  await startVm();
+  await move();
+  await truncate(await services.storage.path(target), 2 * mib);
+  await resizeDisk(services, 100, { disk: 'scsi0', size: '2M' }, task);
+  expect(readGuest(services.store, 'qemu', 'pve1', 100).file.properties.scsi0).toContain('size=2M');
+  expect(await sizeInGuest()).toBe(2 * mib);
 });

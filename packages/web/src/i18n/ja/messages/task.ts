@@ -5,6 +5,7 @@ export const task = {
   'task.missing': 'タスク「{0}」は存在しません。',
   'task.noProcess': 'プロセスを起動できませんでした。デーモンのログを確認してください。',
   'task.notStarted': 'タスクを開始できませんでした: {0}',
+  'task.renameNotReverted': 'ボリューム「{0}」には、割り当て直しが中断された「{1}」のデータが入っていますが、元の名前はすでに使われています。',
   'task.tooMany': 'すでに {0} 件のタスクが実行中です。いくつかのタスクが終了するまで待ってください。',
   'task.unknown': 'このタスクはありません。',
   'task.vmidReused': 'VMID {0} は現在、別のゲストのものです',
