@@ -206,7 +206,7 @@ describe('config corrupted by a manual edit', () => {
     expect(await start()).toBe('OK');
     await act(121, 'stop');
     await editDocument(121, corrupt);
-    // A volume on a storage that no longer exists is treated as already deleted.
+    // A volume on a storage that no longer exists does not block the removal.
     const removal = await admin.waitForTask(await admin.call('DELETE', qemu(121)));
     expect(removal.exitstatus).toBe('WARNINGS: 1');
     expect((await admin.request('GET', qemu(121, '/config'))).status).toBe(500);

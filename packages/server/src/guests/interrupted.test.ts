@@ -1,6 +1,5 @@
 /** Tests recovery from guest removals and template conversions whose worker died partway. */
 
-import { removeDroppedVolumes } from './core/owned-volumes.ts';
 import { access, link, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +16,14 @@ import { moveStopped, moveVolume } from './core/copy/move.ts';
 import { makeTemplate } from './core/copy/template.ts';
 import { planCopy } from './core/copy/volume-copy.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { claimGuest, readGuest, registerGuest, writeGuest } from './core/guest-store.ts';
+import {
+  claimGuest,
+  readGuest,
+  registerGuest,
+  updateGuestConfigFile,
+  writeGuest,
+} from './core/guest-store.ts';
+import { removeDroppedVolumes } from './core/owned-volumes.ts';
 import { removeWithVolumes } from './core/removal.ts';
 import { guestUndos } from './guest-undos.ts';
 import { lxcDriver } from './lxc/driver.ts';
@@ -147,6 +153,7 @@ describe('a volume that another guest has attached', { tags: ['safety'] }, () =>
 
   test('is kept when its owner deletes the disk', async () => {
     await attach();
+    await updateGuestConfigFile(services, 100, 'test', (file) => ({ ...file, properties: {} }));
     await removeDroppedVolumes(services, 100, volumes, task());
     expect(await images()).toEqual([disks.scsi0]);
   });

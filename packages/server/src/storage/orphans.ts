@@ -1,9 +1,10 @@
 /**
  * Detects disks that no guest uses, such as those left by a killed task or by a guest whose config is gone.
  */
-import { indexVolumeUsers } from './deletion/volume-users.ts';
+
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Tasks } from '../tasks/tasks.ts';
+import { indexVolumeUsers } from './deletion/volume-users.ts';
 import type { StorageManager, Volume } from './manager.ts';
 
 export interface OrphanServices {

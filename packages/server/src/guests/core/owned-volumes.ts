@@ -3,14 +3,14 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
-import type { Volume } from '../../storage/manager.ts';
 import { findVolumeUsers, isAttached, type VolumeUser } from '../../storage/deletion/volume-users.ts';
+import type { Volume } from '../../storage/manager.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
+import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
-import { settleCopyUndo } from './copy/undo-names.ts';
-import { skipInDryRun } from '../../config-store/dry-run.ts';
 
 /**
  * Returns all volumes that a guest owns across all storages, except those that were set aside. Logs a warning for
@@ -121,7 +121,9 @@ export function assertNoOtherUser(services: Services, vmid: number, volid: strin
 }
 
 const findOtherUser = (services: Services, vmid: number | undefined, volid: string): VolumeUser | undefined =>
-  findVolumeUsers(services, volid).find((user) => user.vmid !== vmid && user.isSameVolume && isAttached(user));
+  findVolumeUsers(services, volid).find(
+    (user) => user.vmid !== vmid && user.isSameVolume && isAttached(user),
+  );
 
 export function reasonToKeep(volid: string, { vmid, node, path, text }: VolumeUser): Text {
   return salvageConfigFile(text).problems.length > 0
@@ -149,7 +151,9 @@ export async function removeDroppedVolumes(
   for (const volid of withoutForeignReferences(services, undefined, new Set(volids), context)) {
     const volume = await services.storage.info(volid).catch((error: unknown) => {
       const isGone = error instanceof RyokanError && error.code === 'not-found';
-      context.warn(isGone ? msg('storage.volumeGone')`volume '${volid}' no longer exists` : notRemoved(volid, error));
+      context.warn(
+        isGone ? msg('storage.volumeGone')`volume '${volid}' no longer exists` : notRemoved(volid, error),
+      );
     });
     if (volume && volume.vmid === vmid && !skipInDryRun(`removes the volume '${volid}'`)) own.push(volid);
   }

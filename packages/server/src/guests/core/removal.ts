@@ -4,18 +4,18 @@
  * completed instead of rolled back. The daemon does this if the worker has died.
  */
 
-import { assertNoLinkedClones } from '../../storage/volumes.ts';
-import { isBaseVolume } from './copy/base-volume.ts';
-import { driverOf } from './snapshots/operations.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoLinkedClones } from '../../storage/volumes.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
+import { isBaseVolume } from './copy/base-volume.ts';
 import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, tryReadGuest, writeGuest } from './guest-store.ts';
 import { removeVolumeIfExists, volumeExists, withoutForeignReferences } from './owned-volumes.ts';
+import { driverOf } from './snapshots/operations.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
 /**

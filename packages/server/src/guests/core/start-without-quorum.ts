@@ -4,9 +4,7 @@
  * only this node can run the guest, it starts normally. Otherwise the user must confirm that the guest is not
  * running elsewhere.
  */
-import { attachedVolumesIn } from './owned-volumes.ts';
-import { awaitQuorumUndo } from './copy/undo-names.ts';
-import { hasOpenUndo } from './guest-lock.ts';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
@@ -15,10 +13,13 @@ import { unconfirmedRestoreReason } from '../../cluster/unconfirmed-nodes.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import { ConflictError } from '../../config-store/store.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
+import { awaitQuorumUndo } from './copy/undo-names.ts';
 import type { ConfigRules } from './driver.ts';
+import { hasOpenUndo } from './guest-lock.ts';
 import type { GuestServices } from './guest-services.ts';
 import { guestLabel, readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
 import { beginEpoch, haGuests } from './ha-start.ts';
+import { attachedVolumesIn } from './owned-volumes.ts';
 
 /**
  * Throws 'state' if the guest may be running on another node, because quorum is known to be lost or a config restore
@@ -112,7 +113,9 @@ export async function riskOf(
     return msg('guest.riskHa')`it is managed by high availability`;
   if (sectionIds('replication.cfg').some((id) => id.startsWith(`${vmid}-`)))
     return msg('guest.riskReplica')`it is replicated to another node`;
-  const storages = new Set(attachedVolumesIn(properties, rules).map(({ volid }) => volid.split(':')[0] ?? ''));
+  const storages = new Set(
+    attachedVolumesIn(properties, rules).map(({ volid }) => volid.split(':')[0] ?? ''),
+  );
   for (const name of storages) {
     if ((await storage.summary(name)).shared)
       return msg('guest.riskShared')`the storage '${name}' is shared between the nodes`;

@@ -3,12 +3,12 @@
  * to its disks.
  */
 
-import { attachedVolumesIn } from './owned-volumes.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { readGuest } from './guest-store.ts';
+import { attachedVolumesIn } from './owned-volumes.ts';
 
 /**
  * Fences a guest's disks. Call this only after a transaction has decided the guest's start or new owner, so

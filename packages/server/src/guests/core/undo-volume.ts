@@ -1,8 +1,8 @@
 /** Defines the single rule that decides whether an undo may delete a volume. */
 
-import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { isShared } from '../../storage/storage-config.ts';
 import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
 import { salvageConfigFile } from './config/config-file.ts';

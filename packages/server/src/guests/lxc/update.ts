@@ -1,6 +1,5 @@
 /** Updates a container's config. */
 
-import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,14 +10,9 @@ import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
+import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { requireLxcConfig } from './config.ts';
-import {
-  applyPending,
-  droppedVolumes,
-  isVolumeKey,
-  mergeChange,
-  volumeOf,
-} from './config-change.ts';
+import { applyPending, droppedVolumes, isVolumeKey, mergeChange, volumeOf } from './config-change.ts';
 import { applyToRunning } from './hotplug/apply.ts';
 import { idRanges, isUnprivileged } from './ids.ts';
 import { isRunning } from './lifecycle/process.ts';
@@ -77,12 +71,7 @@ async function applyUpdate(
   assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);
   const dropped = droppedVolumes(properties, file.properties);
-  await removeDroppedVolumes(
-    services,
-    vmid,
-    dropped,
-    context,
-  );
+  await removeDroppedVolumes(services, vmid, dropped, context);
   if (!running) return {};
   if (skipInDryRun('changes the running container as far as it takes it; the rest waits for its next start'))
     return {};

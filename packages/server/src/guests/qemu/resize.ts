@@ -1,7 +1,7 @@
 /** Grows disks and checks that there is enough free space for new ones. */
 
-import { driveAddress } from '@ryokan/api/schema/qemu-config.ts';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
+import { driveAddress } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { formatSize, parseSize } from '../core/config/disk-size.ts';
@@ -118,7 +118,11 @@ export async function resizeDisk(
     // volume, so QEMU and the config are checked even if the volume has the size already.
     if (running) {
       await withQmp(services, vmid, async (qmp) => {
-        if (wanted === present && (!driveAddress(request.disk) || (await runningDiskSize(qmp, request.disk)) >= wanted)) return;
+        if (
+          wanted === present &&
+          (!driveAddress(request.disk) || (await runningDiskSize(qmp, request.disk)) >= wanted)
+        )
+          return;
         const node = await rootNode(qmp, request.disk);
         await qmp.execute('block_resize', { 'node-name': node, size: wanted });
       });

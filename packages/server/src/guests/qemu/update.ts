@@ -1,6 +1,5 @@
 /** Updates the config of a VM. */
 
-import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { join } from 'node:path';
 import { digestMismatch, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -13,6 +12,7 @@ import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
+import { removeDroppedVolumes } from '../core/owned-volumes.ts';
 import { hasChanges, recordChanges } from './cloud-init/changes.ts';
 import { cloudInitKey } from './cloud-init/drive.ts';
 import { regenerateCloudInit } from './cloud-init/regenerate.ts';
@@ -67,12 +67,7 @@ export async function updateVm(
     assertDistinctVolumes(applyPending(file).properties);
     await writeGuest(store, guest, file, options.author);
     const dropped = droppedVolumes(guest.file.properties, file.properties);
-    await removeDroppedVolumes(
-      services,
-      vmid,
-      dropped,
-      context,
-    );
+    await removeDroppedVolumes(services, vmid, dropped, context);
     if (!running) return {};
     context.keep?.();
     const keys = [...options.change.delete, ...Object.keys(set)];

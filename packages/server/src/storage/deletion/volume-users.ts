@@ -33,7 +33,8 @@ export interface VolumeUser {
 }
 
 /** Returns true unless the line only lists the volume as an unused disk or as the base of a linked clone. */
-export const isAttached = ({ key = '', isClone }: VolumeUser): boolean => !isClone && !/^unused\d+$/.test(key);
+export const isAttached = ({ key = '', isClone }: VolumeUser): boolean =>
+  !isClone && !/^unused\d+$/.test(key);
 
 export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>
   indexVolumeUsers(services, parseVolumeId(volid).storage)(volid);
@@ -49,7 +50,10 @@ export function indexVolumeUsers(
   const shared = [own, ...aliases].some(isShared);
   const byName = new Map<string, VolumeUser[]>();
   const damaged: { line: string; user: VolumeUser }[] = [];
-  const add = (name: string, user: VolumeUser) => byName.set(name, [...(byName.get(name) ?? []), user]);
+  const add = (name: string, user: VolumeUser) => {
+    // A leftover names its image without the VMID folder.
+    for (const key of new Set([name, fileOf(name)])) byName.set(key, [...(byName.get(key) ?? []), user]);
+  };
   for (const { line, ...place } of configLines(store)) {
     const user = { ...place, isClone: false, isSameVolume: shared || place.node === settings.node };
     if (user.key === undefined) damaged.push({ line, user });
@@ -57,18 +61,19 @@ export function indexVolumeUsers(
       const colon = word.indexOf(':');
       if (word.startsWith('/') && mayBeOn(own, word)) for (const name of namesInPath(word)) add(name, user);
       else if (colon > 0 && ids.has(word.slice(0, colon)))
-        for (const [i, name] of imageNames(word.slice(colon + 1)).reverse().entries())
+        for (const [i, name] of imageNames(word.slice(colon + 1))
+          .reverse()
+          .entries())
           add(name, { ...user, isClone: i > 0 });
     }
   }
   return (volid) => {
     const name = imageNames(parseVolumeId(volid).name).at(-1) ?? '';
-    const file = name.slice(name.indexOf('/') + 1);
     // On btrfs, a raw image is stored in a directory without the extension.
     const names = own.type === 'btrfs' ? new Set([name, name.replace(/\.raw$/, '')]) : [name];
     return [
       ...[...names].flatMap((candidate) => byName.get(candidate) ?? []),
-      ...damaged.flatMap(({ line, user }) => (line.includes(file) ? user : [])),
+      ...damaged.flatMap(({ line, user }) => (line.includes(fileOf(name)) ? user : [])),
     ];
   };
 }
@@ -97,10 +102,12 @@ function* configLines(store: ConfigStore): Generator<ConfigLine> {
 /** Splits a name such as `99/base-99-disk-0.raw/100/vm-100-disk-0.qcow2` into images, each with its VMID folder. */
 const imageNames = (name: string): string[] => name.match(/(?:(?<![^/])\d+\/)?[^/]+/g) ?? [];
 
+const fileOf = (image: string): string => image.slice(image.indexOf('/') + 1);
+
 /** Returns the volume names that a host path may contain. The device mapper doubles the hyphens in a name. */
 function namesInPath(path: string): Set<string> {
   const device = /(?:vm|base)-\d+-[^/]+?(?=(?:-part\d+)?$)/.exec(path.replaceAll('--', '-'));
-  return new Set([...imageNames(path), ...path.split('/'), ...(device ?? [])].filter(Boolean));
+  return new Set([...imageNames(path), ...(device ?? [])]);
 }
 
 /** Returns false if the host path is certainly on another storage, where the same name means another volume. */

@@ -3,7 +3,6 @@
  * that both guest types share.
  */
 
-import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import {
@@ -25,6 +24,7 @@ import {
 } from '../../../guests/core/permissions.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
+import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
 import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
 import { requireRunningVm, resetVm, resumeVm, suspendVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { authorizeVmConfigChange, authorizeVmCreate } from '../../../guests/qemu/permissions.ts';

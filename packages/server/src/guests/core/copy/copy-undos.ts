@@ -1,14 +1,14 @@
 /** Undo handlers that clean up after a disk copy task fails or is killed. See tasks/undo.ts. */
 
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { stat } from 'node:fs/promises';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { setAsideVolume } from '../set-aside.ts';
 import { textArg, type UndoArgs, type UndoContext, UndoSkipped } from '../../../tasks/undo.ts';
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { tryReadGuest, writeGuest } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
+import { setAsideVolume } from '../set-aside.ts';
 import { assertUnused, removeUnusedVolume } from '../undo-volume.ts';
 import { baseVolumeOf } from './base-volume.ts';
 import { dropVolume, replaceVolume } from './volume-switch.ts';

@@ -8,7 +8,13 @@ import { formatSize } from '../config/disk-size.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { assertGuestCurrent, assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import {
+  assertGuestCurrent,
+  assertGuestUnlocked,
+  readGuest,
+  type StoredGuest,
+  writeGuest,
+} from '../guest-store.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { awaitQuorumUndo, dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';

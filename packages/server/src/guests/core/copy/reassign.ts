@@ -3,7 +3,6 @@
  * data is copied.
  */
 
-import { assertNoOtherUser } from '../owned-volumes.ts';
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -13,6 +12,7 @@ import type { GuestDriver, Reassignment } from '../driver.ts';
 import { lockTwoGuests } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
+import { assertNoOtherUser } from '../owned-volumes.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { settleRenameUndo } from './undo-names.ts';
 import { dropVolume } from './volume-switch.ts';

@@ -1,6 +1,5 @@
 /** Converts a guest to a template. Its disks become read-only base volumes. */
 
-import { assertNoOtherUser } from '../owned-volumes.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -15,6 +14,7 @@ import {
   tryReadGuest,
   writeGuest,
 } from '../guest-store.ts';
+import { assertNoOtherUser } from '../owned-volumes.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';

@@ -1,15 +1,21 @@
 /** Rolls a guest back to a snapshot. */
 
-import { awaitQuorumUndo } from '../copy/undo-names.ts';
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertNewestSnapshot } from '../../../storage/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { awaitQuorumUndo } from '../copy/undo-names.ts';
 import type { GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { assertGuestCurrent, assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
+import {
+  assertGuestCurrent,
+  assertGuestUnlocked,
+  readGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../guest-store.ts';
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
@@ -69,7 +75,10 @@ export async function rollbackGuest(
     // A start that was waiting for the lock may have run in between.
     if (driver.lifecycle.isRunning(services.paths, vmid)) await driver.lifecycle.stop(services, vmid, task);
     task.signal.throwIfAborted();
-    await assertGuestCurrent(services.store, readGuest(services.store, driver.type, services.settings.node, vmid));
+    await assertGuestCurrent(
+      services.store,
+      readGuest(services.store, driver.type, services.settings.node, vmid),
+    );
     task.undo(awaitQuorumUndo, { vmid });
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.
@@ -116,12 +125,10 @@ async function applyRollback(
     const { driver: storageDriver, name: volume } = await driverOf(services, volid);
     await storageDriver.snapshotRollback(volume, name);
   }
-  const before = [file.properties, file.pending.properties].flatMap((section) => volumesIn(section, driver.config));
+  const before = [file.properties, file.pending.properties].flatMap((section) =>
+    volumesIn(section, driver.config),
+  );
   await updateGuestConfigFile(services, vmid, author, (now) =>
-    keepUnreferencedAsUnused(
-      driver,
-      before,
-      withoutConfigLock(rolledBack(now, name, randomUUID())),
-    ),
+    keepUnreferencedAsUnused(driver, before, withoutConfigLock(rolledBack(now, name, randomUUID()))),
   );
 }

@@ -3,7 +3,6 @@
  * launches LXC in that namespace.
  */
 
-import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -16,6 +15,7 @@ import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';

@@ -4,10 +4,8 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { readTextIfPresent } from '../../../host/files.ts';
-import { hasUnrecordedDiskSwitch } from '../lifecycle/pause.ts';
-import { qemuRunPaths } from '../run-paths.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
 import {
   textArg,
   type UndoArgs,
@@ -25,10 +23,12 @@ import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
+import { hasUnrecordedDiskSwitch } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
 import type { QmpClient } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 import { closeUnused } from '../snapshot/layers.ts';
 import { abortMirror, endJob, type Mirror } from './block-jobs.ts';
 

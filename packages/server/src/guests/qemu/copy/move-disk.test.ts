@@ -22,8 +22,8 @@ import { guestUndos } from '../../guest-undos.ts';
 import { qemuDriver } from '../driver.ts';
 import { resumeVm, withQmp } from '../lifecycle/power.ts';
 import { runningDiskSize } from '../qmp/block-graph.ts';
-import { qemuRunPaths } from '../run-paths.ts';
 import { resizeDisk } from '../resize.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 import { settleDiskSwitch } from './copy-undos.ts';
 import { moveDisk } from './move-disk.ts';
 

@@ -1,8 +1,8 @@
 /** Moves a disk to another storage or format, even while the VM is running. */
-import { writeFileAtomic } from '../../../host/files.ts';
-import { qemuRunPaths } from '../run-paths.ts';
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { writeFileAtomic } from '../../../host/files.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
@@ -32,8 +32,16 @@ import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
 import { canReopen, type NodeNames, unusedNodeNames } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { limitedToSource, movingMirrorOf, sparseTarget, startMirror, switchOver, waitForBlockJobs } from './block-jobs.ts';
+import {
+  limitedToSource,
+  movingMirrorOf,
+  sparseTarget,
+  startMirror,
+  switchOver,
+  waitForBlockJobs,
+} from './block-jobs.ts';
 import { endSwitch, resumeUndo, settleMoveUndo } from './copy-undos.ts';
 
 /** Plans the move. Throws if the disk cannot be moved. */
@@ -138,7 +146,12 @@ async function moveLive(
  * Removes the size limit of `limitedToSource`, so that the disk has the same size as after the next start. Returns
  * false if this QEMU cannot do that.
  */
-async function useWholeVolume(qmp: QmpClient, image: JsonObject, names: NodeNames, size: number): Promise<boolean> {
+async function useWholeVolume(
+  qmp: QmpClient,
+  image: JsonObject,
+  names: NodeNames,
+  size: number,
+): Promise<boolean> {
   if (!(await canReopen(qmp))) return false;
   await qmp.execute('blockdev-reopen', { options: [{ ...image, file: names.file }] });
   await qmp.execute('block_resize', { 'node-name': names.root, size });

@@ -4,7 +4,6 @@
  * attempted.
  */
 
-import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { driveAddress, qemuNetKeys, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -20,6 +19,7 @@ import {
 import { recordPendingReasons } from '../../core/config/pending-reasons.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, type StoredGuest, writeGuest } from '../../core/guest-store.ts';
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';

@@ -1,6 +1,5 @@
 /** Stops, pauses, resumes and resets a running VM. */
 
-import { assertDiskSwitchRecorded } from './pause.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,6 +15,7 @@ import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { connectQmp, type ExecuteOptions, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import { assertDiskSwitchRecorded } from './pause.ts';
 import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 

@@ -1,10 +1,10 @@
 /** `GuestRuntime` for VMs. */
 
-import { hasUnrecordedDiskSwitch } from './pause.ts';
 import type { GuestRuntime } from '../../core/driver.ts';
 import { hasUnfinishedTask } from '../../core/guest-lock.ts';
 import { connectQmp } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import { hasUnrecordedDiskSwitch } from './pause.ts';
 import { cleanUpAfter, isRunning, runningVms } from './process.ts';
 import { wakeFromSleep } from './wake-from-sleep.ts';
 

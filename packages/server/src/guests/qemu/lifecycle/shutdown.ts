@@ -1,6 +1,5 @@
 /** Shuts down a VM gracefully and handles guests that do not comply. */
 
-import { assertDiskSwitchRecorded } from './pause.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
@@ -11,6 +10,7 @@ import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { withGuestAgent } from '../agent/agent.ts';
 import type { QmpClient } from '../qmp/client.ts';
+import { assertDiskSwitchRecorded } from './pause.ts';
 import { endProcess, hasAgent, withQmp } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';

@@ -3,7 +3,6 @@
  * respond.
  */
 
-import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -22,6 +21,7 @@ import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { guardedStart, haGuests } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
+import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
 import { vmMemoryMib } from '../command-line/context.ts';

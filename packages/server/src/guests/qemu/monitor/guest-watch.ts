@@ -1,10 +1,10 @@
 /** Tracks the state of one running VM through QMP events and periodic status queries. */
 
-import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { handleDeviceDeleted } from '../hotplug/follow-up.ts';
+import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { vmProcess } from '../lifecycle/process.ts';
 import type { QmpClient, QmpEvent } from '../qmp/client.ts';
 import { failingDiskText, stateText, unresponsiveQemuText } from './guest-warning.ts';

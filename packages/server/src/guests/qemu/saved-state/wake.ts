@@ -30,7 +30,13 @@ export function suspendedState(services: GuestServices, vmid: number): StateToLo
 
 /** Returns the config file with the saved state keys and the lock removed. */
 export function withoutState(file: GuestConfigFile): GuestConfigFile {
-  const { vmstate: _volume, runningmachine: _machine, runningcpu: _cpu, 'running-nets-host-mtu': _mtus, ...properties } = file.properties;
+  const {
+    vmstate: _volume,
+    runningmachine: _machine,
+    runningcpu: _cpu,
+    'running-nets-host-mtu': _mtus,
+    ...properties
+  } = file.properties;
   return withoutConfigLock({ ...file, properties });
 }
 

@@ -1,6 +1,5 @@
 /** Takes VM snapshots, with or without memory. */
 
-import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
@@ -10,6 +9,7 @@ import { readGuest } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
+import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { endStateSave, runningHardware, saveState } from '../saved-state/save.ts';

@@ -42,7 +42,8 @@ export const qemu = {
   'qemu.moveRunning': 'VM {1} の実行中は「{0}」を移動できません。先に停止してください。',
   'qemu.moveUnconfigured':
     'ディスク「{0}」は移動できません。別のストレージに移動できるのは、設定済みのディスクだけです。',
-  'qemu.movedDiskRounded': '「{0}」の新しいボリュームは元のボリュームよりわずかに大きくなっています。ディスクのサイズ変更やマイグレーションの前に VM を再起動してください',
+  'qemu.movedDiskRounded':
+    '「{0}」の新しいボリュームは元のボリュームよりわずかに大きくなっています。ディスクのサイズ変更やマイグレーションの前に VM を再起動してください',
   'qemu.nativeIo':
     'aio=native には cache=none か cache=directsync と、ダイレクト I/O に対応したストレージが必要です。',
   'qemu.newerMachine':
@@ -100,7 +101,8 @@ export const qemu = {
   'qemu.stateStorageFull':
     'VM ステートを保存するストレージに空き容量がありません。空き容量を増やすか、vmstatestorage に別のストレージを指定してください。',
   'qemu.stateTooLarge': 'VM ステートが、保存先のボリューム ({0}) に収まりません。',
-  'qemu.switchUnrecorded': 'ディスクの移動を設定に保存できなかったため、VM {0} は一時停止しています。クォーラムを回復するかノードの空き容量を確保してから、VM を再開してください。',
+  'qemu.switchUnrecorded':
+    'ディスクの移動を設定に保存できなかったため、VM {0} は一時停止しています。クォーラムを回復するかノードの空き容量を確保してから、VM を再開してください。',
   'qemu.tooManyCpus': 'vCPU {0} 個は、このノードの CPU 数 ({1}) を超えています。',
   'qemu.tooManyVcpus': '{0} は ソケット数 × コア数 = {1} を超えています。',
   'qemu.tooMuchMemory': '{0} MiB は、このノードのメモリ ({1} MiB) を超えています。',

@@ -21,6 +21,7 @@ export const snapshot = {
   'snapshot.ofTemplate': 'テンプレートのスナップショットは取得できません。',
   'snapshot.kept': '「{0}」のスナップショットを削除できませんでした: {1}',
   'snapshot.memoryRemoved': 'メモリの状態「{0}」を削除しました',
-  'snapshot.startedDuringRollback': '「{2}」へのロールバックが完了する前に {0} {1} が起動されました。ロックを解除してから、もう一度ロールバックしてください。',
+  'snapshot.startedDuringRollback':
+    '「{2}」へのロールバックが完了する前に {0} {1} が起動されました。ロックを解除してから、もう一度ロールバックしてください。',
   'snapshot.taken': 'スナップショット「{0}」を取得しました (ディスク: {1})',
 };
