@@ -17,6 +17,7 @@ import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/
 import { createNatBridge, natBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { linkCommands } from '../command-links.ts';
 import { startDetached } from '../detached.ts';
+import { leaveLoginSession } from '../login-session.ts';
 import { serviceOf } from '../node-service.ts';
 import {
   daemonPidFile,
@@ -86,7 +87,11 @@ type Plan = Awaited<ReturnType<typeof checkUp>>;
 
 export async function up(args: string[]): Promise<number> {
   const plan = await checkUp(args);
-  await serviceOf(plan.paths)?.ensureGuestsUnit();
+  const service = serviceOf(plan.paths);
+  await service?.ensureGuestsUnit();
+  // Without --detach, the shell of bin/ryokan.sh becomes the daemon.
+  const shell = plan.options.detach ? [] : [Number(process.env.RYOKAN_PID)];
+  if (service || ownsMachine(plan.paths)) leaveLoginSession([process.pid, ...shell]);
   // Tests and labs start many nodes, and must not write outside their data folders.
   const inPlace = async () => dirname(installedPath('daemon.js'));
   return startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
