@@ -95,3 +95,12 @@ test.each([
   );
   expect(replicationState(store, '100-0')).toMatchObject({ lastSync, lastTry: lastSync });
 });
+
+test('takes over a replicated container that has a bind mount', async () => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'lxc', 'pve1', 100, 'lock: migrate\nmp0: /srv,mp=/srv,shared=1\n', 'test');
+  await store.commit([], [{ path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve2\n' }]);
+  const origin = readGuest(store, 'lxc', 'pve1', 100);
+  await takeOver({ store, settings: { node: 'pve2' } as never }, 'lxc', origin, origin.file, 'test');
+  expect(guestOwner(store, 100)?.node).toBe('pve2');
+});

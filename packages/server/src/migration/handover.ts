@@ -22,6 +22,7 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../guests/core/guest-store.ts';
+import { storageDisksOf } from '../guests/core/owned-volumes.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { changeReplicationState } from '../replication/job-state.ts';
 import { replicationJobs } from '../replication/jobs.ts';
@@ -123,9 +124,10 @@ async function invalidateRenamedReplicas(
   file: GuestConfigFile,
 ): Promise<void> {
   const disksOf = ({ properties }: GuestConfigFile) =>
-    guestDrivers[type].config
-      .disksOf(properties)
-      .map(({ key, volid }) => ({ key, volid: withoutBase(volid) }));
+    storageDisksOf(guestDrivers[type].config, properties).map(({ key, volid }) => ({
+      key,
+      volid: withoutBase(volid),
+    }));
   for (const job of replicationJobs(store).filter(({ vmid }) => vmid === from.vmid)) {
     const before = disksOf(from.file);
     const renamed = disksOf(file).filter(

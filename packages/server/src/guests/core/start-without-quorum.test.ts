@@ -8,9 +8,11 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
+import { lxcDriver } from '../lxc/driver.ts';
 import { qemuDriver } from '../qemu/driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimForStart } from './start-without-quorum.ts';
+import { fenceDisks } from './storage-fencing.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-lone-'));
 const paths = dataPaths(folder);
@@ -89,4 +91,16 @@ test('explains why the confirmation does not start an HA guest', async () => {
   await expect(start(true)).rejects.toThrow('pvecm leave --force');
   await write('ha/manager_status', '{"disarm":{"state":"disarmed"}}');
   await start(true);
+});
+
+test.each([
+  ['qemu-server', qemuDriver, 'scsi0: /dev/sdb\nscsi1: /srv/disk.raw\n', 'scsi2: common:101/b.raw\n'],
+  ['lxc', lxcDriver, 'mp0: /srv,mp=/srv\nmp1: /dev/sdb,mp=/b\n', 'rootfs: common:101/b.raw\n'],
+])('starts a guest with host paths in a cluster (%s)', async (kind, { config }, hostPaths, sharedDisk) => {
+  await write('cluster.json', '{"nodes":{}}');
+  await write(`nodes/pve1/${kind}/101.conf`, hostPaths);
+  await claimForStart(services, config, 101, false);
+  await fenceDisks(services, config, 101);
+  await write(`nodes/pve1/${kind}/101.conf`, hostPaths + sharedDisk);
+  await expect(claimForStart(services, config, 101, false)).rejects.toThrow("'common' is shared");
 });
