@@ -6,11 +6,16 @@
  */
 
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
-import { qemuHostpciKeys, qemuUsbKeys, qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
+import {
+  qemuHostpciKeys,
+  qemuUsbKeys,
+  qemuVirtiofsKeys,
+  qemuVolumeKeys,
+} from '@ryokan/api/schema/qemu-config.ts';
 import { hostpciFields, usbFields, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
 import { sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import {
   dirEntries,
   type MappingKind,
@@ -18,6 +23,7 @@ import {
   pciEntries,
   usbEntries,
 } from '../../guests/core/mappings.ts';
+import { isCdrom, salvageDrive } from '../../guests/qemu/drive-value.ts';
 
 export interface NodeDevice {
   /** Config key, such as `hostpci0` or `usb1`. */
@@ -25,7 +31,25 @@ export interface NodeDevice {
   readonly mapping?: { readonly kind: MappingKind; readonly id: string };
 }
 
+/** Device paths that udev and multipath derive from a worldwide unique ID, which cannot name another disk. */
+const uniqueDiskPath =
+  /^\/dev\/(?:disk\/by-id\/(?:wwn-|scsi-[23]|nvme-(?:eui|uuid)\.|dm-uuid-(?:part\d+-)?mpath-)|mapper\/3[0-9a-f]{16})/;
+
+/** Returns whether the drive is a host device or file whose path may name different data on another node. */
+function isLocalHostDisk(key: string, text: string): boolean {
+  const drive = qemuVolumeKeys.some((other) => other === key) ? salvageDrive(key, text) : undefined;
+  if (!drive?.file.startsWith('/') || isCdrom(drive)) return false;
+  return drive.shared !== true && !uniqueDiskPath.test(drive.file);
+}
+
+/** Returns the keys of the local host disks, including those that the next start attaches. */
+export const localHostDisks = ({ properties, pending }: GuestConfigFile): string[] =>
+  [properties, pending.properties].flatMap((section) =>
+    Object.entries(section).flatMap(([key, text]) => (isLocalHostDisk(key, text) ? [key] : [])),
+  );
+
 const isBound = (key: string, text: string): boolean =>
+  isLocalHostDisk(key, text) ||
   /^(?:hostpci\d+|parallel\d+|virtiofs\d+|ivshmem)$/.test(key) ||
   (/^usb\d+$/.test(key) && !/(?:^|[,=])spice(?:,|$)/.test(text)) ||
   (/^serial\d+$/.test(key) && text !== 'socket');

@@ -10,7 +10,7 @@ import { hasUsableReplica } from '../replica.ts';
 import { assertSharedStoragesOnTarget, requireTargetStorage } from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
 import { type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
-import { liveMigrationBlockers, nodeDevices } from './node-devices.ts';
+import { liveMigrationBlockers, localHostDisks, nodeDevices } from './node-devices.ts';
 import type { MovingVolume } from './offer.ts';
 
 export interface VmMigrationPlan {
@@ -29,6 +29,13 @@ export async function planVmMigration(migration: ProposedMigration): Promise<VmM
   if (running && !request.online)
     throw stateError(
       msg('migration.running')`VM ${vmid} is running. Use online migration (--online), or shut it down first`,
+    );
+  const hostDisks = localHostDisks(config);
+  if (hostDisks.length > 0 && (running || !request.force))
+    throw stateError(
+      msg(
+        'migration.hostDisks',
+      )`can't migrate VM which uses a local file/device: ${hostDisks.join(', ')}. The same path may be a different disk on the target node. If all nodes see this disk, use its /dev/disk/by-id/wwn-* path or set shared=1. Otherwise detach it, or shut the VM down and use --force`,
     );
   const bound = liveMigrationBlockers(services.store, config.properties);
   if (running && bound.length > 0)
