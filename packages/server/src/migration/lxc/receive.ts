@@ -8,7 +8,6 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
-import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type StoredGuest, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
@@ -31,6 +30,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { takeOver } from '../handover.ts';
+import { withPlacedVolumes } from '../placed-volumes.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import { finishContainerUndo } from '../undo-names.ts';
@@ -117,16 +117,15 @@ async function allocateTrees(
 }
 
 const withPlaced = (file: GuestConfigFile, trees: readonly PlacedTree[]): GuestConfigFile =>
-  trees.reduce(
-    (changed, { volid, placed, placedSize }) =>
-      replaceVolume(
-        lxcDriver.config,
-        changed,
-        volid,
-        placed,
-        placedSize ? formatSize(placedSize) : undefined,
-      ),
+  withPlacedVolumes(
+    lxcDriver.config,
     file,
+    new Map(
+      trees.map(({ volid, placed, placedSize }) => [
+        volid,
+        { volid: placed, size: placedSize ? formatSize(placedSize) : undefined },
+      ]),
+    ),
   );
 
 /**

@@ -7,7 +7,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { onLocalStorage } from '../storages.ts';
 
 export interface LocalVolume {
-  /** Config key, such as `scsi0` or `unused1`. For snapshot memory, this is the snapshot name. */
+  /** Config key, such as `scsi0` or `unused1`, or `pending.scsi0` for a pending disk. For snapshot memory, this is the snapshot name. */
   readonly key: string;
   readonly volid: string;
   readonly kind: 'disk' | 'unused' | 'cdrom' | 'cloudinit' | 'memory';
@@ -28,15 +28,17 @@ export function volumesIn(file: GuestConfigFile): LocalVolume[] {
     for (const key of keys) {
       const drive = properties[key] === undefined ? undefined : salvageDrive(key, properties[key]);
       if (!drive || !refersToVolume(drive) || found.has(drive.file)) continue;
+      // The VM does not have a pending disk open, and another disk may have its key.
+      const isPendingDisk = properties !== file.properties && !isCdrom(drive) && !isCloudInit(drive);
       const kind = isCloudInit(drive)
         ? 'cloudinit'
         : isCdrom(drive)
           ? 'cdrom'
-          : key.startsWith('unused')
+          : key.startsWith('unused') || isPendingDisk
             ? 'unused'
             : 'disk';
       found.set(drive.file, {
-        key,
+        key: isPendingDisk ? `pending.${key}` : key,
         volid: drive.file,
         kind,
         inSnapshot: qemuDriver.config.inSnapshot(file, drive.file),

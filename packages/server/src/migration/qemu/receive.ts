@@ -4,20 +4,11 @@
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
-import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
-import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
-import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
-import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
 import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
-import { parseDrive } from '../../guests/qemu/drive-value.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -31,11 +22,6 @@ import {
   readReplica,
   removeReplicaMetadata,
 } from '../../replication/target/replica.ts';
-import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
-import type { StreamFormat } from '../../storage/streams/format.ts';
-import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
-import { receiveVolume } from '../../storage/streams/volume-streams.ts';
-import type { TaskContext } from '../../tasks/task.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint } from '../../transfer/endpoint-file.ts';
@@ -51,9 +37,10 @@ import {
   removeMigrationKey,
   writeKey,
 } from './channel.ts';
-import { isWritten, type MovingVolume, type VmOffer } from './offer.ts';
+import { isWritten, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
+import { createTargetVolumes, type TargetVolumes } from './target-volumes.ts';
 
 export async function receiveVm(migration: IncomingMigration, offer: VmOffer): Promise<void> {
   const { services, vmid, origin, task } = migration;
@@ -63,10 +50,10 @@ export async function receiveVm(migration: IncomingMigration, offer: VmOffer): P
     await markReplicaTaken(services.paths, replication.job);
   }
   const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
-  const file = await createTargetVolumes(services, vmid, origin.file, offer, task);
+  const volumes = await createTargetVolumes(services, vmid, origin.file, offer, task);
   try {
     await whileSourceLocked(migration, async (signal) => {
-      const incoming = { ...migration, offer, file, task: { ...task, signal } };
+      const incoming = { ...migration, ...volumes, offer, task: { ...task, signal } };
       await (offer.running ? receiveRunning(incoming) : receiveStopped(incoming));
       // Remove the replicas of disks that were migrated to a different storage.
       await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
@@ -76,97 +63,8 @@ export async function receiveVm(migration: IncomingMigration, offer: VmOffer): P
   }
 }
 
-interface IncomingVm extends IncomingMigration {
+interface IncomingVm extends IncomingMigration, TargetVolumes {
   readonly offer: VmOffer;
-  /** The config, rewritten to use this node's volumes. */
-  readonly file: GuestConfigFile;
-}
-
-async function createTargetVolumes(
-  services: GuestServices,
-  vmid: number,
-  file: GuestConfigFile,
-  { volumes, streams = {} }: VmOffer,
-  task: TaskContext,
-): Promise<GuestConfigFile> {
-  let placed = file;
-  for (const volume of volumes) {
-    if (volume.stream) await fetchVolume(services, vmid, volume, volume.stream, streams[volume.volid], task);
-    if (volume.isReplica) placed = await withLocalVolumeIds(services, qemuDriver, placed, [volume.volid]);
-    if (volume.isReplica || volume.stream) continue;
-    const { key, volid, storage, format, size } = volume;
-    const moved = volume.generated
-      ? await placeCloudInit(services, vmid, file, volume, task)
-      : (
-          await allocateCopyTarget(
-            services,
-            {
-              key,
-              source: { volid, name: '', content: 'images', format, size, used: size },
-              storage,
-              format,
-              size,
-            },
-            vmid,
-            task,
-            (createdVolid) => task.undo(settleCopyUndo, { vmid, volid: createdVolid }),
-          )
-        ).volid;
-    placed = replaceVolume(qemuDriver.config, placed, volid, moved);
-  }
-  return placed;
-}
-
-/** Fetches a volume with all of its contents and keeps its name. */
-async function fetchVolume(
-  services: GuestServices,
-  vmid: number,
-  { volid, storage, format }: MovingVolume,
-  stream: StreamFormat,
-  address: StreamAddress | undefined,
-  task: TaskContext,
-): Promise<void> {
-  if (!address) throw new Error(`the other node does not send '${volid}'`);
-  const { name } = parseVolumeId(volid);
-  const undoable = {
-    ...task,
-    undo: (undo: string, args: Readonly<Record<string, string | number>>) =>
-      undo === 'volume.remove'
-        ? task.undo(settleCopyUndo, { vmid, volid: String(args.volid) })
-        : task.undo(undo, args),
-  };
-  const wanted = {
-    storage,
-    format: stream,
-    volume: format,
-    vmid,
-    name: name.slice(name.lastIndexOf('/') + 1),
-  };
-  const createdVolid = await receiveVolume(
-    services,
-    wanted,
-    await openStream(address, task.signal),
-    undoable,
-  );
-  task.log(msg('storage.volumeCreated')`created volume '${createdVolid}'`);
-}
-
-async function placeCloudInit(
-  services: GuestServices,
-  vmid: number,
-  { properties }: GuestConfigFile,
-  { key, storage }: MovingVolume,
-  task: TaskContext,
-): Promise<string> {
-  const drive = parseDrive(key, properties[key] ?? '');
-  const undoable = {
-    log: task.log,
-    undo: (_name: string, { volid }: Readonly<Record<string, string | number>>) =>
-      task.undo(settleCopyUndo, { vmid, volid: String(volid) }),
-  };
-  const { file } = await createCloudInitDrive(services, vmid, drive, storage, undoable);
-  await writeCloudInit(services, vmid, requireQemuConfig(properties, vmid), file, guestAccount(), task);
-  return file;
 }
 
 async function receiveRunning({ services, vmid, offer, origin, file, task }: IncomingVm): Promise<void> {
@@ -260,15 +158,19 @@ async function listen(
   return { ...own, diskPort };
 }
 
-async function receiveStopped({ services, vmid, offer, origin, file, task }: IncomingVm): Promise<void> {
-  const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
-  if (images.length > 0) {
-    const volids = new Map(
-      images.map(({ key }) => [key, parseDrive(key, file.properties[key] ?? '').file] as const),
-    );
+async function receiveStopped({
+  services,
+  vmid,
+  offer,
+  origin,
+  file,
+  empty,
+  task,
+}: IncomingVm): Promise<void> {
+  if (empty.size > 0) {
     const host = migrationAddress(services, offer.network);
     await whileSourceResponds(services, offer, task, (watch) =>
-      receiveImages(services, vmid, volids, offer.encrypted, host, watch),
+      receiveImages(services, vmid, empty, offer.encrypted, host, watch),
     );
   }
   await takeOver(services, 'qemu', origin, file, task.user, task.signal);

@@ -4,7 +4,6 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/config-file.ts';
-import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withoutUid } from '../../guests/core/identity.ts';
@@ -12,6 +11,7 @@ import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { NameMapping } from '../name-mapping.ts';
+import { type PlacedVolume, withPlacedVolumes } from '../placed-volumes.ts';
 import type { TunnelCommands } from './commands.ts';
 import { type EndpointOptions, type RemoteCluster, writeInTunnelChunks } from './endpoint.ts';
 
@@ -77,11 +77,11 @@ export async function sendVolumes(
   without: readonly string[] = [],
 ): Promise<GuestConfigFile> {
   const { driver } = sending;
-  let placed = withoutDiscs(driver, file);
+  const placed = new Map<string, PlacedVolume>();
   for (const { key, volid } of volumesOf(driver, file))
-    if (!without.includes(key))
-      placed = replaceVolume(driver.config, placed, volid, await sendOne(sending, volid));
-  return placed;
+    if (!without.includes(key) && !placed.has(volid))
+      placed.set(volid, { volid: await sendOne(sending, volid) });
+  return withPlacedVolumes(driver.config, withoutDiscs(driver, file), placed);
 }
 
 /** Returns the target storage for a source storage. Throws 'parameter' if no mapping covers it. */

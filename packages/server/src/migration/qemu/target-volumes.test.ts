@@ -1,0 +1,89 @@
+/** @module-tag safety */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { parseConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import * as refresh from '../../guests/qemu/cloud-init/refresh.ts';
+import * as account from '../../guests/qemu/guest-account.ts';
+import { createLogger } from '../../host/log.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { createBtrfsDriver } from '../../storage/drivers/btrfs/btrfs.ts';
+import { createStorageManager } from '../../storage/storage-manager.ts';
+import { volumesIn } from './local-volumes.ts';
+import { createTargetVolumes } from './target-volumes.ts';
+
+let folder: string;
+let services: GuestServices;
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-target-volumes-'));
+  const paths = dataPaths(join(folder, 'data'));
+  const store = new MemoryStore();
+  const text = ['local', 'other']
+    .map((name) => `dir: ${name}\n\tpath ${folder}/${name}\n\tcontent images\n`)
+    .join('\n');
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+  const storage = createStorageManager({ store, paths, node: 'pve2', log: createLogger('test', 'silent') });
+  services = { paths, store, storage } as never;
+  vi.spyOn(refresh, 'writeCloudInit').mockResolvedValue();
+  vi.spyOn(account, 'guestAccount').mockReturnValue({ uid: 0, gid: 0 } as never);
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  return rm(folder, { recursive: true });
+});
+
+function receive(text: string, storage = 'local') {
+  const file = parseConfigFile(text, '100.conf');
+  const volumes = volumesIn(file).map(({ key, volid, kind }) => ({
+    key,
+    volid,
+    storage,
+    format: volid.endsWith('.raw') ? ('raw' as const) : ('qcow2' as const),
+    size: 1024 ** 2,
+    generated: kind === 'cloudinit',
+  }));
+  return createTargetVolumes(services, 100, file, { volumes }, { log() {}, undo() {} } as never);
+}
+
+test('gives each disk its own copy if a copy takes the source name of another disk', async () => {
+  const { file, empty } = await receive(
+    'scsi0: local:100/vm-100-disk-1.raw\nunused0: local:100/vm-100-disk-0.raw\n',
+  );
+  const expected = { scsi0: 'local:100/vm-100-disk-0.raw', unused0: 'local:100/vm-100-disk-1.raw' };
+  expect(file.properties).toEqual(expected);
+  expect(Object.fromEntries(empty)).toEqual(expected);
+});
+
+test('does not send a pending disk into the copy of the disk that it replaces', async () => {
+  const { file, empty } = await receive(
+    'scsi0: local:100/vm-100-disk-4.raw\n\n[PENDING]\nscsi0: local:100/vm-100-disk-5.raw\n',
+  );
+  expect([...empty]).toEqual([
+    ['scsi0', file.properties.scsi0],
+    ['pending.scsi0', file.pending.properties.scsi0],
+  ]);
+  expect(new Set(empty.values()).size).toBe(2);
+});
+
+test('points the cloud-init drive at the target storage, also in snapshots', async () => {
+  const drive = 'ide2: local:100/vm-100-cloudinit.qcow2,media=cdrom\n';
+  const { file } = await receive(`${drive}\n[before]\n${drive}`, 'other');
+  expect(file.properties.ide2).toBe('other:100/vm-100-cloudinit.qcow2,media=cdrom');
+  expect(file.snapshots.before?.ide2).toBe(file.properties.ide2);
+});
+
+test('copies a qcow2 disk to a btrfs target storage as raw', async () => {
+  const btrfs = createBtrfsDriver({
+    storage: 'other',
+    type: 'btrfs',
+    properties: { path: '/unused' },
+  } as never);
+  const { storage } = services;
+  vi.spyOn(storage, 'driver').mockResolvedValueOnce(btrfs);
+  const { file } = await receive('scsi0: local:100/vm-100-disk-0.qcow2,format=qcow2\n', 'other');
+  expect(file.properties.scsi0).toBe('other:100/vm-100-disk-0.raw');
+});
