@@ -24,7 +24,12 @@ const managerStatusPath = 'ha/manager_status';
 
 /** Returns the VMID and type of every HA-managed guest in the cluster. */
 export function haGuests(store: Pick<ConfigStore, 'get'>): Map<number, GuestType> {
-  if (!readMembers(store) || isDisarmed(store)) return new Map();
+  return isDisarmed(store) ? new Map() : configuredHaGuests(store);
+}
+
+/** Like `haGuests`, but also lists the guests while HA is disarmed. */
+export function configuredHaGuests(store: Pick<ConfigStore, 'get'>): Map<number, GuestType> {
+  if (!readMembers(store)) return new Map();
   const sections = parseSections(store.get(resourcesPath)?.text ?? '');
   return new Map(
     sections

@@ -173,6 +173,8 @@ async function startOnTarget(
   try {
     await startContainer(services, vmid, { skiplock: true }, task);
   } catch (error) {
+    // A start can fail after the container's processes have begun to run, and the source restarts it at once.
+    await lxcDriver.lifecycle.kill(services, vmid, task);
     await handOver(store, { type: 'lxc', vmid, from: settings.node, to: source }, task.user, () => file);
     for (const { placed } of trees) await removeVolumeIfExists(services, placed, 'created-by-task');
     throw error;

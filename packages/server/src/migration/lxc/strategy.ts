@@ -2,7 +2,7 @@
 import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import type { MigrationStrategy } from '../strategy.ts';
 import { settleContainerUndo } from '../undo-names.ts';
-import { needsReplicationSeed, planContainerMigration, usedVolumes } from './plan.ts';
+import { boundMounts, needsReplicationSeed, planContainerMigration, usedVolumes } from './plan.ts';
 import { receiveContainer } from './receive.ts';
 import { prepareRestartTransfer } from './remote-send.ts';
 import { sendContainer } from './send.ts';
@@ -19,7 +19,8 @@ export const containerMigration: MigrationStrategy = {
   alwaysNeedsTask: false,
   remote: {
     boundDevices: () => [],
-    prepareStopped: (vmid, task) => task.undo(settleContainerUndo, { vmid, running: 0, volids: '' }),
+    hostPaths: (file) => boundMounts(file).map(({ key }) => key),
+    undoForStopped: (vmid) => [settleContainerUndo, { vmid, running: 0, volids: '' }],
     prepareRunning: prepareRestartTransfer,
   },
 };

@@ -5,7 +5,17 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import type { Server } from 'node:net';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import {
+  cloudInitKey,
+  createCloudInitDrive,
+  newCloudInitStorage,
+} from '../../guests/qemu/cloud-init/drive.ts';
+import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
+import { requireQemuConfig } from '../../guests/qemu/config.ts';
+import { formatDrive, parseDrive } from '../../guests/qemu/drive-value.ts';
+import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -22,6 +32,26 @@ const objectIn = (params: TunnelValues, key: string): TunnelValues => {
   const value = params[key];
   return typeof value === 'object' && value !== null ? (value as TunnelValues) : {};
 };
+
+/** Creates the drive that a value such as `local:cloudinit` requests. An incoming live migration does not write it. */
+export async function createRequestedCloudInit(
+  services: GuestServices,
+  vmid: number,
+  properties: ConfigProperties,
+  authorize: (storage: string) => void,
+  task: TaskContext,
+): Promise<ConfigProperties> {
+  const key = cloudInitKey(properties);
+  if (key === undefined) return properties;
+  const requested = parseDrive(key, properties[key] ?? '');
+  const storage = newCloudInitStorage(requested);
+  if (storage === undefined) return properties;
+  authorize(storage);
+  const drive = await createCloudInitDrive(services, vmid, requested, storage, task);
+  const placed = { ...properties, [key]: formatDrive(key, drive) };
+  await writeCloudInit(services, vmid, requireQemuConfig(placed, vmid), drive.file, guestAccount(), task);
+  return placed;
+}
 
 /** The source's pending decision on whether to resume the VM. */
 class Decision {

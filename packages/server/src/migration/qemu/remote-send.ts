@@ -7,18 +7,16 @@ import { chownSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { storageDisksOf } from '../../guests/core/owned-volumes.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { type RunningHardware, runningHardware } from '../../guests/qemu/saved-state/save.ts';
-import type { TaskContext } from '../../tasks/task.ts';
 import { type RemoteSendContext, sendVolumes, storageFor } from '../remote/send-volumes.ts';
-import type { RemoteTransfer } from '../remote/strategy.ts';
+import type { HandOver, RemoteTransfer } from '../remote/strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import {
   type Destination,
@@ -27,7 +25,7 @@ import {
   prepareSending,
   sendRunningGuest,
 } from './send-running.ts';
-import { killSourceQemu, recoverMigrationSource, withSendingQmp } from './source-cleanup.ts';
+import { killSourceQemu, withSendingQmp } from './source-cleanup.ts';
 
 /** A disk that the target cluster has allocated. */
 interface RemoteDisk {
@@ -44,18 +42,17 @@ interface RemoteStartResponse {
 export async function prepareLiveTransfer(
   services: GuestServices,
   { vmid }: LockedGuest,
-  task: TaskContext,
 ): Promise<RemoteTransfer> {
   const wasPaused = !(await withQmp(services, vmid, isVmExecuting));
-  task.undo(recoverMigrationSourceUndo, { vmid, paused: wasPaused ? 1 : 0 });
   let disks: ReadonlyMap<string, RemoteDisk> = new Map();
   return {
+    undo: [recoverMigrationSourceUndo, { vmid, paused: wasPaused ? 1 : 0 }],
     async placeVolumes(sending, file) {
       const placed = await allocateRemoteDisks(sending, file);
       disks = placed.disks;
       return placed.file;
     },
-    restoreRunState: (sending) => sendRunningVm(sending, disks, wasPaused),
+    restoreRunState: (sending, handOver) => sendRunningVm(sending, disks, wasPaused, handOver),
   };
 }
 
@@ -68,7 +65,7 @@ async function allocateRemoteDisks(
   file: GuestConfigFile,
 ): Promise<{ readonly file: GuestConfigFile; readonly disks: ReadonlyMap<string, RemoteDisk> }> {
   const { services, driver, tunnel, options } = sending;
-  const inUse = driver.config.disksOf(file.properties);
+  const inUse = storageDisksOf(driver.config, file.properties);
   const placed = await sendVolumes(
     sending,
     file,
@@ -111,6 +108,7 @@ async function sendRunningVm(
   sending: RemoteSendContext,
   disks: ReadonlyMap<string, RemoteDisk>,
   wasPaused: boolean,
+  handOver: HandOver,
 ): Promise<void> {
   const { services, options, tunnel, task } = sending;
   const { vmid, rateLimit } = options;
@@ -147,7 +145,8 @@ async function sendRunningVm(
       await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
     });
     if (disks.size > 0) await tunnel.run('nbdstop');
-    await handOverToTarget(sending, wasPaused);
+    await handOver(wasPaused ? 'unlock' : 'resume');
+    await killSourceQemu(services, vmid, task);
   } finally {
     for (const end of ends) end();
   }
@@ -211,33 +210,4 @@ async function forward(
     for (const remote of open) remote.destroy();
     rmSync(path, { force: true });
   };
-}
-
-/**
- * Hands the VM over to the target. At this point the VM is fully transferred and paused on both sides. Once
- * the command is sent, only the response shows whether the VM is running on the target. Without a response,
- * the VM stays paused on this node, because two running copies would be worse than none.
- */
-async function handOverToTarget(
-  { services, options, tunnel, task }: RemoteSendContext,
-  wasPaused: boolean,
-): Promise<void> {
-  const { vmid } = options;
-  task.keep();
-  try {
-    await tunnel.run(wasPaused ? 'unlock' : 'resume');
-  } catch (error) {
-    if (error instanceof RyokanError && error.code === 'failed') {
-      await recoverMigrationSource(services, { vmid, paused: wasPaused ? 1 : 0 });
-      throw error;
-    }
-    throw new RyokanError(
-      'failed',
-      msg(
-        'remote.unconfirmed',
-      )`The target cluster did not confirm that the VM runs there: ${textOf(error)}. VM ${vmid} remains paused and locked. If it runs in the target cluster, stop it here. Otherwise, unlock and resume it`,
-      { cause: error },
-    );
-  }
-  await killSourceQemu(services, vmid, task);
 }

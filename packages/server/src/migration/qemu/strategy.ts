@@ -5,10 +5,10 @@ import type { MigrationStrategy } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import { cpuRequirements } from './cpu-requirements.ts';
 import { volumesIn } from './local-volumes.ts';
-import { mappedDevices, nodeDevices } from './node-devices.ts';
+import { localHostDisks, mappedDevices, nodeDevices } from './node-devices.ts';
 import { needsReplicationSeed, planVmMigration } from './plan.ts';
 import { receiveVm } from './receive.ts';
-import { IncomingRemoteVm } from './remote-receive.ts';
+import { createRequestedCloudInit, IncomingRemoteVm } from './remote-receive.ts';
 import { prepareLiveTransfer } from './remote-send.ts';
 import { sendVm } from './send.ts';
 
@@ -31,7 +31,9 @@ export const vmMigration: MigrationStrategy = {
       ...nodeDevices(properties).map(({ key }) => key),
       ...(properties.tpmstate0 ? ['tpmstate0'] : []),
     ],
-    prepareStopped: (vmid, task) => task.undo(recoverMigrationSourceUndo, { vmid, paused: 1 }),
+    hostPaths: localHostDisks,
+    undoForStopped: (vmid) => [recoverMigrationSourceUndo, { vmid, paused: 1 }],
+    createGeneratedVolumes: createRequestedCloudInit,
     prepareRunning: prepareLiveTransfer,
     createLiveReceiver: (services, vmid, mustWait, task) =>
       new IncomingRemoteVm(services, vmid, mustWait, task),

@@ -8,7 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
-import { haGuests } from '../../guests/core/ha-start.ts';
+import { configuredHaGuests } from '../../guests/core/ha-start.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { type Guest, withLockedGuest } from '../../guests/guest.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
@@ -18,8 +18,10 @@ import { withPeerWatch } from '../../transfer/peer-watch.ts';
 import { lockForMigration } from '../handover.ts';
 import { mapName, type NameMapping } from '../name-mapping.ts';
 import { migrationStrategies } from '../strategies.ts';
+import { cloudInitDrivesOf, withCloudInitRequest } from './cloud-init.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
+import { RemoteHandover } from './handover.ts';
 import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } from './send-volumes.ts';
 import type { RemoteTransfer } from './strategy.ts';
 
@@ -27,11 +29,12 @@ import type { RemoteTransfer } from './strategy.ts';
 export function assertRemotelyMigratable(
   { store }: GuestServices,
   guest: Guest,
-  { storages, restartWithin, online }: RemoteMigration,
+  { storages, restartWithin, online, remove }: RemoteMigration,
 ): void {
   const { vmid, driver } = guest;
   const refuse = (text: Text) => new RyokanError('state', text);
-  if (haGuests(store).has(vmid))
+  // A disarmed HA would start the guest here again once it is armed.
+  if (configuredHaGuests(store).has(vmid))
     throw refuse(
       msg('remote.ha')`cannot migrate HA-managed ${driver.label} to remote cluster. Remove it from HA first`,
     );
@@ -41,8 +44,22 @@ export function assertRemotelyMigratable(
     );
   if (storages.size === 0)
     throw refuse(msg('remote.storages')`target-storage must name a storage of the other cluster`);
-  if (!guest.isRunning() || restartWithin !== undefined) return;
+  const snapshots = Object.keys(guest.config.snapshots);
+  if (remove && snapshots.length > 0)
+    throw refuse(
+      msg(
+        'remote.snapshotsLost',
+      )`Snapshots are not transferred to another cluster, and --delete would destroy them: ${snapshots.join(', ')}. Delete the snapshots first, or migrate without --delete`,
+    );
   const strategy = migrationStrategies[driver.type].remote;
+  const hostPaths = strategy.hostPaths(guest.config);
+  if (hostPaths.length > 0)
+    throw refuse(
+      msg(
+        'remote.hostPaths',
+      )`Devices, files and directories of the node are not transferred, and their paths may name other data in the target cluster: ${hostPaths.join(', ')}. Detach them, or set shared=1 if the target has the same content there`,
+    );
+  if (!guest.isRunning() || restartWithin !== undefined) return;
   // A guest type without live migration would be shut down, which `online` does not allow.
   if (!online || !strategy.createLiveReceiver)
     throw refuse(
@@ -69,8 +86,9 @@ export async function migrateToCluster(
     const { driver } = guest;
     assertRemotelyMigratable(services, guest, options);
     const transfer = guest.isRunning()
-      ? await migrationStrategies[driver.type].remote.prepareRunning(services, guest, task)
-      : prepareStopped(guest, task);
+      ? await migrationStrategies[driver.type].remote.prepareRunning(services, guest)
+      : prepareStopped(guest);
+    task.undo(...transfer.undo);
     const origin = await lockForMigration(services, driver.type, vmid, task.user);
     const cluster = await RemoteCluster.open(options.endpoint, options.reach);
     await withPeerWatch(cluster.peer, task.signal, ({ signal }) => {
@@ -82,13 +100,31 @@ export async function migrateToCluster(
         origin.file,
       );
     });
-    task.keep();
     task.log(msg('remote.moved')`${driver.label} ${vmid} was moved to the target cluster as ${targetVmid}`);
+    if (Object.keys({ ...origin.file.pending.properties, ...origin.file.pending.delete }).length > 0)
+      task.warn(
+        msg(
+          'remote.pendingDropped',
+        )`Pending changes were not transferred. Volumes that only they refer to remain on this node`,
+      );
     if (options.remove) {
-      const volumes = new Set(volumesOf(driver, origin.file).map(({ volid }) => volid));
-      await removeWithVolumes(services, driver, vmid, volumes, task);
-    } else await updateGuestConfigFile(services, vmid, task.user, withoutConfigLock);
+      const volumes = [...volumesOf(driver, origin.file), ...cloudInitDrivesOf(driver, origin.file)];
+      await removeWithVolumes(services, driver, vmid, new Set(volumes.map(({ volid }) => volid)), task);
+    } else await keepStoppedCopy(services, guest, task);
   });
+}
+
+/** Unlocks the original. It must not start at the next boot of this node, while its copy runs in the other cluster. */
+async function keepStoppedCopy(
+  services: GuestServices,
+  { vmid, config }: Guest,
+  task: TaskContext,
+): Promise<void> {
+  const startsAtBoot = config.properties.onboot === '1';
+  await updateGuestConfigFile(services, vmid, task.user, (file) =>
+    withoutConfigLock(startsAtBoot ? { ...file, properties: { ...file.properties, onboot: '0' } } : file),
+  );
+  if (startsAtBoot) task.log(msg('remote.onbootReset')`the original on this node no longer starts at boot`);
 }
 
 async function sendThroughTunnel(
@@ -109,29 +145,30 @@ async function sendThroughTunnel(
   );
   const socketPath = `${base}/mtunnelwebsocket`;
   const tunnel = new TunnelCommands(await cluster.connect(socketPath, { ticket, socket }));
+  const handover = new RemoteHandover({ ...context, tunnel }, transfer.undo);
   try {
-    const { api } = await tunnel.run<{ api: number }>('version');
+    const { api, features = [] } = await tunnel.run<{ api: number; features?: string[] }>('version');
     task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
     const sending: RemoteSendContext = { ...context, socketPath, tunnel };
-    const file = await transfer.placeVolumes(sending, origin);
+    const placed = await transfer.placeVolumes(sending, origin);
+    const file = withCloudInitRequest(sending, origin, placed, features);
     const firewall = services.store.get(guestFirewall(vmid))?.text;
     const conf = serializeConfigFile(withBridges(file, bridges), driver.type);
     await tunnel.run('config', { conf, ...(firewall === undefined ? {} : { 'firewall-config': firewall }) });
-    await transfer.restoreRunState(sending);
-    await tunnel.run('unlock');
-    await tunnel.run('quit');
-  } catch (error) {
-    await tunnel.run('quit', { cleanup: true }).catch(() => {});
-    throw error;
+    await transfer.restoreRunState(sending, handover.handOver);
+    await handover.unlock();
   } finally {
+    // The outcome is decided by now, so a failure of this command changes nothing.
+    await tunnel.run('quit', handover.isCommitted ? {} : { cleanup: true }).catch(() => {});
     tunnel.close();
   }
 }
 
-function prepareStopped({ vmid, driver }: Guest, task: TaskContext): RemoteTransfer {
-  migrationStrategies[driver.type].remote.prepareStopped(vmid, task);
-  return { placeVolumes: sendVolumes, restoreRunState: async () => {} };
-}
+const prepareStopped = ({ vmid, driver }: Guest): RemoteTransfer => ({
+  undo: migrationStrategies[driver.type].remote.undoForStopped(vmid),
+  placeVolumes: sendVolumes,
+  restoreRunState: (_sending, handOver) => handOver('unlock'),
+});
 
 function withBridges(file: GuestConfigFile, bridges: NameMapping): GuestConfigFile {
   const mapped = (text: string) =>

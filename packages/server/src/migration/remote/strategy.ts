@@ -13,10 +13,23 @@ import type { RemoteSendContext } from './send-volumes.ts';
 export interface RemoteMigrationStrategy {
   /** Returns the config keys of the devices that prevent migration while the guest is running. */
   boundDevices(properties: ConfigProperties): string[];
-  /** Registers the undo that unlocks a stopped guest after a failure. Runs before the config is locked. */
-  prepareStopped(vmid: number, task: TaskContext): void;
-  /** Registers the undo that restores the running guest after a failure. Runs before the config is locked. */
-  prepareRunning(services: GuestServices, guest: LockedGuest, task: TaskContext): Promise<RemoteTransfer>;
+  /** Returns the config keys of the host disks and directories whose paths may name other data on the target. */
+  hostPaths(file: GuestConfigFile): string[];
+  /** Returns the undo that unlocks a stopped guest after a failure. */
+  undoForStopped(vmid: number): RemoteTransfer['undo'];
+  /** Runs before the config is locked. */
+  prepareRunning(services: GuestServices, guest: LockedGuest): Promise<RemoteTransfer>;
+  /**
+   * Runs on the target. Creates the volumes that the config requests instead of having sent them, and returns the
+   * config that uses them. `authorize` throws if the caller may not use the storage.
+   */
+  createGeneratedVolumes?(
+    services: GuestServices,
+    vmid: number,
+    properties: ConfigProperties,
+    authorize: (storage: string) => void,
+    task: TaskContext,
+  ): Promise<ConfigProperties>;
   /** Absent if the guest type has no live migration. Such a guest is started like any other. */
   createLiveReceiver?(
     services: GuestServices,
@@ -28,11 +41,16 @@ export interface RemoteMigrationStrategy {
 
 /** The steps on the source before and after the config is sent. */
 export interface RemoteTransfer {
+  /** The undo that unlocks the guest on this node and restores its run state. */
+  readonly undo: Parameters<TaskContext['undo']>;
   /** Sends or allocates the volumes. Returns the config for the target cluster. */
   placeVolumes(sending: RemoteSendContext, file: GuestConfigFile): Promise<GuestConfigFile>;
-  /** Brings the guest on the target into the run state that it had here. */
-  restoreRunState(sending: RemoteSendContext): Promise<void>;
+  /** Brings the guest on the target into the run state that it had here, and calls `handOver` exactly once. */
+  restoreRunState(sending: RemoteSendContext, handOver: HandOver): Promise<void>;
 }
+
+/** Sends the tunnel command that lets the guest run on the target. Resolves once the target has confirmed it. */
+export type HandOver = (command: 'resume' | 'start' | 'unlock') => Promise<void>;
 
 /** A guest on the target that waits for its memory and disks. */
 export interface LiveReceiver {

@@ -1,0 +1,132 @@
+/**
+ * A migration to another cluster never lets both sides run the guest, and deletes only what it has transferred.
+ *
+ * @module-tag safety
+ */
+import { PassThrough } from 'node:stream';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { afterEach, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { type GuestType, readGuest, registerGuest } from '../../guests/core/guest-store.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
+import * as peerWatch from '../../transfer/peer-watch.ts';
+import { TunnelCommands } from './commands.ts';
+import { RemoteCluster } from './endpoint.ts';
+import { IncomingTunnel } from './incoming-tunnel.ts';
+import { migrateToCluster } from './send.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+const lost = new RyokanError('unavailable', msg('test.noAnswer')`no answer`);
+const refused = new RyokanError('failed', msg('test.noAnswer')`no answer`);
+
+async function setUp(type: GuestType, text: string, { running = false } = {}) {
+  const store = new MemoryStore();
+  await registerGuest(store, type, 'pve1', 100, text, 'test');
+  const locks = { with: (_name: string, work: () => Promise<void>) => work() };
+  const services = { store, locks, settings: { node: 'pve1' } } as never;
+  const undos: string[] = [];
+  const task = {
+    signal: new AbortController().signal,
+    user: 'test',
+    log() {},
+    warn: vi.fn(),
+    undo: (name: string) => undos.push(name),
+    keep: () => undos.splice(0),
+  };
+  const { lifecycle } = guestDrivers[type];
+  const isRunning = vi.spyOn(lifecycle, 'isRunning').mockReturnValue(running);
+  vi.spyOn(lifecycle, 'shutdown').mockImplementation(async () => void isRunning.mockReturnValue(false));
+  const cluster = { call: async () => ({}), connect: async () => new PassThrough() };
+  vi.spyOn(RemoteCluster, 'open').mockResolvedValue(cluster as never);
+  vi.spyOn(peerWatch, 'withPeerWatch').mockImplementation((_peer, signal, work) => work({ signal } as never));
+  const sent = new Map<string, unknown>();
+  const migrate = (responses: Record<string, object> = {}, remove = false) => {
+    vi.spyOn(TunnelCommands.prototype, 'run').mockImplementation(async (command, params) => {
+      sent.set(command, params);
+      if (responses[command] instanceof Error) throw responses[command];
+      return responses[command] ?? {};
+    });
+    const storages = new Map([['*', 'far']]);
+    const options = { vmid: 100, targetVmid: 200, storages, bridges: new Map(), remove, restartWithin: 1 };
+    return migrateToCluster(services, options as never, task as never);
+  };
+  const config = () => readGuest(store, type, 'pve1', 100).file.properties;
+  return { store, services, task, undos, sent, migrate, config };
+}
+
+test.each([
+  ['start', true],
+  ['unlock', true],
+  ['unlock', false],
+])('keeps a container locked if the response to %s is lost (running: %s)', async (command, running) => {
+  const { migrate, undos, sent, config } = await setUp('lxc', 'memory: 64\n', { running });
+  await expect(migrate({ [command]: lost })).rejects.toThrow('remains stopped and locked');
+  expect(undos).toEqual([]);
+  expect(config().lock).toBe('migrate');
+  expect(sent.get('quit')).toEqual({});
+});
+
+test('restarts a container that the target has failed to start', async () => {
+  const { migrate, undos, sent } = await setUp('lxc', 'memory: 64\n', { running: true });
+  await expect(migrate({ start: refused })).rejects.toBe(refused);
+  expect(undos).toEqual(['migration.settle-container']);
+  expect(sent.get('quit')).toEqual({ cleanup: true });
+});
+
+test('succeeds and turns off onboot even if the response to quit is lost', async () => {
+  const { migrate, undos, sent, config } = await setUp('lxc', 'onboot: 1\n', { running: true });
+  await migrate({ quit: lost });
+  expect(undos).toEqual([]);
+  expect(config()).toEqual({ onboot: '0' });
+  expect(sent.get('config')).toEqual({ conf: 'onboot: 1\n' });
+});
+
+test('refuses to delete a guest that has snapshots', async () => {
+  const { migrate, sent } = await setUp('qemu', 'memory: 64\n\n[before]\nmemory: 64\n');
+  await expect(migrate({}, true)).rejects.toThrow('would destroy them: before');
+  expect(sent.size).toBe(0);
+});
+
+test.each([
+  ['qemu', 'scsi1: /dev/sdb\n'],
+  ['lxc', 'mp0: /srv,mp=/srv\n'],
+] as const)('refuses a guest with a path of the node (%s)', async (type, text) => {
+  await expect((await setUp(type, text)).migrate()).rejects.toThrow('may name other data');
+});
+
+test('refuses an HA guest while HA is disarmed', async () => {
+  const { store, migrate } = await setUp('qemu', 'memory: 64\n');
+  await store.commit(
+    [],
+    [
+      { path: 'cluster.json', text: '{"nodes":{}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n\tstate started\n' },
+      { path: 'ha/manager_status', text: '{"disarm":{"state":"disarmed"}}' },
+    ],
+  );
+  await expect(migrate()).rejects.toThrow('HA-managed');
+});
+
+test('requests a cloud-init drive from a target that creates one, and warns otherwise', async () => {
+  const { migrate, sent, task } = await setUp('qemu', 'ide2: local:100/vm-100-cloudinit.qcow2,media=cdrom\n');
+  await migrate({ version: { features: ['cloudinit'] } });
+  expect(sent.get('config')).toEqual({ conf: 'ide2: far:cloudinit,media=cdrom\n' });
+  expect(task.warn).not.toHaveBeenCalled();
+  await migrate();
+  expect(sent.get('config')).toEqual({ conf: 'ide2: none,media=cdrom\n' });
+  expect(task.warn).toHaveBeenCalledOnce();
+});
+
+test('keeps and unlocks a started container on the target if the tunnel breaks', async () => {
+  const { services, task, undos, config } = await setUp('lxc', 'lock: create\nmemory: 64\n');
+  Object.assign(services, { paths: { qemuRun: '/nonexistent' } });
+  vi.spyOn(guestDrivers.lxc.lifecycle, 'start').mockResolvedValue();
+  task.undo('guest.remove-claim');
+  const tunnel = new IncomingTunnel(services, guestDrivers.lxc, 100, {} as never, task as never);
+  await tunnel.handle('start', {});
+  await tunnel.close();
+  expect(undos).toEqual([]);
+  expect(config().lock).toBeUndefined();
+});
