@@ -6,7 +6,7 @@ import { ByteReader } from '../../util/byte-reader.ts';
 import { type IncrementPart, isMark, readRecords } from '../increment.ts';
 import { readLine } from '../lines.ts';
 import type { IncomingReplica } from '../strategy.ts';
-import { applyIncrement, fitVolumes } from '../target/apply-increment.ts';
+import { applyIncrement, fitVolumes, shrinkVolumes } from '../target/apply-increment.ts';
 import {
   commitIncrement,
   mergeIncrement,
@@ -66,6 +66,7 @@ async function receiveIncrement(
     await commitIncrement(services.paths, job, { ...result, volumes: volids });
     await mergeIncrement(services, job, task);
   } else await writeReplica(services.paths, job, withPointInTime(replica, result));
+  await shrinkVolumes(services, offer.volumes);
 }
 
 /** Yields the parts that are written directly to volumes, and stages all others in `file`. */

@@ -23,7 +23,7 @@ import type { ReplicationJob } from '../jobs.ts';
 import { readLine } from '../lines.ts';
 import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
-import { isSameReplicaSnapshot } from '../target/snapshots.ts';
+import { isSameReplicaSnapshot, type ReplicaSnapshot, type SnapshotDisk } from '../target/snapshots.ts';
 import type { ReadDisk } from './compared-disk.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
@@ -99,10 +99,10 @@ async function sendIncrement(
   const series = `replication-${id}`;
   const since = await findSyncPoints(services, vmid, series, disks, greeting);
   const known = greeting.snapshots ?? snapshots;
-  const states = {
-    volumes,
-    missing: snapshots.filter((candidate) => !known.some((other) => isSameReplicaSnapshot(candidate, other))),
-  };
+  const missing = snapshots.filter(
+    (candidate) => !known.some((other) => isSameReplicaSnapshot(candidate, other)),
+  );
+  const states = { volumes, missing: await withActualSizes(services, missing, task) };
   const head: ReplicaHead = {
     moment,
     modes: volumes.map((volume) => modeOf(volume, since, greeting)),
@@ -167,6 +167,28 @@ function modeOf(
   if (unfinished.includes(key)) return 'compare';
   if (snapshots.some(({ memory }) => memory === volid)) return 'kept';
   return since.has(key) ? 'changes' : 'compare';
+}
+
+/** Measures the disks of the snapshots. The size in a config may be missing or too small, which would cut a disk off. */
+async function withActualSizes(
+  services: GuestServices,
+  snapshots: readonly ReplicaSnapshot[],
+  task: TaskContext,
+): Promise<ReplicaSnapshot[]> {
+  const measured: ReplicaSnapshot[] = [];
+  for (const snapshot of snapshots) {
+    const disks: SnapshotDisk[] = [];
+    for (const { volid } of snapshot.disks)
+      await readVolume(
+        services,
+        volid,
+        snapshot.name,
+        task,
+        async ({ size }) => void disks.push({ volid, size }),
+      );
+    measured.push({ ...snapshot, disks });
+  }
+  return measured;
 }
 
 /** Reads a snapshot of a volume, or a volume that the VM's QEMU process does not have open. */

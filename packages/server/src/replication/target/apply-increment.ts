@@ -4,7 +4,9 @@
  */
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
+import { shrinkImage } from '../../storage/images/qemu-img.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import {
@@ -14,6 +16,7 @@ import {
   isMark,
   type SnapshotMark,
 } from '../increment.ts';
+import type { ReplicaVolume } from '../protocol.ts';
 import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
 
 type CopyTask = Pick<TaskContext, 'signal' | 'undo'>;
@@ -113,8 +116,8 @@ async function applyTo(disks: WrittenDisks, record: IncrementRecord): Promise<vo
 }
 
 /**
- * Grows the volumes to the source's sizes. Sizes are in bytes, and 0 means any size. Volumes are never
- * shrunk, so a volume is too large after the guest was rolled back to a smaller disk. Returns the records
+ * Grows the volumes to the source's sizes. Sizes are in bytes, and 0 means any size. Volumes are not
+ * shrunk here, so a volume is too large after the guest was rolled back to a smaller disk. Returns the records
  * that zero the excess part of such volumes.
  */
 export async function fitVolumes(
@@ -132,6 +135,25 @@ export async function fitVolumes(
       tailRecords.push({ disk, offset, length: Math.min(maxNbdRangeBytes, size - offset) });
   }
   return tailRecords;
+}
+
+/**
+ * Shrinks image files to the source's sizes, because a live migration needs equal sizes. Call this only when the
+ * volumes match the source, so that the excess part is all zeros. Block devices and overlays stay too large.
+ */
+export async function shrinkVolumes(
+  { storage }: Pick<GuestServices, 'storage'>,
+  volumes: readonly ReplicaVolume[],
+): Promise<void> {
+  for (const { volid, size } of volumes) {
+    const { format, size: present } = await storage.info(volid);
+    if (size === 0 || present <= size || (format !== 'raw' && format !== 'qcow2')) continue;
+    const { source } = await storage.imageSource(volid);
+    if (source.driver !== 'file') continue;
+    const path = String(source.filename);
+    if ((await readImageHeader(path, format))?.backingFile === undefined)
+      await shrinkImage(path, format, size);
+  }
 }
 
 /** Opens local volumes for writing and runs `work`. All writes are flushed to disk when this resolves. */

@@ -15,6 +15,7 @@ import { NbdClient } from '../nbd/client.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
 import { imageOptions, keyObjects } from './qemu-img.ts';
+import { snapshotViewOptions } from './snapshot-view.ts';
 
 export interface ServeOptions {
   /** Display name of the image, used in messages. */
@@ -45,9 +46,13 @@ export async function withImage<T>(
   const socket = join(folder, 'nbd');
   const done = new AbortController();
   const access = options.writable ? ['--discard=unmap', '--cache=writeback'] : ['--read-only'];
-  const opened = `${imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
+  const view = await snapshotViewOptions(image, folder);
+  const opened = `${view ?? imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
   // `--load-snapshot` implies read-only access.
-  const state = image.snapshot === undefined ? [] : [`--load-snapshot=snapshot.name=${image.snapshot}`];
+  const state =
+    image.snapshot === undefined || view !== undefined
+      ? []
+      : [`--load-snapshot=snapshot.name=${image.snapshot}`];
   const exportArgs = [...access, ...state, `--socket=${socket}`, '--image-opts', opened];
   const args = ['--persistent', ...keyObjects(image), ...exportArgs];
   const { ionice } = options;

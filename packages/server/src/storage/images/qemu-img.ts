@@ -289,3 +289,8 @@ export async function imageSizeOf(image: ImageSource, options?: RunOptions): Pro
   const args = ['info', '--output=json', '-U', ...keyObjects(image), '--image-opts', imageOptions(image)];
   return parseImageDetails((await qemuImg(args, options)).stdout).virtualSize;
 }
+
+/** Discards the end of an image. Its internal snapshots keep their sizes and contents. */
+export async function shrinkImage(path: string, format: ImageFormat, size: number): Promise<void> {
+  await qemuImg(['resize', '-q', '--shrink', '-f', format, path, String(size)]);
+}
