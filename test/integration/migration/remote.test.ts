@@ -61,6 +61,7 @@ describe('migration to another cluster', () => {
 
   test('cleans up after a canceled live migration, then live-migrates the VM', async () => {
     await source.cli('qm', 'create', '102', '--memory', '64', '--scsi0', 'local:0.1', '--sata0', 'local:0.1');
+    await source.cli('qm', 'set', '102', '--ide2', 'local:cloudinit');
     await source.cli('qm', 'start', '102');
     const write = ['--command', 'qemu-io -d scsi0 "write -P 9 2M 64k"'];
     await source.cli('pvesh', 'create', '/nodes/pve1/qemu/102/monitor', ...write);
@@ -84,6 +85,7 @@ describe('migration to another cluster', () => {
     expect(await source.cli(...move, '--online', '1')).toMatch(/the guest was paused for \d+ ms/);
     expect(await target.cli('qm', 'status', '202')).toBe('status: running\n');
     expect(await target.cli('qm', 'config', '202')).not.toContain('lock:');
+    expect(await target.cli('qm', 'config', '202')).toContain('ide2: local:202/vm-202-cloudinit');
     expect(await source.cli('qm', 'status', '102')).toBe('status: stopped\n');
     expect(await source.cli('qm', 'config', '102')).not.toContain('lock:');
     const read = ['--command', 'qemu-io -d scsi0 "read -P 9 2M 64k"'];
