@@ -1,5 +1,6 @@
 /** VMs are migrated by copying their disks block by block and, while they run, their memory. */
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { cloudInitDrives } from '../../guests/qemu/copy/guest-disks.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import type { MigrationStrategy } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
@@ -31,6 +32,7 @@ export const vmMigration: MigrationStrategy = {
       ...nodeDevices(properties).map(({ key }) => key),
       ...(properties.tpmstate0 ? ['tpmstate0'] : []),
     ],
+    cloudInitDrives,
     hostPaths: localHostDisks,
     undoForStopped: (vmid) => [recoverMigrationSourceUndo, { vmid, paused: 1 }],
     createGeneratedVolumes: createRequestedCloudInit,

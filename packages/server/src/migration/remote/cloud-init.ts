@@ -2,17 +2,15 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
-import type { GuestDriver } from '../../guests/core/driver.ts';
-import { type CloudInitDrive, cloudInitDrives } from '../../guests/qemu/copy/guest-disks.ts';
+import type { GuestDisk, GuestDriver } from '../../guests/core/driver.ts';
+import { migrationStrategies } from '../strategies.ts';
 import type { RemoteSendContext } from './send-volumes.ts';
 
 /** A target that creates cloud-init drives lists this feature in its response to the tunnel command `version`. */
 export const cloudInitFeature = 'cloudinit';
 
-export const cloudInitDrivesOf = (
-  { type }: GuestDriver,
-  { properties }: GuestConfigFile,
-): CloudInitDrive[] => (type === 'qemu' ? cloudInitDrives(properties) : []);
+export const cloudInitDrivesOf = ({ type }: GuestDriver, { properties }: GuestConfigFile): GuestDisk[] =>
+  migrationStrategies[type].remote.cloudInitDrives?.(properties) ?? [];
 
 /** Returns `placed` with a request for a new cloud-init drive if the original config has such a drive. */
 export function withCloudInitRequest(

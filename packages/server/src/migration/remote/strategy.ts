@@ -3,6 +3,7 @@
  * sent in the same way.
  */
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
@@ -15,6 +16,8 @@ export interface RemoteMigrationStrategy {
   boundDevices(properties: ConfigProperties): string[];
   /** Returns the config keys of the host disks and directories whose paths may name other data on the target. */
   hostPaths(file: GuestConfigFile): string[];
+  /** Absent if the guest type has no such drives. */
+  cloudInitDrives?(properties: ConfigProperties): GuestDisk[];
   /** Returns the undo that unlocks a stopped guest after a failure. */
   undoForStopped(vmid: number): RemoteTransfer['undo'];
   /** Runs before the config is locked. */
