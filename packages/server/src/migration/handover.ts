@@ -22,7 +22,7 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../guests/core/guest-store.ts';
-import { storageDisksOf } from '../guests/core/owned-volumes.ts';
+import { attachedVolumesIn } from '../guests/core/owned-volumes.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { changeReplicationState } from '../replication/job-state.ts';
 import { replicationJobs } from '../replication/jobs.ts';
@@ -124,7 +124,7 @@ async function invalidateRenamedReplicas(
   file: GuestConfigFile,
 ): Promise<void> {
   const disksOf = ({ properties }: GuestConfigFile) =>
-    storageDisksOf(guestDrivers[type].config, properties).map(({ key, volid }) => ({
+    attachedVolumesIn(properties, guestDrivers[type].config).map(({ key, volid }) => ({
       key,
       volid: withoutBase(volid),
     }));

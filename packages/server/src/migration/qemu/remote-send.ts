@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { storageDisksOf } from '../../guests/core/owned-volumes.ts';
+import { attachedVolumesIn } from '../../guests/core/owned-volumes.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
@@ -65,7 +65,7 @@ async function allocateRemoteDisks(
   file: GuestConfigFile,
 ): Promise<{ readonly file: GuestConfigFile; readonly disks: ReadonlyMap<string, RemoteDisk> }> {
   const { services, driver, tunnel, options } = sending;
-  const inUse = storageDisksOf(driver.config, file.properties);
+  const inUse = attachedVolumesIn(file.properties, driver.config);
   const placed = await sendVolumes(
     sending,
     file,

@@ -8,7 +8,7 @@ import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../guests/core/guest-services.ts';
 import { lockOf, readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { currentIdentity } from '../../guests/core/identity.ts';
-import { storageDisksOf, volumeExists } from '../../guests/core/owned-volumes.ts';
+import { attachedVolumesIn, volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
@@ -80,7 +80,7 @@ async function syncConfigWithReplica(
   const { vmid, volumes } = replica;
   const driver = guestDriver(services, vmid);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-  const broken = storageDisksOf(driver.config, file.properties).find(
+  const broken = attachedVolumesIn(file.properties, driver.config).find(
     ({ volid }) =>
       volumes.includes(withoutBase(volid)) && !isReplicaVolumeComplete(replica, withoutBase(volid)),
   );
