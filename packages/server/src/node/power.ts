@@ -4,13 +4,18 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { runningVmids } from '../guests/running.ts';
 import { testWatchdog } from '../ha/runtime/watchdog-test.ts';
+import { readTextIfPresent } from '../host/files.ts';
 import { requireWatchdog } from '../host/hardware/watchdog.ts';
 import { ownsMachine } from '../host/node-settings.ts';
 import { run } from '../host/process/exec.ts';
 import type { Services } from './services.ts';
 
-function assertOwnsMachine({ paths, settings }: Services): void {
-  if (ownsMachine(paths)) return;
+/** `membership` is the content of /proc/self/cgroup. The service runs the machine's own node, wherever its data is. */
+export function assertOwnsMachine(
+  { paths, settings }: Pick<Services, 'paths' | 'settings'>,
+  membership = readTextIfPresent('/proc/self/cgroup') ?? '',
+): void {
+  if (ownsMachine(paths) || /^0::\/system\.slice\/ryokan\.service$/m.test(membership)) return;
   throw new RyokanError(
     'unsupported',
     msg(
