@@ -3,7 +3,7 @@ import { type RunOptions, run } from '../../host/process/exec.ts';
 import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import { streamTruncatedError } from './format.ts';
 
-export const treeOptions = ['--numeric-owner', ...allAttributeOptions, '--one-file-system'];
+export const treeOptions = ['--numeric-owner', ...allAttributeOptions];
 
 /** Extracts the stream into `folder`. The files are durable once the promise resolves. */
 export async function extractTree(
