@@ -230,12 +230,13 @@ export async function removeDefinition(context: DefinitionContext, storage: stri
 
 /**
  * Removes this node from the storage definitions that match `uses`. Call this after the device behind those
- * storages has been removed from the node. A definition is deleted if it lists no other node. Returns the
- * affected storage IDs.
+ * storages has been removed from the node. A definition is deleted if it applies to no other node. One
+ * without a node list applies to all `clusterNodes`. Returns the affected storage IDs.
  */
 export async function removeFromNode(
   context: DefinitionContext,
   uses: (config: StorageConfig) => boolean,
+  clusterNodes: readonly string[],
 ): Promise<string[]> {
   const affected: string[] = [];
   await change(context, (configs) => {
@@ -243,7 +244,8 @@ export async function removeFromNode(
     return configs.flatMap((config) => {
       if (!uses(config) || !isForNode(config, context.node)) return [config];
       affected.push(config.storage);
-      const others = splitList(config.properties.nodes ?? '').filter((node) => node !== context.node);
+      const nodes = config.properties.nodes ?? clusterNodes.join(',');
+      const others = splitList(nodes).filter((node) => node !== context.node);
       if (others.length === 0) return [];
       return [{ ...config, properties: { ...config.properties, nodes: others.join(',') } }];
     });

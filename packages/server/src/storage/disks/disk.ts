@@ -37,6 +37,10 @@ export interface DiskOwners {
   readonly volumeGroups: ReadonlyMap<string, string>;
   readonly osds: ReadonlyMap<string, readonly number[]>;
   readonly pools: ReadonlySet<string>;
+  /** Pool of each device that ZFS has open. Cache and spare devices have no label that names their pool. */
+  readonly poolMembers?: ReadonlyMap<string, string>;
+  /** Signatures, such as `LVM2_member`, whose owners could not be queried. */
+  readonly unknown?: readonly string[];
 }
 
 export interface Disk {
@@ -79,7 +83,10 @@ export function disksOf(devices: readonly BlockDevice[], owners: DiskOwners): Di
 
 function describe(device: BlockDevice, owners: DiskOwners, parent?: BlockDevice): Disk {
   const usage = [...new Set(usersOf(device, owners))];
-  const used = useOf(device);
+  // Wiping an extended partition would destroy the table of the logical partitions inside it.
+  if (extendedTypes.includes(device.parttype ?? ''))
+    usage.push(...(parent?.children ?? []).map(({ path }) => path).filter(isLogicalPartition));
+  const used = useOf(device) ?? (owners.poolMembers?.has(device.path) ? 'ZFS' : undefined);
   const identity = { model: device.model, serial: device.serial, vendor: device.vendor, wwn: device.wwn };
   const given = Object.entries(identity).flatMap(([key, value]) =>
     value?.trim() ? [[key, value.trim()]] : [],
@@ -96,6 +103,33 @@ function describe(device: BlockDevice, owners: DiskOwners, parent?: BlockDevice)
     ...Object.fromEntries(given),
     ...(parent ? { parent: parent.path } : {}),
   };
+}
+
+/** MBR types of extended partitions. */
+const extendedTypes = ['0x5', '0xf', '0x85'];
+
+const isLogicalPartition = (path: string): boolean => Number(/\d+$/.exec(path)?.[0]) > 4;
+
+/** GPT type of the empty 8 MiB partition that ZFS adds when it is given a whole disk. */
+const zfsReservedType = '6a945a3b-1dd2-11b2-99a6-080020736631';
+
+/** Replaces partitions with their disk if that disk has no other partitions. */
+export function withWholeDisks(paths: readonly string[], devices: readonly BlockDevice[]): string[] {
+  const isCovered = ({ path, parttype }: BlockDevice) => paths.includes(path) || parttype === zfsReservedType;
+  const widened = paths.map((path) => {
+    const disk = devices.find(({ children }) => children?.some((child) => child.path === path));
+    return disk?.children?.every((child) => child.type === 'part' && isCovered(child)) ? disk.path : path;
+  });
+  return [...new Set(widened)];
+}
+
+/**
+ * Returns true if `path` is the device or one of its partitions. The kernel puts a `p` before the partition
+ * number if the name of the disk ends with a digit.
+ */
+export function isOnDevice(path: string, device: string): boolean {
+  const partitionSuffix = /\d$/.test(device) ? /^p\d+$/ : /^\d+$/;
+  return path === device || (path.startsWith(device) && partitionSuffix.test(path.slice(device.length)));
 }
 
 function kindOf({ path, tran, rota }: BlockDevice): Disk['kind'] {
@@ -157,8 +191,13 @@ function usersOf(device: BlockDevice, owners: DiskOwners): string[] {
   const group = owners.volumeGroups.get(path);
   if (group !== undefined) own.push(`volume group ${group}`);
   if (fstype === 'zfs_member' && label && owners.pools.has(label)) own.push(`ZFS pool ${label}`);
-  // The device is also in use if it has a child other than a partition or logical volume, such as an open
-  // LUKS container, a RAID array or a multipath device.
-  const stacked = children.filter(({ type }) => type !== 'part' && type !== 'lvm').map((child) => child.path);
+  const pool = owners.poolMembers?.get(path);
+  if (pool !== undefined) own.push(`ZFS pool ${pool}`);
+  if (fstype && owners.unknown?.includes(fstype)) own.push(`${members[fstype]} (query failed)`);
+  // The device is also in use if it has a child other than a partition, such as an open LUKS container, a RAID
+  // array, a multipath device or a logical volume of a group that the filter in lvm.conf hides.
+  const stacked = children
+    .filter(({ type }) => type !== 'part' && (type !== 'lvm' || group === undefined))
+    .map((child) => child.path);
   return [...own, ...stacked, ...children.flatMap((child) => usersOf(child, owners))];
 }

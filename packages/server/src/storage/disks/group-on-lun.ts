@@ -4,19 +4,20 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
-import { run } from '../../host/process/exec.ts';
 import type { StorageManager } from '../manager.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
+import { readSignatures } from './read.ts';
 
 /**
  * Ensures that the volume group exists on the LUN, creating it if the LUN is empty. Rejects if the LUN holds
- * anything else.
+ * anything else. `assertUnused` is called with the LUN's device before anything is written to it.
  */
 export async function ensureVolumeGroupOnLun(
   manager: Pick<StorageManager, 'config' | 'info' | 'path'>,
   base: string,
   group: string,
+  assertUnused?: (device: string) => Promise<void>,
 ): Promise<void> {
   const { storage } = parseVolumeId(base);
   if (manager.config(storage).type !== 'iscsi')
@@ -27,6 +28,7 @@ export async function ensureVolumeGroupOnLun(
   const device = await realpath(await manager.path(base));
   for (const { pv_name: path, vg_name: name } of await lvmReport('pvs', ['pv_name', 'vg_name']))
     if (name === group && (await realpath(path)) === device) return;
+  await assertUnused?.(device);
   if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
   if (device.startsWith('/dev/dm-')) return createGroupOnMultipath(device, base, group);
   await createVolumeGroup(device, group, { undo: () => {}, log: () => {} });
@@ -34,8 +36,7 @@ export async function ensureVolumeGroupOnLun(
 
 /** The disk list of the node has no multipath devices, so this checks for signatures directly. */
 async function createGroupOnMultipath(device: string, base: string, group: string): Promise<void> {
-  const { stdout } = await run('wipefs', ['--no-act', '--noheadings', '--output', 'TYPE', device]);
-  const found = [...new Set(stdout.split('\n').filter(Boolean))].join(', ');
+  const found = (await readSignatures(device)).join(', ');
   if (found !== '')
     throw new RyokanError(
       'state',

@@ -83,3 +83,18 @@ const toPoolDevice = ({ device, children }: Node): PoolDevice => ({
   leaf: children.length > 0 ? 0 : 1,
   ...(children.length > 0 ? { children: children.map(toPoolDevice) } : {}),
 });
+
+/** States in which ZFS has verified a device. In any other state, its path may belong to another disk by now. */
+const verifiedStates = ['ONLINE', 'DEGRADED', 'AVAIL', 'INUSE'];
+
+/** Returns the pool of each device path, given the output of `zpool status -P -L` for any number of pools. */
+export function readPoolMembers(text: string): Map<string, string> {
+  const pathsOf = ({ name, state = '', children = [] }: PoolDevice): string[] => [
+    ...(name.startsWith('/') && verifiedStates.includes(state) ? [name] : []),
+    ...children.flatMap(pathsOf),
+  ];
+  const pools = text.split(/^(?= *pool: )/m).map(readPoolStatus);
+  return new Map(
+    pools.flatMap(({ name, children }) => children.flatMap(pathsOf).map((path) => [path, name])),
+  );
+}

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
+import { isOnDevice } from './disk.ts';
 import { mountUnitName } from './mount-unit.ts';
 import { readPoolStatus } from './pool-status.ts';
-import { isOnDevice, poolLayout } from './prepare.ts';
+import { poolLayout } from './prepare.ts';
 
 const request = { name: 'tank', ashift: 12, compression: 'on' };
 const disks = (count: number) => Array.from({ length: count }, (_, i) => `/dev/sd${'abcdefgh'[i]}`);

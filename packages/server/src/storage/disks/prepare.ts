@@ -1,9 +1,9 @@
 /**
- * Prepares empty disks for use by storages, and removes those setups again. Operations that create something
- * refuse a disk that is not empty.
+ * Wipes disks, and prepares empty ones for use by storages. Operations that create something refuse a disk
+ * that is not empty.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, rmdir } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,15 +12,17 @@ import { readMounts } from '../../host/mount-table.ts';
 import { run } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { textArg, type UndoTable } from '../../tasks/undo.ts';
+import { textArg, UndoSkipped, type UndoTable } from '../../tasks/undo.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
 import { waitForUdev } from '../tools/udev.ts';
 import { zfs } from '../tools/zfs.ts';
+import { isOnDevice } from './disk.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
 import { diskLabel, readDisks, requireEmptyDisk, requireIdleDisk, stableDiskPath } from './read.ts';
 
 /**
- * Undo step that wipes a disk after a task failed to finish setting it up. Its arguments are `{ device }`.
+ * Undo step that wipes a disk after a task failed to finish setting it up. Its arguments are `{ device }`. It is
+ * registered only after the task's first change has succeeded, because a concurrent task may have taken the disk.
  */
 const clearUndo = 'disk.clear';
 const mib = 1024 ** 2;
@@ -31,7 +33,17 @@ const mib = 1024 ** 2;
 const wipeLengthBytes = 200 * mib;
 
 export function diskUndos(table: UndoTable): void {
-  table.onLocal(clearUndo, async (args) => clearDisk(textArg(args, 'device')));
+  table.onLocal(clearUndo, async (args, { interrupted }) => {
+    const device = textArg(args, 'device');
+    // After a reboot, the name may belong to another disk. The user may also have put the disk to use since.
+    if (interrupted)
+      throw new UndoSkipped(
+        msg(
+          'disk.notCleared',
+        )`The setup of ${device} was interrupted. Check the disk, and wipe it if necessary.`,
+      );
+    await clearDisk(device);
+  });
 }
 
 export async function initializeGpt(
@@ -41,6 +53,7 @@ export async function initializeGpt(
 ): Promise<void> {
   const disk = await requireEmptyDisk(device);
   await runTool('sgdisk', [device, '--disk-guid', uuid ?? 'R']);
+  await waitForUdev();
   task.log(msg('disk.gptCreated')`created a GUID partition table on ${device} (${diskLabel(disk)})`);
 }
 
@@ -65,15 +78,6 @@ async function clearDisk(device: string): Promise<void> {
   await wipe(device, { log: () => {} });
 }
 
-/**
- * Returns true if `path` is the device or one of its partitions. The kernel puts a `p` before the partition
- * number if the name of the disk ends with a digit.
- */
-export function isOnDevice(path: string, device: string): boolean {
-  const partitionSuffix = /\d$/.test(device) ? /^p\d+$/ : /^\d+$/;
-  return path === device || (path.startsWith(device) && partitionSuffix.test(path.slice(device.length)));
-}
-
 export async function createVolumeGroup(
   device: string,
   name: string,
@@ -81,8 +85,8 @@ export async function createVolumeGroup(
 ): Promise<void> {
   const disk = await requireEmptyDisk(device);
   await assertVolumeGroupNameUnused(name);
-  task.undo(clearUndo, { device });
   await lvm('vgcreate', ['--yes', name, device]);
+  task.undo(clearUndo, { device });
   task.log(msg('disk.groupCreated')`created volume group '${name}' on ${device} (${diskLabel(disk)})`);
 }
 
@@ -185,9 +189,10 @@ export async function createDirectory(
   if ((await readMountUnits()).some((unit) => unit.path === path) || (await isMounted(path))) {
     throw new RyokanError('exists', msg('disk.folderInUse')`Something is already mounted at ${path}.`);
   }
-  task.undo(clearUndo, { device });
   const part = disk.parent ? device : await addPartition(device);
+  if (!disk.parent) task.undo(clearUndo, { device });
   await run(`mkfs.${filesystem}`, ['-q', part]);
+  if (disk.parent) task.undo(clearUndo, { device });
   task.log(
     msg('disk.fileSystemCreated')`created an ${filesystem} file system on ${part} (${diskLabel(disk)})`,
   );
@@ -204,7 +209,7 @@ export async function createDirectory(
   return { ...unit, unitfile: join(unitFolder, mountUnitName(path)) };
 }
 
-const hasSystemd = (): boolean => existsSync('/run/systemd/system');
+export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
 const isMounted = async (path: string): Promise<boolean> =>
   (await readMounts()).some(({ point }) => point === path);
@@ -216,60 +221,4 @@ async function addPartition(device: string): Promise<string> {
   const part = (await readDisks()).find(({ parent }) => parent === device);
   if (part) return part.path;
   throw new RyokanError('failed', msg('disk.noPartition')`The new partition of ${device} did not appear.`);
-}
-
-/** Unmounts a directory storage and removes its mount unit. Returns the disks that backed it. */
-export async function removeDirectory(name: string, task: TaskContext): Promise<string[]> {
-  const path = join('/mnt/pve', name);
-  const unit = (await readMountUnits()).find((candidate) => candidate.path === path);
-  if (!unit) throw new RyokanError('not-found', msg('disk.noDirectory')`There is no mount unit for ${path}.`);
-  const disks = (await readDisks()).filter((disk) => disk.usage.includes(path) && disk.parent);
-  if (hasSystemd()) await run('systemctl', ['disable', '--now', mountUnitName(path)]);
-  else if (await isMounted(path)) await run('umount', [path]);
-  await rm(unit.unitfile, { force: true });
-  if (hasSystemd()) await run('systemctl', ['daemon-reload']);
-  await rmdir(path).catch(() => {});
-  task.log(msg('disk.unmounted')`unmounted ${path} and removed its unit`);
-  return disks.map(({ path, parent }) => parent ?? path);
-}
-
-export async function removeVolumeGroup(name: string, task: TaskContext): Promise<string[]> {
-  const volumes = await lvmReport('lvs', ['lv_name'], name);
-  if (volumes.length > 0) {
-    const names = volumes.map((row) => row.lv_name).join(', ');
-    throw new RyokanError(
-      'state',
-      msg('disk.groupNotEmpty')`The volume group '${name}' still has logical volumes: ${names}`,
-    );
-  }
-  const disks = await disksOfGroup(name);
-  await lvm('vgremove', [name]);
-  task.log(msg('disk.groupRemoved')`removed volume group '${name}'`);
-  return disks;
-}
-
-export async function removeThinPool(group: string, name: string, task: TaskContext): Promise<string[]> {
-  const rows = await lvmReport('lvs', ['lv_name', 'pool_lv'], group);
-  const inside = rows.filter((row) => row.pool_lv === name).map((row) => row.lv_name);
-  if (inside.length > 0) {
-    throw new RyokanError(
-      'state',
-      msg('disk.poolNotEmpty')`The thin pool '${group}/${name}' still has volumes: ${inside.join(', ')}`,
-    );
-  }
-  await lvm('lvremove', ['--yes', `${group}/${name}`]);
-  task.log(msg('disk.thinPoolRemoved')`removed thin pool '${group}/${name}'`);
-  return rows.length > 1 ? [] : removeVolumeGroup(group, task);
-}
-
-async function disksOfGroup(name: string): Promise<string[]> {
-  const rows = await lvmReport('pvs', ['pv_name', 'vg_name']);
-  return rows.filter((row) => row.vg_name === name).map((row) => row.pv_name);
-}
-
-export async function removePool(name: string, task: TaskContext): Promise<string[]> {
-  const disks = (await readDisks()).filter((disk) => disk.usage.includes(`ZFS pool ${name}`) && !disk.parent);
-  await zfs('zpool', ['destroy', name]);
-  task.log(msg('disk.zpoolDestroyed')`destroyed ZFS pool '${name}'`);
-  return disks.map(({ path }) => path);
 }

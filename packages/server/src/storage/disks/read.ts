@@ -1,35 +1,58 @@
 /** Reads the list of disks on this node. */
-import { readdir, realpath } from 'node:fs/promises';
+import { constants } from 'node:fs';
+import { open, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/process/exec.ts';
+import { errorCode } from '../../host/files.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
 import { lvmReport } from '../tools/lvm.ts';
-import { zfsRows } from '../tools/zfs.ts';
+import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import { type BlockDevice, type Disk, type DiskOwners, deviceColumns, disksOf, isBusy } from './disk.ts';
+import { readPoolMembers } from './pool-status.ts';
 
 export async function readDisks(): Promise<Disk[]> {
-  const args = ['--json', '--bytes', '--output', deviceColumns];
-  const [{ stdout }, owners] = await Promise.all([run('lsblk', args, { timeout: 20_000 }), readOwners()]);
-  const { blockdevices } = JSON.parse(stdout) as { blockdevices: readonly BlockDevice[] };
-  return disksOf(blockdevices, owners);
+  return disksOf(...(await Promise.all([readBlockDevices(), readOwners()])));
 }
+
+export async function readBlockDevices(): Promise<readonly BlockDevice[]> {
+  const { stdout } = await run('lsblk', ['--json', '--bytes', '--output', deviceColumns], {
+    timeout: 20_000,
+  });
+  return (JSON.parse(stdout) as { blockdevices: readonly BlockDevice[] }).blockdevices;
+}
+
+/** Returns the pool of each device that ZFS has open. */
+export const poolMembers = async (...pools: readonly string[]): Promise<Map<string, string>> =>
+  readPoolMembers(await zfs('zpool', ['status', '-P', '-L', ...pools], 20_000));
+
+/** Returns true if the command failed because it is not installed or the kernel has no ZFS. */
+const isNotInstalled = (error: unknown): boolean =>
+  (error instanceof RyokanError && error.cause instanceof ExecError && error.cause.code === -1) ||
+  failedWith(error, /ZFS modules|\/dev\/zfs/);
 
 /**
  * Reads the volume groups, OSDs and ZFS pools. If LVM or ZFS is not installed, the corresponding list is
- * empty.
+ * empty. After any other failure, their disks count as being in use.
  */
 async function readOwners(): Promise<DiskOwners> {
+  const unknown: string[] = [];
+  const noneFor = (signature: string) => (error: unknown) => {
+    if (!isNotInstalled(error)) unknown.push(signature);
+    return [];
+  };
   const [volumes, pools] = await Promise.all([
     // With `lv_tags`, the report has one row per logical volume on each physical volume.
-    lvmReport('pvs', ['pv_name', 'vg_name', 'lv_tags']).catch(() => []),
-    zfsRows('zpool', ['name']).catch(() => []),
+    lvmReport('pvs', ['pv_name', 'vg_name', 'lv_tags']).catch(noneFor('LVM2_member')),
+    zfsRows('zpool', ['name']).catch(noneFor('zfs_member')),
   ]);
   const grouped = volumes.filter((row) => row.vg_name !== '');
   return {
     volumeGroups: new Map(grouped.map((row) => [row.pv_name, row.vg_name])),
     osds: osdsIn(grouped),
     pools: new Set(pools.map(({ name }) => name)),
+    poolMembers: new Map(pools.length > 0 ? await poolMembers().catch(noneFor('zfs_member')) : []),
+    unknown,
   };
 }
 
@@ -77,16 +100,43 @@ export async function requireIdleDisk(path: string): Promise<Disk> {
       msg('disk.busy')`${path} (${diskLabel(disk)}) is in use: ${disk.usage.join(', ')}`,
     );
   }
+  if (await isHeldExclusively(path)) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'disk.held',
+      )`${path} (${diskLabel(disk)}) is held by the kernel or a program, for example as part of a btrfs file system or by a mount in a container. Release it first.`,
+    );
+  }
   return disk;
+}
+
+/** lsblk shows neither mounts in other namespaces nor the further devices of a file system. See O_EXCL in open(2). */
+async function isHeldExclusively(path: string): Promise<boolean> {
+  try {
+    await (await open(path, constants.O_RDONLY | constants.O_EXCL)).close();
+    return false;
+  } catch (error) {
+    return errorCode(error) === 'EBUSY';
+  }
+}
+
+/** Returns the types of the signatures that are on the device itself. */
+export async function readSignatures(path: string): Promise<string[]> {
+  const { stdout } = await run('wipefs', ['--no-act', '--noheadings', '--output', 'TYPE', path]);
+  return [...new Set(stdout.split(/\s+/).filter(Boolean))];
 }
 
 /** Like `requireIdleDisk`, but also requires the disk to be blank or wiped. */
 export async function requireEmptyDisk(path: string): Promise<Disk> {
   const disk = await requireIdleDisk(path);
-  if (disk.used === undefined) return disk;
+  // lsblk reports what udev has cached, which misses what another node has written to a shared disk.
+  const emptyTables = ['dos', 'PMBR', ...(disk.gpt ? ['gpt'] : [])];
+  const used = disk.used ?? (await readSignatures(path)).find((type) => !emptyTables.includes(type));
+  if (used === undefined) return disk;
   throw new RyokanError(
     'state',
-    msg('disk.notEmpty')`${path} (${diskLabel(disk)}) is not empty: ${disk.used}. Wipe it first.`,
+    msg('disk.notEmpty')`${path} (${diskLabel(disk)}) is not empty: ${used}. Wipe it first.`,
   );
 }
 

@@ -22,6 +22,8 @@ import {
 } from '@ryokan/api/methods/storage/disks.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../../../cluster/members-document.ts';
+import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
 import type { PropertyValues } from '../../../storage/definitions.ts';
 import { createDefinition, removeFromNode } from '../../../storage/definitions.ts';
@@ -34,13 +36,15 @@ import {
   createThinPool,
   createVolumeGroup,
   initializeGpt,
+  wipe,
+} from '../../../storage/disks/prepare.ts';
+import { readDisks, requireEmptyDisk, requireIdleDisk } from '../../../storage/disks/read.ts';
+import {
   removeDirectory,
   removePool,
   removeThinPool,
   removeVolumeGroup,
-  wipe,
-} from '../../../storage/disks/prepare.ts';
-import { readDisks, requireEmptyDisk, requireIdleDisk } from '../../../storage/disks/read.ts';
+} from '../../../storage/disks/remove.ts';
 import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/disks/reports.ts';
 import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
 import type { StorageConfig } from '../../../storage/driver.ts';
@@ -127,6 +131,10 @@ interface NewStorageParams {
 }
 
 function createHandlers(table: HandlerTable, services: Services): void {
+  const assertAvailable = async (device: string) => {
+    await assertDeviceNotAttached(services, device);
+    await requireEmptyDisk(device);
+  };
   const checkNewStorage = ({ name, add_storage: addStorage }: NewStorageParams, call: Call) => {
     if (!addStorage) return;
     call.authorize('/storage', ['Datastore.Allocate']);
@@ -149,19 +157,22 @@ function createHandlers(table: HandlerTable, services: Services): void {
   };
 
   table.onTask(disksInitGpt, {
-    check: async ({ disk }) => void (await requireEmptyDisk(disk)),
+    check: ({ disk }) => assertAvailable(disk),
     run: ({ disk, uuid }, task) => initializeGpt(disk, uuid, task),
   });
 
   table.onTask(disksWipe, {
-    check: async ({ disk }) => void (await requireIdleDisk(disk)),
+    async check({ disk }) {
+      await assertDeviceNotAttached(services, disk);
+      await requireIdleDisk(disk);
+    },
     run: ({ disk }, task) => wipe(disk, task),
   });
 
   table.onTask(disksDirectoryCreate, {
     async check(params, call) {
       checkNewStorage(params, call);
-      await requireEmptyDisk(params.device);
+      await assertAvailable(params.device);
     },
     async run({ filesystem = 'ext4', ...params }, task) {
       const { path } = await createDirectory({ ...params, filesystem }, task);
@@ -172,7 +183,7 @@ function createHandlers(table: HandlerTable, services: Services): void {
   table.onTask(disksLvmCreate, {
     async check(params, call) {
       checkNewStorage(params, call);
-      await requireEmptyDisk(params.device);
+      await assertAvailable(params.device);
     },
     async run(params, task) {
       await createVolumeGroup(params.device, params.name, task);
@@ -183,7 +194,7 @@ function createHandlers(table: HandlerTable, services: Services): void {
   table.onTask(disksThinCreate, {
     async check(params, call) {
       checkNewStorage(params, call);
-      await requireEmptyDisk(params.device);
+      await assertAvailable(params.device);
     },
     async run(params, task) {
       await createThinPool(params.device, params.name, task);
@@ -194,7 +205,7 @@ function createHandlers(table: HandlerTable, services: Services): void {
   table.onTask(disksZfsCreate, {
     async check(params, call) {
       checkNewStorage(params, call);
-      for (const device of splitList(params.devices)) await requireEmptyDisk(device);
+      for (const device of splitList(params.devices)) await assertAvailable(device);
     },
     async run({ devices, ashift = 12, compression = 'on', ...params }, task) {
       const draid = params['draid-config'];
@@ -223,10 +234,17 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     if (cleanup['cleanup-config']) {
       const { store, paths, settings } = services;
       const context = { store, paths, node: settings.node, author: task.user };
-      for (const storage of await removeFromNode(context, uses))
+      const nodes = Object.keys(readMembers(store)?.nodes ?? {});
+      for (const storage of await removeFromNode(context, uses, nodes))
         task.log(msg('disk.storageRemoved')`removed storage '${storage}'`);
     }
-    if (cleanup['cleanup-disks']) for (const disk of disks) await wipe(disk, task);
+    if (!cleanup['cleanup-disks']) return;
+    if (disks.length === 0)
+      task.warn(msg('disk.nothingWiped')`No disk was wiped, because none is known to hold nothing else.`);
+    for (const disk of disks) {
+      await assertDeviceNotAttached(services, disk);
+      await wipe(disk, task);
+    }
   };
 
   table.onTask(disksDirectoryRemove, {

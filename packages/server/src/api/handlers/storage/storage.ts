@@ -13,6 +13,7 @@ import {
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
 import {
@@ -63,7 +64,9 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
     const { base, vgname } = given;
     await createDefinition(contextOf(call), type, storage, values, async () => {
       if (type === 'lvm' && base !== undefined && vgname !== undefined)
-        await ensureVolumeGroupOnLun(services.storage, base, vgname);
+        await ensureVolumeGroupOnLun(services.storage, base, vgname, (device) =>
+          assertDeviceNotAttached(services, device),
+        );
     });
     return { storage, type, ...shown };
   });
