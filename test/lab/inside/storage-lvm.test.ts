@@ -110,7 +110,8 @@ it('ignores the leftover of an interrupted rollback on a thin disk larger than i
     async () => {},
   );
   const disk = await driver.allocate({ vmid: 500, format: 'raw', size: 4096 * mib });
-  const leaveCopy = () => run('lvcreate', ['--snapshot', '--name', `restored_${disk}`, `data/${disk}`]);
+  const leaveCopy = () =>
+    run('lvcreate', ['--snapshot', '--addtag', 'pve-vm-500', '--name', `restored_${disk}`, `data/${disk}`]);
   await leaveCopy();
   await poke(disk, mib, 1);
   await driver.snapshotCreate(disk, 'wanted');

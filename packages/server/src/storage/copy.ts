@@ -16,6 +16,7 @@ import { fillImage } from './images/qemu-img.ts';
 import type { StorageManager, Volume } from './manager.ts';
 import { copyFile, stagingPath } from './uploads/staging.ts';
 import { stagedFileUndo } from './uploads/undos.ts';
+import { canSkipZeros } from './volumes.ts';
 
 export interface CopyServices {
   readonly storage: StorageManager;
@@ -63,7 +64,7 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
   const driver = await manager.driver(storage);
   const { available } = await driver.status();
   // On thin storage, holes in the source take no space.
-  const needed = driver.capabilities.thin ? Math.min(source.used, source.size) : source.size;
+  const needed = (await canSkipZeros(driver)) ? Math.min(source.used, source.size) : source.size;
   if (needed > available) throw noSpace('the copy', storage, needed, available);
   return { source, storage, target };
 }

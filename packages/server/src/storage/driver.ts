@@ -326,6 +326,11 @@ export interface StorageDriver {
   snapshotDelete(name: string, snapshot: string): Promise<void>;
   snapshotRollback(name: string, snapshot: string): Promise<void>;
   snapshotList(name: string): Promise<string[]>;
+  /**
+   * Returns false if a thin pool does not zero the blocks that it assigns to a volume, so that a partial write
+   * exposes old data next to it. Absent if the unwritten parts of a thin volume always read as zeros.
+   */
+  zeroesNewBlocks?(): Promise<boolean>;
   /** Present if `capabilities.liveSnapshot` is `layers`. */
   readonly layers?: LayeredSnapshots;
   /** Present if `capabilities.incrementalSend` is true. */

@@ -68,6 +68,7 @@ class CheckedDriver implements StorageDriver {
   readonly streams?: BackendStreams;
   readonly prepare?: (name: string) => Promise<void>;
   readonly release?: (vmid: number) => Promise<void>;
+  readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
@@ -97,6 +98,7 @@ class CheckedDriver implements StorageDriver {
     // A third-party driver may already be wrapped with its own rules.
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;
+    if (driver.zeroesNewBlocks) this.zeroesNewBlocks = driver.zeroesNewBlocks.bind(driver);
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
     if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
@@ -360,6 +362,10 @@ export async function assertNoLinkedClones(driver: StorageDriver, name: string):
     msg('storage.baseInUse')`base volume '${parent}' is still in use by linked clone '${clone.name}'`,
   );
 }
+
+/** Returns true if a copy to a new volume may skip zeros. Otherwise it must write, and takes, the full size. */
+export const canSkipZeros = async (driver: StorageDriver): Promise<boolean> =>
+  driver.capabilities.thin && ((await driver.zeroesNewBlocks?.()) ?? true);
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */
 export async function assertNewestSnapshot(

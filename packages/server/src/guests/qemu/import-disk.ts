@@ -22,6 +22,7 @@ import {
 import { inspectArchive } from '../../storage/import/parser-process.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { canSkipZeros } from '../../storage/volumes.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
 import { assertStorageFreeSpace } from '../core/free-space.ts';
@@ -55,13 +56,8 @@ export async function importVolume(
   const { key, source, storage, format, onStaged, onPlaced } = request;
   const origin = await originOf(services, request, context);
   const { virtual } = origin.size;
-  const { capabilities } = await services.storage.driver(storage);
-  await assertStorageFreeSpace(
-    services,
-    storage,
-    'the imported disk',
-    capabilities.thin ? origin.size.data : virtual,
-  );
+  const isSparse = await canSkipZeros(await services.storage.driver(storage));
+  await assertStorageFreeSpace(services, storage, 'the imported disk', isSparse ? origin.size.data : virtual);
   const volid = await services.storage.allocate(storage, { vmid, format, size: virtual, onStaged, onPlaced });
   context.log(msg('qemu.copyingSource')`${key}: copying '${source}' (${readableSize(virtual)})`);
   const to = await services.storage.imageSource(volid);

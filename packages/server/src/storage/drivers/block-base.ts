@@ -74,6 +74,8 @@ export interface FlatBackend {
   /** See `StorageDriver.leftovers`. `remove` must accept their names. */
   leftovers?(): Promise<Leftover[]>;
   prepare?(file: string): Promise<void>;
+  /** See `StorageDriver.zeroesNewBlocks`. */
+  zeroesNewBlocks?(): Promise<boolean>;
   /** See `StorageDriver.release`. */
   release?(vmid: number): Promise<void>;
   /** See `StorageDriver.seize`. */
@@ -126,6 +128,7 @@ class FlatDriver implements StorageDriver {
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
+  readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly streams?: BackendStreams;
   readonly layers?: LayeredSnapshots;
   /** Tail of the naming queue. Resolves when the most recently requested image has its name. */
@@ -148,6 +151,7 @@ class FlatDriver implements StorageDriver {
     if (backend.snapshots?.followRename)
       this.finishRename = async (name, to) =>
         backend.snapshots?.followRename?.(this.parse(name).file, this.parse(to).file);
+    if (backend.zeroesNewBlocks) this.zeroesNewBlocks = backend.zeroesNewBlocks.bind(backend);
     if (backend.layers) this.layers = backend.layers;
     if (backend.streams) this.streams = this.streamsOf(backend.streams);
   }
@@ -347,8 +351,11 @@ class FlatDriver implements StorageDriver {
     make: (file: string) => Promise<boolean>,
     onPlaced: ((name: string) => void) | undefined,
   ): Promise<string> {
+    // A name can be taken by a volume that is not listed, such as one in another thin pool of the volume group.
+    const tried: string[] = [];
     for (;;) {
-      const file = wanted ?? (await this.freeName(vmid, format));
+      const file = wanted ?? (await this.freeName(vmid, format, tried));
+      tried.push(file);
       if (await make(file)) {
         onPlaced?.(file);
         return file;
@@ -357,8 +364,8 @@ class FlatDriver implements StorageDriver {
     }
   }
 
-  private async freeName(vmid: number, format: DeviceFormat): Promise<string> {
-    const files = (await this.backend.list()).map(({ file }) => file);
+  private async freeName(vmid: number, format: DeviceFormat, tried: readonly string[] = []): Promise<string> {
+    const files = [...tried, ...(await this.backend.list()).map(({ file }) => file)];
     const extension = format === 'qcow2' || format === 'luks' ? `.${format}` : '';
     return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, files)}${extension}`;
   }

@@ -7,7 +7,7 @@ import type { StorageStatus, VolumeFormat } from '../driver.ts';
 /** Returns the lowest free disk number of a guest, given the file names that are in use. */
 export function freeDiskNumber(vmid: number, taken: Iterable<string>): number {
   // A new disk would take over the orphaned snapshot files of its name, which would then no longer be listed.
-  const pattern = new RegExp(`^(?:snap-.+-)?(?:vm|base|subvol|basevol)-${vmid}-disk-(\\d+)(?:\\.|$)`);
+  const pattern = new RegExp(`^(?:snap-.+-|snap_)?(?:vm|base|subvol|basevol)-${vmid}-disk-(\\d+)(?:[._@]|$)`);
   const numbers = new Set<number>();
   for (const name of taken) {
     const match = pattern.exec(name);

@@ -1,6 +1,7 @@
 /** Decides whether a copy may skip the zero ranges of its source. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { StorageManager } from '../manager.ts';
+import { canSkipZeros } from '../volumes.ts';
 
 /**
  * Returns true if a volume that has just been allocated reads as zeros. Thick storage may still hold the data of a
@@ -11,5 +12,5 @@ export async function readsAsZeros(
   volid: string,
 ): Promise<boolean> {
   if ((await storage.info(volid)).format === 'luks') return false;
-  return (await storage.driver(parseVolumeId(volid).storage)).capabilities.thin;
+  return canSkipZeros(await storage.driver(parseVolumeId(volid).storage));
 }

@@ -13,6 +13,7 @@ import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { fillImage, imageSizeOf } from '../../../storage/images/qemu-img.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { canSkipZeros } from '../../../storage/volumes.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 
@@ -70,8 +71,8 @@ export async function assertSpaceForCopies(
 ): Promise<void> {
   const needed = new Map<string, number>();
   for (const plan of plans) {
-    const { capabilities } = await services.storage.driver(plan.storage);
-    const bytes = capabilities.thin ? await bytesToCopy(services, plan.source) : plan.source.size;
+    const isSparse = await canSkipZeros(await services.storage.driver(plan.storage));
+    const bytes = isSparse ? await bytesToCopy(services, plan.source) : plan.source.size;
     needed.set(plan.storage, (needed.get(plan.storage) ?? 0) + bytes);
   }
   for (const [storage, bytes] of needed) {

@@ -181,7 +181,7 @@ export class VolumeLayers implements LayerStore {
   shownAs(name: string, names: ReadonlySet<string>): string {
     const file = name.replace(swapPrefix, '');
     const isNext = name.startsWith(newPrefix) || !names.has(newPrefix + file);
-    return file !== name && !names.has(file) && isNext ? file : name;
+    return name.endsWith('.qcow2') && !names.has(file) && isNext ? file : name;
   }
 
   /** Finishes any interrupted volume swap of this image or its snapshots. */

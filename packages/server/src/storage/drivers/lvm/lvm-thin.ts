@@ -14,7 +14,8 @@ import type {
 } from '../../driver.ts';
 import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
-import { type LogicalVolume, logicalVolumeInfo, VolumeGroup } from './lvm.ts';
+import { exists } from '../dir/dir-files.ts';
+import { type LogicalVolume, logicalVolumeInfo, tagOf, VolumeGroup } from './lvm.ts';
 import { leftoversIn } from './lvm-leftovers.ts';
 import { snapshotNameIn } from './lvm-snapshot-names.ts';
 
@@ -27,6 +28,10 @@ export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): St
  * of a snapshot.
  */
 const restoredPrefix = 'restored_';
+
+/** An administrator's volume can have the prefix too, but not the tag. */
+const isRollbackCopy = ({ lv_name: name, lv_tags: tags }: LogicalVolume): boolean =>
+  name.startsWith(restoredPrefix) && tags.split(',').includes(tagOf(name));
 
 class ThinPool extends VolumeGroup {
   override readonly capabilities: FlatBackend['capabilities'];
@@ -71,6 +76,11 @@ class ThinPool extends VolumeGroup {
     return { total, used, available: total - used, active: true, provisioned, metadata };
   }
 
+  /** The eighth attribute is `z` unless the pool has the setting `--zero n`. */
+  async zeroesNewBlocks(): Promise<boolean> {
+    return (await super.volumes()).find((row) => row.lv_name === this.pool)?.lv_attr[7] === 'z';
+  }
+
   /** Returns the volumes in this thin pool, including snapshots. */
   override async volumes(): Promise<LogicalVolume[]> {
     return (await super.volumes()).filter((row) => row.pool_lv === this.pool);
@@ -80,7 +90,7 @@ class ThinPool extends VolumeGroup {
     const rows = await this.volumes();
     const names = new Set(rows.map((row) => row.lv_name));
     const leftover = rows.find(
-      ({ lv_name: name }) => name.startsWith(restoredPrefix) && !names.has(name.slice(restoredPrefix.length)),
+      (row) => isRollbackCopy(row) && !names.has(row.lv_name.slice(restoredPrefix.length)),
     );
     if (!leftover) return rows.map((row) => ({ ...logicalVolumeInfo(row), used: usedBytes(row) }));
     await this.completeRollback(leftover.lv_name.slice(restoredPrefix.length));
@@ -98,7 +108,9 @@ class ThinPool extends VolumeGroup {
   override async remove(file: string): Promise<void> {
     await this.abandonRollback(file);
     const snapshots = await this.snapshots.list(file);
-    await this.removeVolumes(file, ...snapshots.map((name) => snapshotOf(file, name)));
+    // The image goes first and alone. lvremove would skip an image that is in use, and still remove its snapshots.
+    await this.removeVolumes(file);
+    await this.removeVolumes(...snapshots.map((name) => snapshotOf(file, name)));
   }
 
   override async rename(file: string, to: string): Promise<boolean> {
@@ -111,9 +123,9 @@ class ThinPool extends VolumeGroup {
    * place of the image as soon as the image is removed or renamed.
    */
   async abandonRollback(file: string): Promise<void> {
-    const names = (await this.volumes()).map((row) => row.lv_name);
-    if (names.includes(file) && names.includes(restoredPrefix + file))
-      await this.removeVolumes(restoredPrefix + file);
+    const rows = await this.volumes();
+    const copy = rows.find((row) => row.lv_name === restoredPrefix + file && isRollbackCopy(row));
+    if (copy && rows.some((row) => row.lv_name === file)) await this.removeVolumes(copy.lv_name);
   }
 
   clone(file: string, args: readonly string[]): Promise<boolean> {
@@ -146,7 +158,7 @@ export class ThinSnapshots implements FlatSnapshots {
   }
 
   async create(file: string, snapshot: string): Promise<void> {
-    await this.copy(file, snapshotOf(file, snapshot), 'r');
+    if (!(await this.copy(file, snapshotOf(file, snapshot), 'r'))) throw exists(snapshotOf(file, snapshot));
   }
 
   async delete(file: string, snapshot: string): Promise<void> {
@@ -156,8 +168,7 @@ export class ThinSnapshots implements FlatSnapshots {
   async rollback(file: string, snapshot: string): Promise<void> {
     const restored = restoredPrefix + file;
     await this.pool.abandonRollback(file);
-    if (!(await this.copy(snapshotOf(file, snapshot), restored, 'rw')))
-      throw new RyokanError('exists', msg('storage.volumeExists')`volume '${restored}' already exists`);
+    if (!(await this.copy(snapshotOf(file, snapshot), restored, 'rw'))) throw exists(restored);
     await this.pool.removeVolumes(file);
     await this.pool.completeRollback(file);
   }

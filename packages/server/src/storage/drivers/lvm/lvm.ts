@@ -16,9 +16,11 @@ import type {
   StorageDriver,
   StorageStatus,
 } from '../../driver.ts';
+import { imageInUseError } from '../../errors.ts';
 import { createImage, resizeImage } from '../../images/qemu-img.ts';
 import { isOn } from '../../storage-config.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
+import { waitForUdev } from '../../tools/udev.ts';
 import {
   createFlatDriver,
   type FlatBackend,
@@ -27,6 +29,7 @@ import {
   unlessTaken,
 } from '../block-base.ts';
 import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
+import { exists } from '../dir/dir-files.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
@@ -52,7 +55,7 @@ const isQcow2 = (file: string): boolean => file.endsWith('.qcow2');
 /** Returns the temporary name of a volume whose image has not been created yet. */
 const stagingName = (file: string): string => `tmp_${file}`;
 
-const tagOf = (file: string): string => `pve-vm-${/-(\d+)-/.exec(file)?.[1] ?? '0'}`;
+export const tagOf = (file: string): string => `pve-vm-${/-(\d+)-/.exec(file)?.[1] ?? '0'}`;
 
 export class VolumeGroup implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
@@ -151,14 +154,28 @@ export class VolumeGroup implements FlatBackend {
     let own = [file, ...layers].filter((name) => all.includes(name));
     // Zero the volumes, or the next guest that gets this space could read the old data.
     if (isOn(this.properties.saferemove)) {
+      await this.assertNotOpen(own);
       own = await this.renameForZeroing(own);
       await this.activateVolumes(own);
       for (const name of own) await run('blkdiscard', ['--zeroout', this.path(name)]);
     }
     await this.exclusive(async () => {
-      await this.removeVolumes(...own);
+      // The image goes first and alone. lvremove would skip an image that is in use, and still remove its snapshots.
+      await this.removeVolumes(...own.slice(0, 1));
+      await this.removeVolumes(...own.slice(1));
       if (this.layers) await this.removeStaged(file).catch(() => {});
     });
+  }
+
+  /** lvremove refuses a volume that is open, but only after it has been renamed and zeroed. */
+  private async assertNotOpen(files: readonly string[]): Promise<void> {
+    const isOpen = async () =>
+      (await this.volumes()).some((row) => files.includes(row.lv_name) && row.lv_attr[5] === 'o');
+    if (!(await isOpen())) return;
+    // udev briefly opens a device after a writer has closed it.
+    await waitForUdev();
+    clearOperationCache();
+    if (await isOpen()) throw imageInUseError(undefined);
   }
 
   /**
@@ -255,7 +272,7 @@ export class VolumeGroup implements FlatBackend {
 
   /** Creates a volume for a qcow2 image of `size` bytes. */
   async make(file: string, size: number): Promise<void> {
-    await this.createThickVolume(file, qcow2VolumeSize(size));
+    if (!(await this.createThickVolume(file, qcow2VolumeSize(size)))) throw exists(file);
     await grantDeviceToGuestUser(this.path(file));
   }
 

@@ -1,0 +1,94 @@
+/**
+ * Checks the LVM drivers against fake commands.
+ *
+ * @module-tag safety
+ */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import type { DriverHost } from '../../driver.ts';
+import { canSkipZeros } from '../../volumes.ts';
+import { createLvmDriver } from './lvm.ts';
+import { createLvmThinDriver } from './lvm-thin.ts';
+
+const disk = 'vm-100-disk-0';
+let folder: string;
+
+const install = (name: string, script = '') =>
+  writeFile(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+const fake = (name: string, script = '') =>
+  install(name, `shift 2\necho "${name} $*" >> ${folder}/calls\n${script}`);
+const calls = () => readFile(join(folder, 'calls'), 'utf8');
+
+function setVolumes(volumes: readonly object[], poolAttributes = 'twi-aotz--') {
+  const row = { lv_tags: '', lv_attr: 'Vwi-a-tz--', lv_size: '1048576', pool_lv: 'pool' };
+  const pool = { lv_name: 'pool', lv_attr: poolAttributes, pool_lv: '' };
+  const lv = [pool, ...volumes].map((volume) => ({ ...row, ...volume }));
+  return install('lvs', `echo '${JSON.stringify({ report: [{ lv }] })}'`);
+}
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-lvm-'));
+  vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
+  await writeFile(join(folder, 'calls'), '');
+  for (const name of ['lvmconfig', 'udevadm']) await install(name);
+  for (const name of ['lvcreate', 'lvremove', 'lvrename', 'lvchange', 'blkdiscard']) await fake(name);
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  await rm(folder, { recursive: true });
+});
+
+const host: DriverHost = {
+  runFolder: '/nowhere',
+  secret: () => undefined,
+  exclusive: (_name, work) => work(),
+};
+const properties = { vgname: 'test', thinpool: 'pool', saferemove: '1' };
+const thin = () => createLvmThinDriver({ storage: 'test', type: 'lvmthin', properties }, host);
+const thick = () => createLvmDriver({ storage: 'test', type: 'lvm', properties }, host);
+
+it('lets copies skip zeros only if the thin pool zeroes new blocks', async () => {
+  await setVolumes([]);
+  expect(await canSkipZeros(thin())).toBe(true);
+  await setVolumes([], 'twi-aot---');
+  expect(await canSkipZeros(thin())).toBe(false);
+});
+
+it('keeps the snapshots of a thin disk that cannot be removed', async () => {
+  await setVolumes([{ lv_name: disk }, { lv_name: `snap_${disk}_one` }]);
+  await fake('lvremove', 'echo "Logical volume in use." >&2; exit 5');
+  await expect(thin().remove(disk)).rejects.toThrow(/in use/);
+  expect(await calls()).toBe(`lvremove --force test/${disk}\n`);
+});
+
+it('fails a snapshot whose volume name is taken', async () => {
+  await setVolumes([{ lv_name: disk }]);
+  await fake('lvcreate', 'echo "already exists" >&2; exit 5');
+  await expect(thin().snapshotCreate(disk, 'one')).rejects.toMatchObject({ code: 'exists' });
+});
+
+it("neither removes nor renames an administrator's volumes named restored_*", async () => {
+  await setVolumes([disk, `restored_${disk}`, 'restored_mail'].map((name) => ({ lv_name: name })));
+  await fake('lvrename', 'exit 5');
+  await thin().remove(disk);
+  expect(await calls()).toBe(`lvremove --force test/${disk}\n`);
+});
+
+it('skips the names of orphaned snapshots and of volumes in another pool', async () => {
+  await setVolumes([{ lv_name: `snap_${disk}_one` }]);
+  await fake('lvcreate', 'case "$*" in *disk-1*) echo "already exists" >&2; exit 5 ;; esac');
+  expect(await thin().allocate({ vmid: 100, format: 'raw', size: 4096 })).toBe('vm-100-disk-2');
+});
+
+it('does not zero a volume that is open', async () => {
+  await setVolumes([{ lv_name: disk, lv_attr: '-wi-ao----', pool_lv: '' }]);
+  await expect(thick().remove(disk)).rejects.toThrow(/in use/);
+  expect(await calls()).toBe('');
+});
+
+it('does not list a raw volume named old_* as the disk of a guest', async () => {
+  await setVolumes([{ lv_name: `old_${disk}`, lv_attr: '-wi-a-----', pool_lv: '' }]);
+  expect(await thick().list()).toEqual([]);
+});
