@@ -326,6 +326,8 @@ export interface StorageDriver {
   snapshotDelete(name: string, snapshot: string): Promise<void>;
   snapshotRollback(name: string, snapshot: string): Promise<void>;
   snapshotList(name: string): Promise<string[]>;
+  /** Returns the backend's names for newer objects that prevent a rollback, and that `snapshotList` omits. */
+  rollbackBlockers?(name: string, snapshot: string): Promise<string[]>;
   /**
    * Returns false if a thin pool does not zero the blocks that it assigns to a volume, so that a partial write
    * exposes old data next to it. Absent if the unwritten parts of a thin volume always read as zeros.

@@ -69,6 +69,7 @@ class CheckedDriver implements StorageDriver {
   readonly prepare?: (name: string) => Promise<void>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
+  readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
@@ -99,6 +100,7 @@ class CheckedDriver implements StorageDriver {
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;
     if (driver.zeroesNewBlocks) this.zeroesNewBlocks = driver.zeroesNewBlocks.bind(driver);
+    if (driver.rollbackBlockers) this.rollbackBlockers = driver.rollbackBlockers.bind(driver);
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
     if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
@@ -375,8 +377,9 @@ export async function assertNewestSnapshot(
 ): Promise<void> {
   if (!driver.capabilities.rollbackToNewestOnly) return;
   const snapshots = await driver.snapshotList(name);
-  const newest = snapshots.at(-1);
-  if (newest === snapshot || !snapshots.includes(snapshot)) return;
+  if (!snapshots.includes(snapshot)) return;
+  const newest = (await driver.rollbackBlockers?.(name, snapshot))?.at(-1) ?? snapshots.at(-1);
+  if (newest === snapshot) return;
   throw new RyokanError(
     'state',
     msg(

@@ -110,7 +110,11 @@ export interface FlatSnapshots {
   source(file: string, snapshot: string): Promise<QemuBlockSource>;
   /** Called after an image has been renamed. Needed if the names of the snapshots contain the image's name. Idempotent. */
   followRename?(file: string, to: string): Promise<void>;
-  /** Called after an image has been converted to a base image. */
+  /** See `StorageDriver.rollbackBlockers`. */
+  rollbackBlockers?(file: string, snapshot: string): Promise<string[]>;
+  /** Returns true if the image has the snapshot that `sealBase` creates. */
+  hasBaseSnapshot?(file: string): Promise<boolean>;
+  /** Makes a base image ready for clones. Idempotent. */
   sealBase?(file: string): Promise<void>;
   /** Creates the image `to` as a clone of a base image, or of a snapshot of any image. */
   clone(base: string, snapshot: string | undefined, to: string): Promise<boolean>;
@@ -241,6 +245,10 @@ class FlatDriver implements StorageDriver {
     return this.snapshots.list(this.parse(name).file);
   }
 
+  async rollbackBlockers(name: string, snapshot: string): Promise<string[]> {
+    return (await this.snapshots.rollbackBlockers?.(this.parse(name).file, snapshot)) ?? [];
+  }
+
   async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
     const file = await this.withSnapshot(name, snapshot);
     return { source: await this.snapshots.source(file, snapshot), format: this.parse(name).format };
@@ -249,6 +257,14 @@ class FlatDriver implements StorageDriver {
   async makeBase(name: string): Promise<string> {
     const { file } = this.parse(name);
     await this.assertNoSnapshots(name, file);
+    if (await this.snapshots.hasBaseSnapshot?.(file)) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'storage.oldBaseSnapshot',
+        )`'${name}' still has the snapshot '__base__' of an earlier template, so its clones would get old data. Remove that snapshot with the tools of the storage first.`,
+      );
+    }
     const base = file.replace(/^vm-/, 'base-').replace(/^subvol-/, 'basevol-');
     const parent = (await this.info(name)).parent;
     if (!(await this.backend.rename(file, base))) throw taken(base);
@@ -260,6 +276,8 @@ class FlatDriver implements StorageDriver {
     const { file, format } = this.parse(base);
     const { snapshot, onPlaced } = options;
     if (snapshot !== undefined) await this.withSnapshot(base, snapshot);
+    // The conversion to a base image may have been interrupted after the rename.
+    else await this.snapshots.sealBase?.(file);
     const isIndependent = this.capabilities.independentClones.includes(format) || snapshot !== undefined;
     const named = (ownName: string) => (isIndependent ? ownName : `${file}/${ownName}`);
     const make = (ownName: string) => this.snapshots.clone(file, snapshot, ownName);

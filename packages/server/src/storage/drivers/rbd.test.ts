@@ -23,7 +23,9 @@ devices=sys/bus/rbd/devices
 case $1 in
   fsid) echo '{"fsid":"'$(cat fsid)'"}' ;;
   info) echo '{"id":"'$(cat id)'","size":4096,"features":["layering"],"flags":[]}' ;;
-  snap) echo '[{"id":4,"name":"one"}]' ;;
+  snap) cat snapshots 2>/dev/null || echo '[{"id":4,"name":"one"}]' ;;
+  df) echo '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":4096}}]}' ;;
+  ls|trash) . ./listing ;;
   map) number=0; while [ -e dev/rbd$number ]; do number=$((number + 1)); done
     touch dev/rbd$number; mkdir $devices/$number; cd $devices/$number
     cp ${home}/fsid cluster_fsid; cp ${home}/id image_id; echo guests > pool; echo > pool_ns
@@ -103,4 +105,43 @@ it('neither lists the pool nor measures an image without fast-diff for a single 
   expect(await readFile(join(root, 'calls'), 'utf8')).toBe(
     `fsid --format json\ninfo --format json guests/${disk}\n`,
   );
+});
+
+const setListing = (script: string) => writeFile(join(root, 'listing'), script);
+const calls = () => readFile(join(root, 'calls'), 'utf8');
+
+it('lists the pool despite a half-removed image, but not despite an unreadable one', async () => {
+  const driver = await driverOf('aaaa');
+  const row = `echo '[{"image":"${disk}","size":4096}]'`;
+  await setListing(
+    `${row}; echo 'rbd: error opening vm-1-disk-0: (2) No such file or directory' >&2; exit 2`,
+  );
+  expect(await driver.list()).toMatchObject([{ name: disk }]);
+  await setListing(`${row}; echo 'rbd: error opening vm-1-disk-0: (5) Input/output error' >&2`);
+  await expect(driver.list()).rejects.toThrow(/Input\/output error/);
+  await setListing(`echo "rbd: error opening pool 'guests': (2) No such file or directory" >&2; exit 2`);
+  await expect(driver.list()).rejects.toThrow(/pool 'guests'/);
+});
+
+it('lists the image of an interrupted removal as a leftover and removes it by its ID', async () => {
+  const driver = await driverOf('aaaa');
+  const row = { name: disk, deleted_at: 'Sat Dec  5 09:20:12 2026' };
+  const rows = [
+    { ...row, id: '1a', source: 'REMOVING' },
+    { ...row, id: '2b', source: 'USER' },
+  ];
+  await setListing(`echo '${JSON.stringify(rows)}'`);
+  const time = new Date(2026, 11, 5, 9, 20, 12).getTime() / 1000;
+  expect(await driver.leftovers?.()).toMatchObject([{ name: `del_${disk}_1a`, vmid: 100, time }]);
+  await driver.removeLeftover?.(`del_${disk}_1a`);
+  expect(await calls()).toMatch(/^trash rm --no-progress guests\/1a\n$/m);
+});
+
+it('clones and removes a base image whose snapshot was left unprotected', async () => {
+  const driver = await driverOf('aaaa');
+  await setListing("echo '[]'");
+  await writeFile(join(root, 'snapshots'), '[{"id":4,"name":"__base__","protected":"false"}]');
+  await driver.linkedClone('base-100-disk-0', 101);
+  await driver.remove('base-100-disk-0');
+  expect((await calls()).match(/^snap (?!ls)\w+/gm)).toEqual(['snap protect', 'snap rm']);
 });

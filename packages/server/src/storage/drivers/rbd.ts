@@ -6,7 +6,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
-import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
+import type {
+  DriverHost,
+  Leftover,
+  QemuBlockSource,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+} from '../driver.ts';
 import { isOn } from '../storage-config.ts';
 import { CephClient } from '../tools/ceph.ts';
 import {
@@ -42,6 +49,22 @@ interface ImageInfo extends Pick<ImageRow, 'size' | 'parent'> {
   readonly features?: readonly string[];
   /** Problems such as `fast diff invalid`. */
   readonly flags?: readonly string[];
+}
+
+/** A row of `rbd snap ls`. */
+interface SnapshotRow {
+  readonly id: number;
+  readonly name: string;
+  readonly protected?: 'true' | 'false';
+}
+
+/** A row of `rbd trash ls --long`. */
+interface TrashRow {
+  readonly id: string;
+  readonly name: string;
+  readonly source: string;
+  /** Local time in the format of ctime(3). */
+  readonly deleted_at: string;
 }
 
 interface PoolRow {
@@ -131,10 +154,24 @@ class CephPool implements FlatBackend {
 
   /** Reports no used space, because `rbd du` of a pool reads the object map of every image and snapshot. */
   async list(): Promise<FlatVolume[]> {
-    const text = await this.rbd(['ls', '--long', '--format', 'json', this.poolName]);
-    return (JSON.parse(text) as ImageRow[])
+    return (await this.client.listImages<ImageRow>(['ls', '--long', '--format', 'json', this.poolName]))
       .filter(({ snapshot }) => snapshot === undefined)
       .map((row) => volumeOf(row.image, row, 0));
+  }
+
+  /** Lists the images of interrupted removals. `rbd rm` moves an image to the trash before it deletes its data. */
+  async leftovers(): Promise<Leftover[]> {
+    const args = ['trash', 'ls', '--all', '--long', '--format', 'json', this.poolName];
+    return (await this.client.listImages<TrashRow>(args))
+      .filter(({ source, name }) => source === 'REMOVING' && ownerOf(name) > 0)
+      .map(({ id, name, deleted_at: deletedAt }) => ({
+        name: `del_${name}_${id}`,
+        kind: 'temporary',
+        size: 0,
+        used: 0,
+        time: Date.parse(deletedAt) / 1000,
+        vmid: ownerOf(name),
+      }));
   }
 
   async find(file: string): Promise<FlatVolume | undefined> {
@@ -159,10 +196,15 @@ class CephPool implements FlatBackend {
   }
 
   async remove(file: string): Promise<void> {
+    // A leftover is removed by its ID, because a new image may have its name.
+    const trashId = /^del_.+_([0-9a-f]+)$/.exec(file)?.[1];
+    if (trashId !== undefined)
+      return void (await this.rbd(['trash', 'rm', '--no-progress', this.nameOf(trashId)]));
     await this.unmapWithSnapshots(file);
-    for (const { name: snapshot } of await this.allSnapshots(file)) {
+    for (const { name: snapshot, protected: isProtected } of await this.allSnapshots(file)) {
       const name = `${this.nameOf(file)}@${snapshot}`;
-      if (snapshot === baseSnapshot) await this.rbd(['snap', 'unprotect', name]);
+      // An interrupted conversion or removal leaves the snapshot unprotected, and rbd would refuse to unprotect it.
+      if (snapshot === baseSnapshot && isProtected !== 'false') await this.rbd(['snap', 'unprotect', name]);
       await this.rbd(['snap', 'rm', '--no-progress', name]);
     }
     await this.rbd(['rm', '--no-progress', this.nameOf(file)]);
@@ -226,9 +268,9 @@ class CephPool implements FlatBackend {
   }
 
   /** Returns all Ceph snapshots of the image, oldest first. */
-  async allSnapshots(file: string): Promise<{ id: number; name: string }[]> {
+  async allSnapshots(file: string): Promise<SnapshotRow[]> {
     const text = await this.rbd(['snap', 'ls', '--format', 'json', this.nameOf(file)]);
-    return (JSON.parse(text) as { id: number; name: string }[]).sort((a, b) => a.id - b.id);
+    return (JSON.parse(text) as SnapshotRow[]).sort((a, b) => a.id - b.id);
   }
 
   make(args: readonly string[]): Promise<boolean> {
@@ -297,9 +339,19 @@ class CephSnapshots implements FlatSnapshots {
     return { ...source, filename: `${String(source.filename)}@${snapshot}` };
   }
 
+  async hasBaseSnapshot(file: string): Promise<boolean> {
+    return (await this.baseSnapshotOf(file)) !== undefined;
+  }
+
   async sealBase(file: string): Promise<void> {
-    await this.create(file, baseSnapshot);
-    await this.pool.rbd(['snap', 'protect', this.nameOf(file, baseSnapshot)]);
+    const present = await this.baseSnapshotOf(file);
+    if (!present) await unlessTaken(this.create(file, baseSnapshot), /File exists/);
+    if (present?.protected !== 'true')
+      await this.pool.rbd(['snap', 'protect', this.nameOf(file, baseSnapshot)]);
+  }
+
+  private async baseSnapshotOf(file: string): Promise<SnapshotRow | undefined> {
+    return (await this.pool.allSnapshots(file)).find(({ name }) => name === baseSnapshot);
   }
 
   clone(base: string, snapshot = baseSnapshot, to: string): Promise<boolean> {

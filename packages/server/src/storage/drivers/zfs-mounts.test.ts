@@ -119,3 +119,12 @@ it('unmounts a container volume after a rollback and mounts it before its next u
     `mount ${dataset}`,
   ]);
 });
+
+it('refuses a container volume that is mounted elsewhere or hidden by another mount', async () => {
+  const driver = await activeDriver();
+  await set(`mounted-${volume}`);
+  await mkdir(join(folder, dataset), { recursive: true });
+  await expect(driver.prepare?.(volume)).rejects.toThrow(/Another mount hides/);
+  await set(`mountpoint-${volume}`, join(folder, 'elsewhere'));
+  await expect(driver.prepare?.(volume)).rejects.toThrow(/has the mount point/);
+});

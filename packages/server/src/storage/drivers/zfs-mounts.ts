@@ -1,9 +1,10 @@
 /** Imports the pool of a `zfspool` storage, and mounts and unmounts its datasets. */
-import { readdir } from 'node:fs/promises';
+import { readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, errorCode, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { readMounts } from '../../host/mount-table.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 
 /** An import scans all disks, so a failed one is not repeated for every status query. */
@@ -98,8 +99,9 @@ const isEmptyOrMissing = (folder: string): Promise<boolean> =>
 /** Mounts a container volume at `path`. Otherwise the container or its backup would see an empty directory. */
 export async function mountVolume(dataset: string, path: string): Promise<void> {
   const [state] = await mountStates([dataset]);
-  if (state?.mounted !== 'no') return;
-  if (state.mountpoint !== path) {
+  if (!state) return;
+  // The administrator may provide the path through a legacy mount, a bind mount or a symlink.
+  if (state.mountpoint !== path && !(state.mounted === 'yes' && (await isMountedAt(dataset, path)))) {
     throw new RyokanError(
       'state',
       msg(
@@ -107,9 +109,27 @@ export async function mountVolume(dataset: string, path: string): Promise<void> 
       )`The ZFS dataset '${dataset}' has the mount point '${state.mountpoint}' instead of '${path}'. Correct its property 'mountpoint'.`,
     );
   }
+  if (state.mounted !== 'no') return assertNotCovered(dataset, path);
   await zfs('zfs', ['mount', dataset]).catch((error: unknown) => {
     if (!failedWith(error, /already mounted/)) throw error;
   });
+}
+
+async function isMountedAt(dataset: string, path: string): Promise<boolean> {
+  const real = await realpath(path).catch(() => path);
+  return (await readMounts()).some(({ source, point }) => source === dataset && point === real);
+}
+
+/** If a parent was mounted later, ZFS still reports the dataset as mounted, but `path` is a directory of the parent. */
+async function assertNotCovered(dataset: string, path: string): Promise<void> {
+  const [own, parent] = await Promise.all([path, `${path}/..`].map((at) => stat(at).catch(() => undefined)));
+  if (!own || own.dev !== parent?.dev) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.datasetCovered',
+    )`Another mount hides the ZFS dataset '${dataset}' at '${path}'. Unmount both and mount them again, the parent first.`,
+  );
 }
 
 /** Leaves a legacy mount alone, because `mountVolume` could not restore it. */

@@ -2,8 +2,10 @@
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { StorageDriver } from '../driver.ts';
+import { assertNewestSnapshot } from '../volumes.ts';
 import { createZfsDriver } from './zfspool.ts';
 
 const gib = 1024 ** 3;
@@ -15,6 +17,8 @@ const program = (home: string) => `#!/bin/sh
 echo "$*" >> ${home}/calls
 case "$1 $5" in
   "list refquota") echo ${gib} ;;
+  "list name"|"list name,createtxg") cat ${home}/snapshots 2>/dev/null ;;
+  receive*) echo "cannot restore: destination already exists" >&2; exit 1 ;;
   list*) cat ${home}/list ;;
   destroy*) mkdir ${home}/once 2>/dev/null && echo "cannot destroy: dataset is busy" >&2 && exit 1 ;;
 esac
@@ -63,4 +67,36 @@ it('lists and removes the snapshot of a killed send, and no other snapshot', asy
   await expect(driver.removeLeftover?.('vm-100-disk-1@daily')).rejects.toThrow('does not exist');
   await driver.removeLeftover?.('vm-100-disk-1@__sent__');
   expect(new Set(await changes())).toEqual(new Set(['destroy -r tank/vm-100-disk-1@__sent__']));
+});
+
+const setSnapshots = (...names: readonly string[]) =>
+  writeFile(
+    join(folder, 'snapshots'),
+    names.map((name, txg) => `tank/vm-100-disk-1${name}\t${txg}\n`).join(''),
+  );
+
+it('completes an interrupted template conversion before it clones the base image', async () => {
+  await driver.linkedClone('basevol-100-disk-0', 101);
+  expect(await readFile(join(folder, 'calls'), 'utf8')).toMatch(/^snapshot \S+@__base__$.*^clone/ms);
+});
+
+it('does not convert a disk that has the base snapshot of an earlier template', async () => {
+  await setSnapshots('@__base__');
+  await expect(driver.makeBase('vm-100-disk-1')).rejects.toThrow(/earlier template/);
+});
+
+it.each(['@__replicate_100-0_1__', '#mark'])(
+  'reports before a rollback that %s prevents it',
+  async (name) => {
+    await setSnapshots(name, '@one', '@__sent__');
+    await assertNewestSnapshot(driver, 'vm-100-disk-1', 'one');
+    await setSnapshots('@one', name);
+    await expect(assertNewestSnapshot(driver, 'vm-100-disk-1', 'one')).rejects.toThrow(name);
+  },
+);
+
+it('fails if ZFS refuses an incremental stream because its snapshot exists', async () => {
+  const request = { vmid: 100, format: 'raw', name: 'vm-100-disk-1', base: 'one' } as const;
+  const received = driver.streams?.receive(request, Readable.from([]), new AbortController().signal);
+  await expect(received).rejects.toThrow(/already exists/);
 });

@@ -211,10 +211,27 @@ class ZfsSnapshots implements FlatSnapshots {
   constructor(private readonly pool: ZfsPool) {}
 
   async list(file: string): Promise<string[]> {
+    return (await this.all(file)).filter((name) => !name.startsWith('__'));
+  }
+
+  /** ZFS also refuses to roll back past bookmarks and hidden snapshots, such as those of Proxmox VE's replication. */
+  async rollbackBlockers(file: string, snapshot: string): Promise<string[]> {
+    const listArgs = ['-d', '1', '-t', 'snapshot,bookmark', '-s', 'createtxg', this.pool.nameOf(file)];
+    const rows = await zfsRows('zfs', ['name', 'createtxg'], listArgs);
+    const target = rows.find(({ name }) => name === this.snapshotOf(file, snapshot));
+    return rows
+      .filter(({ createtxg }) => Number(createtxg) > Number(target?.createtxg))
+      .map(({ name }) => name)
+      .filter((name) => /#|@__/.test(name) && !name.endsWith(`@${sentSnapshot}`));
+  }
+
+  async hasBaseSnapshot(file: string): Promise<boolean> {
+    return (await this.all(file)).includes(baseSnapshot);
+  }
+
+  private async all(file: string): Promise<string[]> {
     const listArgs = ['-d', '1', '-t', 'snapshot', '-s', 'createtxg', this.pool.nameOf(file)];
-    return (await zfsRows('zfs', ['name'], listArgs))
-      .map(({ name }) => name.slice(name.indexOf('@') + 1))
-      .filter((name) => !name.startsWith('__'));
+    return (await zfsRows('zfs', ['name'], listArgs)).map(({ name }) => name.slice(name.indexOf('@') + 1));
   }
 
   async create(file: string, snapshot: string): Promise<void> {
@@ -252,7 +269,8 @@ class ZfsSnapshots implements FlatSnapshots {
   }
 
   async sealBase(file: string): Promise<void> {
-    await zfs('zfs', ['snapshot', this.snapshotOf(file, baseSnapshot)]);
+    if (!(await this.hasBaseSnapshot(file)))
+      await unlessTaken(zfs('zfs', ['snapshot', this.snapshotOf(file, baseSnapshot)]));
   }
 
   async clone(base: string, snapshot = baseSnapshot, to: string): Promise<boolean> {
@@ -300,7 +318,10 @@ const zfsStreams = (pool: ZfsPool): FlatStreams => ({
     // Override the mount properties in the stream, because they are specific to the sending node.
     const mountArgs = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
     const args = ['receive', ...(base === undefined ? mountArgs : ['-F']), pool.nameOf(file)];
-    const received = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);
+    const work = runTool('zfs', args, { inputFrom: input, signal });
+    // For an incremental stream, "exists" refers to a snapshot, and means that the changes were not applied.
+    if (base !== undefined) await work;
+    const received = await unlessTaken(work, /exists/i);
     if (received) await dropSentSnapshot(pool.nameOf(file));
     return received;
   },

@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { ExecError } from '../../host/process/exec.ts';
+import { ExecError, type RunResult } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 import type { DriverHost, StorageConfig } from '../driver.ts';
@@ -69,10 +69,30 @@ export class CephClient {
   }
 
   async run(program: 'ceph' | 'rbd', args: readonly string[]): Promise<string> {
+    return (await this.execute(program, args, [0])).stdout;
+  }
+
+  /**
+   * Runs a long listing of `rbd` and returns its rows. rbd skips an image that it cannot open, and its exit code
+   * reflects only the last image. An image that is being removed fails with ENOENT (2), and is rightly skipped.
+   */
+  async listImages<Row>(args: readonly string[]): Promise<Row[]> {
+    const { code, stdout, stderr } = await this.execute('rbd', args, [0, 2]);
+    const unreadable = /^rbd: error (?:opening|processing image) +(?:vm|base)-\S+: (?!\(2\)).*/m.exec(stderr);
+    if (unreadable || (code !== 0 && !stdout.startsWith('[')))
+      throw new ExecError('rbd', code, unreadable?.[0] ?? stderr, 'could not list the images');
+    return JSON.parse(stdout) as Row[];
+  }
+
+  private async execute(
+    program: 'ceph' | 'rbd',
+    args: readonly string[],
+    okCodes: number[],
+  ): Promise<RunResult> {
     const access = ['--conf', this.configurationPath, '--id', this.user];
-    const limit = args[0] === 'rm' || args[0] === 'snap' ? {} : { timeout: commandTimeoutMs };
+    const limit = /^(?:rm|snap|trash rm) /.test(args.join(' ')) ? {} : { timeout: commandTimeoutMs };
     try {
-      return (await runTool(program, [...access, ...args], limit)).stdout;
+      return await runTool(program, [...access, ...args], { ...limit, okCodes });
     } catch (error) {
       throw error instanceof ExecError ? this.translateError(error) : error;
     }

@@ -16,6 +16,8 @@ export const storage = {
   'storage.copyingVolume': 'コピー中',
   'storage.damagedConfig': 'storage.cfg に問題があるため変更できません。先に修復してください: {0}',
   'storage.damagedImage': '{0} が破損しています。qcow2 のヘッダを読み取れません。',
+  'storage.datasetCovered':
+    '「{1}」の ZFS データセット「{0}」が別のマウントに隠されています。両方をアンマウントし、親から順にマウントし直してください。',
   'storage.dirVolumeName': '「{0}」はボリューム名として正しくありません。',
   'storage.disabled': 'ストレージ「{0}」は無効です。',
   'storage.diskKeyDamaged':
@@ -97,6 +99,8 @@ export const storage = {
     'このノードに ZFS データセット「{0}」がありません。先にプールをインポートしてください。',
   'storage.noDeletionGround':
     'ボリューム「{0}」は残しました。理由: {1}。削除するには pvesm free {2} を実行してください。',
+  'storage.oldBaseSnapshot':
+    '「{0}」には以前のテンプレートのスナップショット「__base__」が残っているため、クローンが古いデータになります。先にストレージのツールでそのスナップショットを削除してください。',
   'storage.poolImport':
     'ZFS プール「{0}」をインポートできません: {1}。「zpool import」でディスクを確認してください。',
   'storage.datasetMountPoint':
