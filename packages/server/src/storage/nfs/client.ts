@@ -10,6 +10,7 @@ const mountd: RpcProgram = { program: 100_005, version: 3 };
 const nfs: RpcProgram = { program: 100_003, version: 3 };
 const tcp = 6;
 const procedures = {
+  getattr: 1,
   setattr: 2,
   lookup: 3,
   read: 6,
@@ -92,9 +93,22 @@ export class NfsClient {
         cookie = response.u64();
         const fileAttributes = attributes(response);
         if (response.flag()) response.opaque();
-        if (name !== '.' && name !== '..') entries.push({ name, ...(fileAttributes ?? unknown) });
+        if (name === '.' || name === '..') continue;
+        const found = fileAttributes ?? (await this.attributesOf(folder, name));
+        if (found) entries.push({ name, ...found });
       }
       if (response.flag()) return entries;
+    }
+  }
+
+  /** A server may omit the attributes in a listing. Returns undefined if the entry has just been removed. */
+  private async attributesOf(folder: Handle, name: string): Promise<Omit<NfsEntry, 'name'> | undefined> {
+    try {
+      const handle = (await this.call(procedures.lookup, new XdrWriter().opaque(folder).text(name))).opaque();
+      return readAttributes(await this.call(procedures.getattr, new XdrWriter().opaque(handle)));
+    } catch (error) {
+      if (error instanceof NfsError && ['ENOENT', 'ESTALE'].includes(error.code)) return undefined;
+      throw error;
     }
   }
 
@@ -211,11 +225,12 @@ export class NfsClient {
   }
 }
 
-const unknown = { isFolder: false, isFile: false, size: 0, used: 0, ctime: 0 };
-
 /** Reads an optional fattr3 structure. */
 function attributes(response: XdrReader): Omit<NfsEntry, 'name'> | undefined {
-  if (!response.flag()) return undefined;
+  return response.flag() ? readAttributes(response) : undefined;
+}
+
+function readAttributes(response: XdrReader): Omit<NfsEntry, 'name'> {
   const type = response.u32();
   response.fixed(16);
   const [size, used] = [Number(response.u64()), Number(response.u64())];

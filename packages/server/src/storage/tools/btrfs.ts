@@ -28,11 +28,15 @@ export async function isBtrfs(path: string): Promise<boolean> {
   return (await statfs(path)).type === fileSystemType;
 }
 
+const lstatIfPresent = (path: string) =>
+  lstat(path).catch((error: unknown) => {
+    if (!['ENOENT', 'ENOTDIR'].includes(errorCode(error))) throw error;
+    return undefined;
+  });
+
 /** Returns true if `path` exists and is a subvolume. Does not follow symlinks. Rejects if it cannot be read. */
 export async function isSubvolume(path: string): Promise<boolean> {
-  const stats = await lstat(path).catch((error: unknown) => {
-    if (!['ENOENT', 'ENOTDIR'].includes(errorCode(error))) throw error;
-  });
+  const stats = await lstatIfPresent(path);
   return stats?.isDirectory() === true && stats.ino === subvolumeInode && (await isBtrfs(path));
 }
 
@@ -127,8 +131,10 @@ export async function listSubvolumeUsage(folder: string): Promise<Map<string, Su
  * skipped move in its exit code only since coreutils 9.2.
  */
 export async function renameNoReplace(from: string, to: string): Promise<boolean> {
-  await run('mv', ['--no-clobber', '--no-target-directory', '--', from, to], { okCodes: [0, 1] });
-  return (await lstat(from).catch(() => undefined)) === undefined;
+  const args = ['--no-clobber', '--no-target-directory', '--', from, to];
+  const { code, stderr } = await run('mv', args, { okCodes: [0, 1] });
+  if (!(await lstatIfPresent(to))) throw translateError(new ExecError('mv', code, stderr, 'failed'));
+  return (await lstatIfPresent(from)) === undefined;
 }
 
 const renameAt = nativeLibrary('libc.so.6', (library) =>
@@ -170,7 +176,9 @@ async function nestedSubvolumes(path: string): Promise<string[]> {
   const paths = stdout.split('\n').flatMap((line) => / path (.+)$/.exec(line)?.[1] ?? []);
   if (paths.length === 0) return [];
   const toHostPath = await hostPathResolver(path);
-  return paths.map(toHostPath);
+  // For an ordinary file or directory, btrfs lists the children of the subvolume that contains it.
+  const prefix = `${await realpath(path)}/`;
+  return paths.map(toHostPath).filter((child) => child.startsWith(prefix));
 }
 
 /**

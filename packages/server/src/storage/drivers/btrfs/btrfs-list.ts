@@ -4,7 +4,7 @@ import { lstat, readdir } from 'node:fs/promises';
 import { errorCode } from '../../../host/files.ts';
 import type { VolumeInfo } from '../../driver.ts';
 import { isSubvolume, listSubvolumeUsage, type SubvolumeUsage, usageOf } from '../../tools/btrfs.ts';
-import { notFound, statInside } from '../dir/dir-files.ts';
+import { ignoreNonVolume, notFound, statInside } from '../dir/dir-files.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage } from './btrfs-layout.ts';
 
@@ -14,7 +14,7 @@ export async function listSubvolumes(layout: DirLayout, vmid?: number): Promise<
   for (const owner of vmid === undefined ? await owners(layout) : [vmid]) {
     for (const name of await namesIn(layout.imageFolder(owner))) {
       const image = imageNamed(layout, owner, name);
-      const stats = image && (await statContent(layout, image).catch(() => undefined));
+      const stats = image && (await statContent(layout, image).catch(ignoreNonVolume));
       if (image && stats) images.push({ image, stats });
     }
   }

@@ -246,7 +246,11 @@ export class BtrfsVolumes {
 
   private async snapshotNames(image: SubvolumeImage): Promise<string[]> {
     const prefix = `${basename(image.subvolume)}@`;
-    const names = await readdir(dirname(image.subvolume));
-    return names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
+    const folder = dirname(image.subvolume);
+    const snapshots: string[] = [];
+    for (const name of await readdir(folder))
+      if (name.startsWith(prefix) && (await isSubvolume(join(folder, name))))
+        snapshots.push(name.slice(prefix.length));
+    return snapshots;
   }
 }

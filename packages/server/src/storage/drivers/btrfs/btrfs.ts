@@ -117,7 +117,11 @@ class BtrfsDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     const image = this.locate(name);
-    return image ? infoOfSubvolume(this.layout, image) : this.files.info(name);
+    if (!image) return this.files.info(name);
+    return infoOfSubvolume(this.layout, image).catch(async (error: unknown) => {
+      await assertStorageMounted(this.storage, this.layout.root, this.mount);
+      throw error;
+    });
   }
 
   async allocate(request: AllocateRequest): Promise<string> {

@@ -40,6 +40,11 @@ const symlinkEscapeError = (volume: string) =>
     msg('storage.volumeLink')`volume '${volume}' points outside its storage through a symbolic link`,
   );
 
+/** Ignores the error for an entry that has just been removed or is not a volume. A read error is rethrown. */
+export function ignoreNonVolume(error: unknown): undefined {
+  if (!(error instanceof RyokanError) && !['ENOENT', 'ESTALE'].includes(errorCode(error))) throw error;
+}
+
 export function notFound(volume: string): RyokanError {
   return new RyokanError('not-found', msg('storage.volumeMissing')`volume '${volume}' does not exist`);
 }

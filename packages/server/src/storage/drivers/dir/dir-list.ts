@@ -21,7 +21,7 @@ import type { ContentType, VolumeInfo } from '../../driver.ts';
 import { type ImageHeader, readImageHeader } from '../../images/image-header.ts';
 import { diskSizeIn } from '../../images/luks.ts';
 import { imageDetails } from '../../images/qemu-img.ts';
-import { statInside } from './dir-files.ts';
+import { ignoreNonVolume, statInside } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
 import { type FileStats, type FoundFile, findFiles } from './found-files.ts';
 
@@ -176,12 +176,10 @@ export class DirList {
    * a regular file inside the storage.
    */
   private async statOf(entry: Dirent, path: string, name: string): Promise<Stats | undefined> {
-    try {
-      if (entry.isFile()) return await lstat(path);
-      return entry.isSymbolicLink() ? await statInside(this.layout.root, path, name) : undefined;
-    } catch {
-      return undefined;
-    }
+    if (entry.isFile()) return lstat(path).catch(ignoreNonVolume);
+    return entry.isSymbolicLink()
+      ? statInside(this.layout.root, path, name).catch(() => undefined)
+      : undefined;
   }
 
   private async header(

@@ -156,13 +156,19 @@ class DirDriver implements StorageDriver {
 
   async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
     const files = await this.contents.list(filter);
+    // The file system may have been unmounted since the activation. Its volumes are then unknown, not absent.
+    await this.assertRootMounted();
     if (filter.content !== undefined && filter.content !== 'backup') return files;
     return [...files, ...(await this.datastore.list(filter.vmid))];
   }
 
   async info(name: string): Promise<VolumeInfo> {
-    if (this.datastore.has(name)) return this.datastore.info(name);
-    const { volume, path, stats } = await this.find(name);
+    const unlessUnmounted = async (error: unknown): Promise<never> => {
+      await this.assertRootMounted();
+      throw error;
+    };
+    if (this.datastore.has(name)) return this.datastore.info(name).catch(unlessUnmounted);
+    const { volume, path, stats } = await this.find(name).catch(unlessUnmounted);
     return volume.kind === 'image'
       ? this.contents.image(volume, path, stats)
       : this.contents.file(volume, path, stats);

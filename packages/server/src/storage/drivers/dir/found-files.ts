@@ -6,6 +6,7 @@
 import type { Stats } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';
+import { errorCode } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 
 /** File stats needed for a volume listing. */
@@ -38,7 +39,7 @@ export async function findFiles(folder: string, depth: number): Promise<FoundFil
   try {
     await run('find', ['-H', folder, '-ignore_readdir_race', ...wanted, ...shown], { onData });
   } catch (error) {
-    if (await lstat(folder).catch(() => undefined)) throw error;
+    if (!['ENOENT', 'ENOTDIR'].includes(await lstat(folder).then(() => '', errorCode))) throw error;
     return [];
   }
   return found;
