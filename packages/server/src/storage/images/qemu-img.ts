@@ -11,6 +11,8 @@ import { ExecError, type RunOptions, type RunResult, run } from '../../host/proc
 import type { ImageSource, KeyFile } from '../driver.ts';
 import { imageInUseError } from '../errors.ts';
 import { asDiskFullError } from '../uploads/staging.ts';
+import { resizedSnapshotOf } from './snapshot-size.ts';
+import { withSnapshotView } from './snapshot-view.ts';
 
 export type Preallocation = 'off' | 'metadata' | 'falloc' | 'full';
 
@@ -240,18 +242,22 @@ async function convert(
     const percent = /\(\s*([\d.]+)\/100%\)/.exec(line)?.[1];
     if (percent !== undefined) onProgress?.(Number(percent) / 100);
   };
-  await qemuImg(
-    [
-      ...['convert', '-p', ...(rateLimit === undefined ? [] : ['-r', String(rateLimit)])],
-      ...(object === undefined ? [] : ['--object', object]),
-      ...keyObjects(from, to),
-      ...['-n', ...writeOptions, '--image-opts', '--target-image-opts'],
-      ...(zeroed ? ['--target-is-zero'] : []),
-      ...(inUse ? ['-U'] : []),
-      ...(from.snapshot === undefined ? [] : ['-l', `snapshot.name=${from.snapshot}`]),
-      ...[imageOptions(from), imageOptions(to)],
-    ],
-    { onLine, mustWait: to.mustWait, ...(signal ? { signal } : {}) },
+  await withSnapshotView(from, (view) =>
+    qemuImg(
+      [
+        ...['convert', '-p', ...(rateLimit === undefined ? [] : ['-r', String(rateLimit)])],
+        ...(object === undefined ? [] : ['--object', object]),
+        ...keyObjects(from, to),
+        ...['-n', ...writeOptions, '--image-opts', '--target-image-opts'],
+        ...(zeroed ? ['--target-is-zero'] : []),
+        ...(inUse ? ['-U'] : []),
+        ...(from.snapshot === undefined || view !== undefined
+          ? []
+          : ['-l', `snapshot.name=${from.snapshot}`]),
+        ...[view ?? imageOptions(from), imageOptions(to)],
+      ],
+      { onLine, mustWait: to.mustWait, ...(signal ? { signal } : {}) },
+    ),
   );
 }
 
@@ -282,10 +288,12 @@ export function keyObjects(...images: readonly ImageSource[]): string[] {
 }
 
 /**
- * Returns the virtual size of an image in bytes, over any protocol that QEMU supports. Works even if a guest
- * has the image open.
+ * Returns the virtual size of an image or its snapshot in bytes, over any protocol that QEMU supports. Works
+ * even if a guest has the image open.
  */
 export async function imageSizeOf(image: ImageSource, options?: RunOptions): Promise<number> {
+  const resized = await resizedSnapshotOf(image);
+  if (resized) return Number(resized.size);
   const args = ['info', '--output=json', '-U', ...keyObjects(image), '--image-opts', imageOptions(image)];
   return parseImageDetails((await qemuImg(args, options)).stdout).virtualSize;
 }

@@ -1,8 +1,13 @@
 /** @module-tag safety */
+import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
+import { run } from '../../host/process/exec.ts';
 import { defaultStorageConfig } from '../storage-config.ts';
+import { withImageFile } from './image-header.ts';
+import { fillImage, imageSizeOf } from './qemu-img.ts';
+import { assertSnapshotFits } from './snapshot-size.ts';
 
 const mib = 1024 ** 2;
 let bed: Testbed;
@@ -18,18 +23,28 @@ async function rolledBackDisk(): Promise<string> {
   const [driver, name] = [await storage.driver('local'), volid.slice('local:'.length)];
   await driver.snapshotCreate(name, 'small');
   await storage.resize(volid, 2 * mib);
+  await run('qemu-io', ['-f', 'qcow2', '-c', 'write -P 7 1M 1M', await storage.path(volid)]);
   await driver.snapshotCreate(name, 'large');
   await driver.snapshotRollback(name, 'small');
   return volid;
 }
 
-it('refuses to read an internal snapshot until the disk is as large as the snapshot', async () => {
+it('refuses a snapshot that is larger than the disk, for storages that cannot read it whole', async () => {
+  const path = await bed.services.storage.path(await rolledBackDisk());
+  const check = (snapshot: string) =>
+    withImageFile(path, (read) => assertSnapshotFits(read, 'disk', snapshot));
+  await check('small');
+  await expect(check('large')).rejects.toThrow(`at least ${2 * mib} bytes`);
+}, 120_000);
+
+it('copies the whole of an internal snapshot that is larger than the disk', async () => {
   const { storage } = bed.services;
-  const volid = await rolledBackDisk();
-  await expect(storage.imageSource(volid, 'small')).resolves.toMatchObject({ snapshot: 'small' });
-  await expect(storage.imageSource(volid, 'large')).rejects.toThrow(`at least ${2 * mib} bytes`);
-  await storage.resize(volid, 2 * mib);
-  await expect(storage.imageSource(volid, 'large')).resolves.toMatchObject({ snapshot: 'large' });
+  const from = await storage.imageSource(await rolledBackDisk(), 'large');
+  const size = await imageSizeOf(from);
+  const copy = await storage.allocate('local', { vmid: 101, format: 'raw', size });
+  await fillImage({ from, to: await storage.imageSource(copy), zeroed: true });
+  const expected = Buffer.concat([Buffer.alloc(mib), Buffer.alloc(mib, 7)]);
+  expect((await readFile(await storage.path(copy))).equals(expected)).toBe(true);
 }, 120_000);
 
 it('gives the copy of a snapshot in a volume chain the size of that snapshot', async () => {

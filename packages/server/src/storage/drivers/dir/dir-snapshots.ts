@@ -2,9 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource } from '../../driver.ts';
-import { withImageFile } from '../../images/image-header.ts';
 import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
-import { assertSnapshotFits } from '../../images/snapshot-size.ts';
 
 /** A resolved image on a `dir` storage. */
 export interface SnapshotImage {
@@ -62,7 +60,6 @@ export class InternalSnapshots implements DirSnapshots {
 
   async source(image: SnapshotImage, snapshot: string): Promise<ImageSource> {
     await this.assertSnapshotExists(image, snapshot);
-    await withImageFile(image.path, (read) => assertSnapshotFits(read, image.name, snapshot));
     return { source: { driver: 'file', filename: image.path }, format: 'qcow2', snapshot };
   }
 
