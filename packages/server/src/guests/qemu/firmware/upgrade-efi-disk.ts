@@ -8,14 +8,14 @@ import { msg } from '@ryokan/api/text.ts';
 import type { VolumeFormat } from '../../../storage/driver.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import type { GuestConfigFile } from '../../core/config/config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import { addUnused } from '../../core/copy/volume-switch.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { type StoredGuest, writeGuest } from '../../core/guest-store.ts';
 import { referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
-import { formatDrive, refersToVolume, salvageDrive } from '../drive-value.ts';
+import { type DriveValue, formatDrive, refersToVolume, salvageDrive } from '../drive-value.ts';
 import { createEfiDisk, hasLegacyFirmware } from './efi-disk.ts';
 
 /**
@@ -40,6 +40,12 @@ export function withVariablesOf(source: Buffer, target: Buffer): Buffer | undefi
   return merged;
 }
 
+/** Returns the EFI disk if a start on this node would replace it. */
+export function outdatedEfiDisk({ bios, efidisk0 }: ConfigProperties): DriveValue | undefined {
+  const drive = bios === 'ovmf' && efidisk0 !== undefined ? salvageDrive('efidisk0', efidisk0) : undefined;
+  return drive && refersToVolume(drive) && drive.efitype !== '4m' && !hasLegacyFirmware() ? drive : undefined;
+}
+
 /** Replaces the EFI disk if necessary, and returns the resulting config. The VM must be stopped and locked. */
 export async function upgradeEfiDisk(
   services: GuestServices,
@@ -47,9 +53,8 @@ export async function upgradeEfiDisk(
   guest: StoredGuest,
   context: ChangeContext,
 ): Promise<GuestConfigFile> {
-  const { bios, efidisk0 } = guest.file.properties;
-  const old = bios === 'ovmf' && efidisk0 !== undefined ? salvageDrive('efidisk0', efidisk0) : undefined;
-  if (!old || !refersToVolume(old) || old.efitype === '4m' || hasLegacyFirmware()) return guest.file;
+  const old = outdatedEfiDisk(guest.file.properties);
+  if (!old) return guest.file;
   const drive = { ...old, efitype: '4m' };
   const { volid, size } = await createEfiDisk(
     services,

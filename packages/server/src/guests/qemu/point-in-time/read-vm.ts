@@ -2,13 +2,17 @@
  * Opens a VM's disks for a backup to any target. A stopped VM is read directly, and a running VM through a
  * point-in-time view.
  */
+import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import type { NbdClient } from '../../../storage/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { readGuest } from '../../core/guest-store.ts';
+import { applyPending } from '../config-change.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
+import { outdatedEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { startVm } from '../lifecycle/start.ts';
@@ -21,7 +25,7 @@ export interface ReadVmOptions {
   readonly mode: 'snapshot' | 'suspend' | 'stop';
   /**
    * True if the guest was shut down for this backup. It is restarted as soon as the point in time is
-   * captured.
+   * captured, unless it has to stay stopped. The caller then starts it after the backup.
    */
   readonly restart: boolean;
   /** Storage for the fleecing images, which hold the blocks that the guest overwrites. */
@@ -72,7 +76,7 @@ export async function readVm(
   };
   const { scratch, mode, restart, tracking } = options;
   const copiesFirst = await needsDiskCopies(services, vmid);
-  if (restart && !copiesFirst) {
+  if (restart && !copiesFirst && !startChangesDisks(services, vmid)) {
     task.log(msg('backup.startsAgainEarly')`starting the guest again; its backup goes on`);
     await startVm(services, vmid, { skiplock: true, paused: true }, task);
   }
@@ -100,5 +104,14 @@ export async function readVm(
         held.changes?.close();
       }
     }),
+  );
+}
+
+/** Returns true if the VM would start with other disks or disk options than those that the backup was planned for. */
+function startChangesDisks({ store, settings }: GuestServices, vmid: number): boolean {
+  const { file } = readGuest(store, 'qemu', settings.node, vmid);
+  const due = applyPending(file).properties;
+  return (
+    qemuVolumeKeys.some((key) => due[key] !== file.properties[key]) || outdatedEfiDisk(due) !== undefined
   );
 }
