@@ -64,6 +64,8 @@ test('copies a backup once more if its copy has failed verification', async () =
 test.each([
   ['is dated in the future', 32_000_000_000, 'aaa', 1],
   ['belongs to another guest', 5000, 'bbb', 1],
+  ['belongs to another guest and has the same time', 1000, 'bbb', 1],
+  ['belongs to another guest and is seconds later', 1005, 'bbb', 1],
   ['is of the same guest', 5000, 'aaa', 0],
 ])('if a later backup on the target %s (%i, %s), warns %i times', async (_kind, time, uid, count) => {
   await backUp('near', 1000);

@@ -135,10 +135,13 @@ async function copyFrom(
     .sort((a, b) => a.time - b.time);
   for (const [guest, backup] of newestPerGuest(offered)) {
     const later = newest.get(guest);
-    const isItsCopy = (copy: ListedBackup) =>
-      guestOf(copy) === guest && copy.time >= backup.time && copy.time <= backup.time + timeMarginSeconds;
-    if (!later || missing.includes(backup) || copies.some(isItsCopy)) continue;
-    if (await isSupersededBy(storages, source, backup, later, task.signal)) continue;
+    if (!later || missing.includes(backup)) continue;
+    // The time does not identify a copy, because another cluster may back up the same VMID on the same schedule.
+    const candidates = copies.filter(
+      (copy) =>
+        guestOf(copy) === guest && copy.time >= backup.time && (copy === later || hasTimeOf(backup, copy)),
+    );
+    if (await isCoveredBy(storages, source, backup, candidates, task.signal)) continue;
     task.warn(
       msg(
         'backup.copyHidden',
@@ -196,20 +199,26 @@ const timeMarginSeconds = 60;
 const newestPerGuest = <Backup extends ListedBackup>(backups: readonly Backup[]): Map<string, Backup> =>
   new Map(backups.toSorted((a, b) => a.time - b.time).map((backup) => [guestOf(backup), backup]));
 
-/** Returns false if `later` has a wrong date, or is known to belong to another guest with the same VMID. */
-async function isSupersededBy(
+const hasTimeOf = (backup: ListedBackup, copy: { readonly time: number }): boolean =>
+  copy.time <= backup.time + timeMarginSeconds;
+
+/** Returns false if each of the `later` backups has a wrong date, or is known to belong to another guest. */
+async function isCoveredBy(
   storages: GuestServices['storage'],
   source: CopySource,
   backup: ListedBackup,
-  later: { readonly volid: string; readonly time: number },
+  later: readonly { readonly volid: string; readonly time: number }[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (later.time > Date.now() / 1000 + timeMarginSeconds) return false;
-  const [own, other] = await Promise.all([
-    source.open(backup.name).then((stored) => identityIn(stored, signal).finally(() => stored.close())),
-    readBackupIdentity(storages, later.volid, signal),
-  ]).catch(() => []);
-  return !own || !other || isSameGuest(own, other);
+  for (const copy of later) {
+    if (!hasTimeOf(backup, copy) && copy.time > Date.now() / 1000 + timeMarginSeconds) continue;
+    const [own, other] = await Promise.all([
+      source.open(backup.name).then((stored) => identityIn(stored, signal).finally(() => stored.close())),
+      readBackupIdentity(storages, copy.volid, signal),
+    ]).catch(() => []);
+    if (!own || !other || isSameGuest(own, other)) return true;
+  }
+  return false;
 }
 
 function snapshotInfoOf({ volid, unreadable, verified }: Volume) {
