@@ -75,16 +75,14 @@ export class FolderDatastore implements Datastore {
     // Keep timestamps increasing even if the clock has been set back.
     const last = group.at(-1);
     const earliest = { type, vmid, time: keepsTime ? time : Math.max(time, (last?.time ?? 0) + 1) };
-    const request = withFreeName(earliest, new Set(await snapshotFolders(root, vmid)));
-    const backup = new NewFolderBackup(
-      new ChunkStore(root, this.keys.key),
-      request,
-      last,
-      this.immutableDays,
-    );
-    onName?.(backup.name);
-    await backup.makeFolder();
-    return backup;
+    const taken = new Set(await snapshotFolders(root, vmid));
+    for (;;) {
+      const store = new ChunkStore(root, this.keys.key);
+      const backup = new NewFolderBackup(store, withFreeName(earliest, taken), last, this.immutableDays);
+      onName?.(backup.name);
+      if (await backup.makeFolder()) return backup;
+      taken.add(backup.name);
+    }
   }
 
   async open(name: string): Promise<StoredBackup> {
@@ -143,16 +141,26 @@ export class NewFolderBackup implements NewBackup {
     return join(this.store.root, this.name);
   }
 
-  /** Creates the backup directory, which tells garbage collection that a backup is in progress. */
-  async makeFolder(): Promise<void> {
-    await mkdir(this.folder, { recursive: true, mode: 0o755 });
+  /**
+   * Creates the backup directory, which tells garbage collection that a backup is in progress. Returns false if
+   * another backup has just taken the name.
+   */
+  async makeFolder(): Promise<boolean> {
     const group = dirname(this.folder);
+    await mkdir(group, { recursive: true, mode: 0o755 });
+    try {
+      await mkdir(this.folder, { mode: 0o755 });
+    } catch (error) {
+      if (errorCode(error) === 'EEXIST') return false;
+      throw error;
+    }
     await writeFile(join(group, 'owner'), 'root@pam\n', { flag: 'wx' }).catch((error: unknown) => {
       if (errorCode(error) !== 'EEXIST') throw error;
     });
     for (const path of [dirname(group), group, join(group, 'owner'), this.folder])
       await chown(path, datastoreOwner.uid, datastoreOwner.gid).catch(() => {});
     await this.heartbeat.start();
+    return true;
   }
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {

@@ -107,3 +107,15 @@ test('does not wait for a backup whose removal was interrupted', async () => {
   await removed.store.requestGarbageCollection();
   expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
 });
+
+test('backups with the same VMID that start at the same moment get separate directories', async () => {
+  const contents = ['first', 'second', 'third'];
+  const started = await Promise.all(contents.map((content) => startBackup(100, content)));
+  const backups = [];
+  for (const finish of started) backups.push(await finish());
+  expect(await listSnapshots(root, 100)).toHaveLength(3);
+  for (const [number, backup] of backups.entries()) {
+    const [chunk] = DynamicIndex.decode(await (await open(backup)).index('root.tar.didx'));
+    expect(chunk?.digest.toString('hex')).toBe(digestOf(contents[number] ?? ''));
+  }
+});
