@@ -321,3 +321,16 @@ test('does not start a backup if the lock was lost before the backup became visi
   );
   await expect(store.begin({ type: 'ct', vmid: 100, time: 1000 })).rejects.toThrow('lost');
 });
+
+test.each(['host/web', 'ns/office/ct/100', '.cnt/ct/100', 'ct/named'])(
+  'garbage collection keeps the chunks of a backup that another program has stored in %s',
+  async (group) => {
+    const store = datastore();
+    const backup = await backUp(store, ['foreign']);
+    await backup.finish();
+    for (const [key, data] of [...objects]) objects.set(key.replace('ct/100', group), data);
+    await store.remove(backup.name);
+    expect(await store.collect()).toMatchObject({ chunks: 0, waitsFor: [] });
+    expect(chunks()).toBe(1);
+  },
+);

@@ -1,4 +1,5 @@
 /** Removes the chunks of a bucket that no backup references. The caller must hold the lock of the bucket. */
+import { posix } from 'node:path';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { unusableIndex } from '../damage.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
@@ -10,6 +11,8 @@ import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
 import type { StoredObject } from './responses.ts';
 
 const removeConcurrency = 8;
+/** Folders in which other programs store backups that Ryokan does not list. They can reference any chunk. */
+const backupFolders = ['vm/', 'ct/', 'host/', 'ns/', '.cnt/'];
 
 export interface CollectedBucket {
   readonly client: ObjectStore;
@@ -42,6 +45,9 @@ export async function collectBucketGarbage(
   }
   const result = { chunks: 0, bytes: 0, waitsFor, ...(discarded.length > 0 ? { discarded } : {}) };
   if (waitsFor.length > 0) return result;
+  for (const folder of backupFolders)
+    for (const object of await client.list(prefix + folder))
+      if (!parseSnapshotName(posix.dirname(object.key.slice(prefix.length)))) kept.push(object);
   const used = new DigestSet();
   for (const { key } of kept) {
     signal?.throwIfAborted();
