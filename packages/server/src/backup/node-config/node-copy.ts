@@ -9,16 +9,17 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { update } from '../../config-store/store.ts';
-import { syncFolder } from '../../host/files.ts';
+import { syncFolder, writeFileAtomic } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { openSqlite } from '../../host/sqlite.ts';
 import { backupFolder } from '../../storage/backup-folder.ts';
+import { ignoreMissing } from '../../storage/datastore/damage.ts';
 import type { Datastore } from '../../storage/datastore/datastore.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { BackupServices } from '../services.ts';
-import { newRecoveryKey, sealFile } from './sealed-file.ts';
+import { newRecoveryKey, recoveryKeyIdOf, sealFile } from './sealed-file.ts';
 
 /** Path of the JSON document `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }`. */
 const recoveryKeyPath = 'recovery-key.json';
@@ -89,7 +90,10 @@ async function sendCopy(
   task.undo(stagedFileUndo, { path });
   try {
     await writeCopy(services, path, publicKey, task);
-    await datastore.keepFile?.(name, await readFile(path));
+    const sealed = await readFile(path);
+    const other = copyToPreserve(name, await datastore.keptFile?.(name), sealed);
+    if (other) await datastore.keepFile?.(other.name, other.data, recoveryKeyIdOf(other.data));
+    await datastore.keepFile?.(name, sealed, recoveryKeyIdOf(sealed));
   } finally {
     await rm(path, { force: true });
   }
@@ -128,12 +132,27 @@ async function writeCopy(
       ...present,
     ]);
     await sealFile(archive, staged, publicKey);
+    const other = copyToPreserve(target, await readFile(target).catch(ignoreMissing), await readFile(staged));
+    if (other) await writeFileAtomic(other.name, other.data, { mode: 0o600 });
     await rename(staged, target);
     await syncFolder(dirname(target));
   } finally {
     await rm(scratch, { recursive: true, force: true });
     await rm(staged, { force: true });
   }
+}
+
+/**
+ * Returns the present copy with a new name if it was sealed for another recovery key. It may be from a lost node
+ * with the same name, and hold the only copy of the keys to that node's backups.
+ */
+function copyToPreserve(
+  name: string,
+  present: Buffer | undefined,
+  sealed: Buffer,
+): { readonly name: string; readonly data: Buffer } | undefined {
+  if (!present || recoveryKeyIdOf(present) === recoveryKeyIdOf(sealed)) return undefined;
+  return { name: name.replace(/\.sealed$/, `.${recoveryKeyIdOf(present)}.sealed`), data: present };
 }
 
 const exists = (path: string): Promise<boolean> =>

@@ -3,13 +3,14 @@
  * AES-256-GCM). The file layout is:
  * - magic string "RYOKAN1" and a newline (8 bytes)
  * - ephemeral public key (32 bytes)
- * - initialization vector (12 bytes)
+ * - initialization vector (12 bytes), which identifies the recovery key. It was random in earlier versions
  * - encrypted content
  * - authentication tag (16 bytes)
  */
 import {
   createCipheriv,
   createDecipheriv,
+  createHash,
   createPrivateKey,
   createPublicKey,
   diffieHellman,
@@ -51,10 +52,18 @@ export function publicKeyOf(text: string): string {
   return publicOf(privateKey(decodeSecret(text))).toString('hex');
 }
 
+/** Returns an ID that is equal for the contents of all files that were sealed for the same recovery key. */
+export const recoveryKeyIdOf = (sealed: Buffer): string =>
+  createHash('sha256')
+    .update(sealed.subarray(headSize - ivSize, headSize))
+    .digest('hex')
+    .slice(0, 8);
+
 export async function sealFile(source: string, target: string, publicKey: string): Promise<void> {
   const ephemeralKeys = generateKeyPairSync('x25519');
   const ephemeralPublicKey = rawOf(ephemeralKeys.publicKey);
-  const iv = randomBytes(ivSize);
+  // The same IV is safe for many files, because each file has its own content key.
+  const iv = createHash('sha256').update(publicKey).digest().subarray(0, ivSize);
   const shared = diffieHellman({
     privateKey: ephemeralKeys.privateKey,
     publicKey: publicKeyObject(Buffer.from(publicKey, 'hex')),

@@ -30,10 +30,12 @@ export interface Datastore {
   /** Adds the log to a finished backup. */
   writeLog(name: string, text: string): Promise<void>;
   /**
-   * Stores a file alongside the backups, replacing any previous version. Not implemented by datastores that
-   * are plain directories.
+   * Stores a file alongside the backups, without encrypting it. A datastore that keeps several versions prunes only
+   * those with the same `series`; any other replaces the file. Not implemented by plain directories.
    */
-  keepFile?(name: string, data: Buffer): Promise<void>;
+  keepFile?(name: string, data: Buffer, series: string): Promise<void>;
+  /** Returns the file that `keepFile` would replace, if any. */
+  keptFile?(name: string): Promise<Buffer | undefined>;
   /** Frees the space of removed backups. Not implemented if the server runs its own garbage collection. */
   collect?(signal?: AbortSignal): Promise<GarbageCollectionResult>;
 }

@@ -8,9 +8,9 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
-import { encodeBlob } from '../blob.ts';
+import { decodeBlob, encodeBlob } from '../blob.ts';
 import { copyBackup } from '../copy.ts';
 import { DataKey } from '../data-key.ts';
 import { addChunk, addZeros, type NewBackup } from '../datastore.ts';
@@ -169,7 +169,7 @@ test('accepts a password login and rejects a wrong password or an untrusted cert
   const { user: username, password } = server;
   const byPassword = datastore({ login: { username, password } });
   for (let count = 0; count < 2; count++) {
-    await byPassword.keepFile('ryokan-node-pve1.sealed', Buffer.alloc(5_000_000, 'x'));
+    await byPassword.keepFile('ryokan-node-pve1.sealed', Buffer.alloc(5_000_000, 'x'), 'aaaa');
     await sleep(1000);
   }
   expect(server.snapshots.map(({ type, id }) => `${type}/${id}`)).toEqual([
@@ -248,4 +248,28 @@ test('retries opening and removing a snapshot only while the server reports it a
     answers.push('locked by another operation', 'possibly running or in use', 'permission check failed');
     await expect(store[action]('vm/100/2026-01-01T00:00:00Z')).rejects.toThrow(/permission check failed/);
   }
+});
+
+test("stores a node's config backup without the storage's key, which only that backup may contain", async () => {
+  await datastore({ key: DataKey.create() }).keepFile(
+    'ryokan-node-pve1.sealed',
+    Buffer.from('sealed'),
+    'aaaa',
+  );
+  const [chunk = Buffer.alloc(0)] = server.chunks.values();
+  expect(String(await decodeBlob(chunk))).toBe('sealed');
+});
+
+test("prunes only a node's config backups that were made for the same recovery key", async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (let time = 1; time <= 8; time++) {
+    vi.setSystemTime(time * 1000);
+    await datastore().keepFile(
+      'ryokan-node-pve1.sealed',
+      Buffer.from('sealed'),
+      time === 1 ? 'aaaa' : 'bbbb',
+    );
+  }
+  expect(server.snapshots.map(({ time }) => time)).toEqual([1, 4, 5, 6, 7, 8]);
 });

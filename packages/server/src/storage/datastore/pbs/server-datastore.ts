@@ -94,9 +94,10 @@ export class ServerDatastore implements Datastore {
     await this.api.call(`${this.path}/upload-backup-log`, { method: 'POST', query, body });
   }
 
-  /** Stores a file as `file.img` in a host backup, then prunes all but the most recent copies. */
-  async keepFile(name: string, data: Buffer): Promise<void> {
-    const { store, namespace: ns, key } = this.options;
+  /** Stores a file as `file.img` in a host backup, then prunes all but the most recent copies of the series. */
+  async keepFile(name: string, data: Buffer, series: string): Promise<void> {
+    const { store, namespace: ns } = this.options;
+    const marker = `series-${series}`;
     const group = { 'backup-type': 'host', 'backup-id': name.replace(/\.sealed$/, '') };
     const time = Math.floor(Date.now() / 1000);
     const session = await ServerSession.open(this.api, 'backup', {
@@ -106,7 +107,8 @@ export class ServerDatastore implements Datastore {
       'backup-time': time,
     });
     const request = { type: 'host', vmid: group['backup-id'], time } as const;
-    const backup = new NewServerBackup(session, request, key, undefined);
+    // The file may hold the only copy of the storage's key, so it must be readable without that key.
+    const backup = new NewServerBackup(session, request, undefined, undefined);
     try {
       const index = new FixedIndex(data.length);
       const file = await backup.beginIndex('file.img', data.length);
@@ -116,13 +118,17 @@ export class ServerDatastore implements Datastore {
         index.set(chunk, (await addChunk(file, content)).digest);
       }
       await file.finish(index);
+      await backup.addBlob(marker, Buffer.from(series));
       await backup.finish();
     } finally {
       backup.close();
     }
     const query = { ns, ...group };
     const all = await this.api.call<ListedSnapshot[]>(`${this.path}/snapshots`, { query });
-    const times = all.map((snapshot) => snapshot['backup-time']).sort((a, b) => b - a);
+    const times = all
+      .filter(({ files }) => files?.some(({ filename }) => filename === `${marker}.blob`))
+      .map((snapshot) => snapshot['backup-time'])
+      .sort((a, b) => b - a);
     for (const old of times.slice(maxConfigBackups))
       await this.api.call(`${this.path}/snapshots`, {
         method: 'DELETE',

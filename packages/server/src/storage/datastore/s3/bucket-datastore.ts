@@ -172,6 +172,10 @@ export class BucketDatastore implements Datastore {
     return this.put(name, data);
   }
 
+  keptFile(name: string): Promise<Buffer | undefined> {
+    return this.get(name);
+  }
+
   collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
     return this.options.exclusive(async (assertHeld) => {
       if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
