@@ -6,10 +6,11 @@ import { guestOwner, updateGuestConfigFile, withoutConfigLock } from '../../gues
 import { handleGuestExit } from '../../guests/core/on-exit.ts';
 import { abortMirror } from '../../guests/qemu/copy/block-jobs.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
+import { restoreRunState } from '../../guests/qemu/lifecycle/pause.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { activateDisks, endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
+import { endMigration, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
 import { removeCredentials, removeMigrationKey } from './channel.ts';
@@ -51,14 +52,19 @@ export async function recoverMigrationSource(
   const { store, settings, log } = services;
   const isOurs = () => guestOwner(store, vmid)?.node === settings.node;
   const running = vmProcess(services.paths, vmid) !== undefined;
+  const resume = () =>
+    withQmp(services, vmid, async (qmp) => {
+      await stopSending(qmp);
+      await restoreRunState(services.paths, vmid, qmp, args.paused !== 1);
+    });
   // Until all memory has been sent, the guest cannot be running elsewhere. In that case it is safe to resume
   // the guest before removing the lock.
   const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
-  if (early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
+  if (early) await resume();
   // An outdated config may still lack the lock, which would then stay forever.
   if (isOurs()) await context?.catchUp();
   if (await reclaim(services, vmid)) {
-    if (running && !early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
+    if (running && !early) await resume();
   } else if (running) {
     await killSourceQemu(services, vmid, {
       log: (line) => log.info({ vmid, line }, 'guest has moved'),
@@ -127,13 +133,11 @@ export function withSendingQmp<T>(
   return withQmp(services, vmid, send, { outOfBand: true });
 }
 
-async function resume(qmp: QmpClient, shouldRun: boolean): Promise<void> {
+async function stopSending(qmp: QmpClient): Promise<void> {
   await disconnectFromTarget(qmp, false);
   await endMigration(qmp);
   const jobs = await qmp.execute<{ id: string }[]>('query-jobs');
   for (const { id } of jobs)
     if (id.startsWith(migrationJobName(''))) await abortMirror(qmp, { job: id, nodes: [id] });
   await removeCredentials(qmp);
-  const { running } = await settledStatus(qmp);
-  if (!running) await (shouldRun ? qmp.execute('cont') : activateDisks(qmp));
 }

@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import type { QmpClient } from '../qmp/client.ts';
+import { activateDisks, settledStatus } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
 /**
@@ -36,6 +37,26 @@ export async function pauseIfRunning(qmp: QmpClient, prepare?: () => void): Prom
   prepare?.();
   await qmp.execute('stop', {}, stopCommandOptions);
   return true;
+}
+
+/**
+ * Resumes a VM after a failed migration or state save, or leaves it paused if `shouldRun` is false. This node
+ * must own the VM.
+ */
+export async function restoreRunState(
+  paths: DataPaths,
+  vmid: number,
+  qmp: QmpClient,
+  shouldRun: boolean,
+): Promise<void> {
+  const { running, status } = await settledStatus(qmp);
+  if (running) return;
+  // Only `cont` ends the state `postmigrate`. In that state, the VM can neither shut down nor migrate, and
+  // QEMU 7.2 aborts when a disk is resized.
+  const runsBriefly = status === 'postmigrate' && !hasUnrecordedDiskSwitch(paths, vmid);
+  if (!shouldRun && !runsBriefly) return activateDisks(qmp);
+  await qmp.execute('cont');
+  if (!shouldRun) await qmp.execute('stop', {}, stopCommandOptions);
 }
 
 /** Returns true if QEMU may be using the target of a disk move that the config does not name yet. */

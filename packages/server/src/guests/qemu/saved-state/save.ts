@@ -16,10 +16,10 @@ import { runningMachineType } from '../command-line/machine-version.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { guestAccount } from '../guest-account.ts';
 import { deviceIds } from '../hotplug/release.ts';
+import { restoreRunState } from '../lifecycle/pause.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 import {
-  activateDisks,
   endMigration,
   type Migration,
   noLimit,
@@ -224,8 +224,7 @@ export async function endStateSave(
   resume: boolean,
 ): Promise<void> {
   await endMigration(qmp);
-  const { running } = await settledStatus(qmp);
-  if (!running) await (resume ? qmp.execute('cont') : activateDisks(qmp));
+  await restoreRunState(services.paths, vmid, qmp, resume);
   // Remove the socket that a killed receiver may have left behind.
   await rm(qemuRunPaths(services.paths, vmid).state, { force: true });
 }
