@@ -170,6 +170,18 @@ export async function nestedSubvolumeWithFiles(path: string): Promise<string | u
   return undefined;
 }
 
+/** Throws 'state' if a snapshot or linked clone of `path` would lack files, or a rollback would delete them. */
+export async function assertNoNestedFiles(path: string): Promise<void> {
+  const nested = await nestedSubvolumeWithFiles(path);
+  if (nested === undefined) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.nestedSubvolume',
+    )`'${nested}' is a nested btrfs subvolume. Snapshots and linked clones would omit its files, and a rollback would delete them. Replace it with an ordinary directory, or make a full clone of the stopped container.`,
+  );
+}
+
 /** Returns the absolute paths of the subvolumes nested directly in `path`. */
 async function nestedSubvolumes(path: string): Promise<string[]> {
   const { stdout } = await btrfs(['subvolume', 'list', '-o', path]);

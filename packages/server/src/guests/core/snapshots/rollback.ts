@@ -2,7 +2,9 @@
 
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoNestedFiles } from '../../../storage/tools/btrfs.ts';
 import { assertNewestSnapshot } from '../../../storage/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { awaitQuorumUndo } from '../copy/undo-names.ts';
@@ -51,6 +53,8 @@ export async function assertCanRollBack(
     if (await hasSnapshot(services, volid, name)) {
       const { driver: storageDriver, name: volume } = await driverOf(services, volid);
       await assertNewestSnapshot(storageDriver, volume, name);
+      // Checked here, because a refusal by the driver would leave the guest locked and partly rolled back.
+      if (parseVolumeName(volume).format === 'subvol') await assertNoNestedFiles(storageDriver.path(volume));
       continue;
     }
     throw new RyokanError(

@@ -8,6 +8,7 @@ import { run } from '../../../host/process/exec.ts';
 import type { AllocateRequest } from '../../driver.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
 import {
+  assertNoNestedFiles,
   createSubvolume,
   deleteSubvolume,
   isSubvolume,
@@ -81,6 +82,7 @@ export class BtrfsVolumes {
   /** Creates a copy-on-write clone of `source`, or of its snapshot if `snapshot` is given. */
   async copy(source: SubvolumeImage, snapshot: string | undefined, request: NewSubvolume): Promise<string> {
     const from = snapshot === undefined ? source.subvolume : await this.findSnapshot(source, snapshot);
+    if (snapshot === undefined && source.format === 'subvol') await assertNoNestedFiles(from);
     return this.place(request, (path) => this.copyTree(from, path, source.format));
   }
 
@@ -115,6 +117,7 @@ export class BtrfsVolumes {
   async snapshotCreate(image: SubvolumeImage, snapshot: string): Promise<void> {
     const path = snapshotPath(image, snapshot);
     if (await isSubvolume(path)) throw snapshotExists({ name: image.name, path: image.subvolume }, snapshot);
+    if (image.format === 'subvol') await assertNoNestedFiles(image.subvolume);
     await snapshotSubvolume(image.subvolume, path, { readOnly: true });
     await this.copyLimit(image.subvolume, path, image.format);
     await syncFolder(dirname(path));

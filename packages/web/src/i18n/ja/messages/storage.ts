@@ -83,6 +83,8 @@ export const storage = {
   'storage.missing': 'ストレージ「{0}」は存在しません。',
   'storage.mountFailed': 'ストレージ「{0}」はオフラインです。「{1}」をマウントできません ({2})。',
   'storage.mountFolder': 'ネットワークストレージのマウント先は /mnt、/media、/srv の下にしてください。',
+  'storage.nestedSubvolume':
+    '「{0}」は入れ子の btrfs サブボリュームです。その中のファイルはスナップショットやリンククローンに含まれず、ロールバックすると削除されます。通常のディレクトリに置き換えるか、コンテナを停止してフルクローンを作成してください。',
   'storage.newerSnapshots':
     '「{1}」には「{0}」より新しいスナップショットがあるため、ロールバックできません。「{2}」までの新しいものを先に削除してください。',
   'storage.needsDeduplicate': '重複排除バックアップにのみ適用されます。「deduplicate」も設定してください',
@@ -181,6 +183,8 @@ export const storage = {
   'storage.streamEnded': 'ボリュームの途中でストリームが終わりました。',
   'storage.streamFormat': '「{0}」は、このボリュームのストリーム形式「{1}」に対応していません。',
   'storage.streamHeader': 'ストリームの先頭にボリュームのサイズがありません。形式を確認してください。',
+  'storage.swapNameTaken':
+    '論理ボリューム「{0}」の名前はスナップショットの操作に必要です。lvrename でボリュームの名前を変更してください。',
   'storage.systemFolder': '「{0}」はシステムのディレクトリです。別のパスを指定してください。',
   'storage.taskContinues': '再開しました: ストレージ「{0}」に空きができました。',
   'storage.taskPaused':
