@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
+import type { StorageDriver } from '../storage/driver.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { UndoTable, undoRecords } from '../tasks/undo.ts';
@@ -115,6 +116,30 @@ describe('guest removal', () => {
     const removal = removeWithVolumes(services, qemuDriver, 100, new Set(volumes.with(2, base)), task());
     await expect(removal).rejects.toThrow('still in use by linked clone');
     expect(await images()).toHaveLength(3);
+  });
+
+  test('creates no linked clone between the check for clones and the removal of its base', async () => {
+    const { storage, store } = services;
+    const base = await storage.makeBase('local:100/vm-100-disk-2.raw');
+    // The wrapped driver is called after the check.
+    const { driver } = (await storage.driver('local')) as unknown as { driver: StorageDriver };
+    const remove = driver.remove.bind(driver);
+    let clone: Promise<string> | undefined;
+    driver.remove = async (name) => {
+      // Continue once the clone exists or waits for the lock.
+      await new Promise((resolve) => {
+        const get = store.get.bind(store);
+        store.get = (path) => {
+          if (path.startsWith('priv/lock/')) resolve(undefined);
+          return get(path);
+        };
+        clone = storage.linkedClone(base, 200);
+        clone.then(resolve, resolve);
+      });
+      await remove(name);
+    };
+    await storage.remove(base, 'requested');
+    await expect(clone).rejects.toMatchObject({ code: 'not-found' });
   });
 
   test('leaves the guest unchanged if interrupted before the first disk is removed', async () => {

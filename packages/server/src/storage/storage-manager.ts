@@ -5,8 +5,14 @@
 
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { formatVolumeId, type ImageFormat, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import {
+  formatVolumeId,
+  type ImageFormat,
+  parseVolumeId,
+  parseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { withClusterLock } from '../cluster/cluster-lock.ts';
 import { assertNotDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
@@ -191,7 +197,7 @@ class Manager implements StorageManager {
     assertNotDryRun(`a change of '${volid}'`);
     if (ground !== 'requested') assertDeletable(await this.info(volid), ground);
     const { storage, driver, name } = await this.resolve(volid);
-    await withVolumeIdInErrors(volid, driver.remove(name));
+    await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
@@ -268,13 +274,25 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     await this.beforeCreate(storage, vmid);
     const clone = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
-      withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
+      this.withBaseLock(name, () =>
+        withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
+      ),
     );
     if (isEncrypted(clone) && ownerOf(volid) !== vmid) {
       await addOwner(this, clone, ownerOf(volid), vmid);
       await dropOwner(this, clone, ownerOf(volid), vmid);
     }
     return clone;
+  }
+
+  /**
+   * Runs `work` under a lock if the volume is a base image, so that no linked clone appears between the check for
+   * clones and the removal. The timeout allows for many clones that are started at once.
+   */
+  private withBaseLock<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const image = parseVolumeName(name);
+    if (image.kind !== 'image' || !image.isBase) return work();
+    return withClusterLock(this.store, `base-${image.vmid}`, work, { node: this.node, timeout: 600_000 });
   }
 
   async rename(volid: string, vmid: number, options: RenameOptions = {}): Promise<string> {

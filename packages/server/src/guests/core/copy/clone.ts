@@ -186,7 +186,7 @@ export async function assertLinkable(
 
 /**
  * Runs `work` under the guest lock. Templates are not locked: their disks are read-only, so they can be
- * cloned concurrently.
+ * cloned concurrently. The storage manager keeps a linked clone from overlapping with the removal of its base.
  */
 async function withCloneLock(
   services: GuestServices,
