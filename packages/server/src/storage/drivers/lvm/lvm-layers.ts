@@ -9,6 +9,8 @@
  * `shownAs` lists the image under its normal name.
  */
 import { basename, dirname, join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { QemuBlockSource } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
@@ -25,7 +27,7 @@ import { snapshotNameIn } from './lvm-snapshot-names.ts';
 
 /** Volume group operations needed by the layers. All names are logical volume names. */
 export interface LayerVolumes {
-  volumes(): Promise<readonly Readonly<Record<'lv_name' | 'lv_time' | 'lv_attr', string>>[]>;
+  volumes(): Promise<readonly Readonly<Record<'lv_name' | 'lv_time' | 'lv_attr' | 'lv_tags', string>>[]>;
   /** Runs `work` while no other process or node can modify the volume group. */
   exclusive<T>(work: () => Promise<T>): Promise<T>;
   /**
@@ -44,6 +46,10 @@ export interface LayerVolumes {
 const newPrefix = 'new_';
 const oldPrefix = 'old_';
 const swapPrefix = /^(?:new|old)_/;
+
+/** An administrator's volume can have a swap name too, but not the tag. Renamed snapshots keep their first owner's tag. */
+const isForeign = (row: Readonly<Record<'lv_name' | 'lv_tags', string>>): boolean =>
+  swapPrefix.test(row.lv_name) && !/(?:^|,)pve-vm-\d+(?:,|$)/.test(row.lv_tags);
 
 const stem = (file: string): string => file.replace(/\.qcow2$/, '');
 
@@ -136,6 +142,7 @@ export class VolumeLayers implements LayerStore {
   layOn(image: SnapshotImage, layer: Layer): Promise<void> {
     const file = basename(image.path);
     return this.group.exclusive(async () => {
+      await this.assertNotForeign(oldPrefix + file);
       await this.makeLayer(image, layer);
       await this.group.renameVolume(file, oldPrefix + file);
       await this.group.renameVolume(newPrefix + file, file);
@@ -143,7 +150,9 @@ export class VolumeLayers implements LayerStore {
     });
   }
 
-  ensureCapacity(lower: Layer, upper: Layer): Promise<void> {
+  async ensureCapacity(lower: Layer, upper: Layer): Promise<void> {
+    // This precedes a merge. `replace` must not fail after it, when a running guest already writes to `lower`.
+    await this.assertNotForeign(oldPrefix + basename(upper.path));
     return this.group.exclusive(() => this.group.ensureCapacity(basename(lower.path), upper.size));
   }
 
@@ -186,21 +195,28 @@ export class VolumeLayers implements LayerStore {
 
   /** Finishes any interrupted volume swap of this image or its snapshots. */
   private async settle(image: string): Promise<void> {
-    const isLeftover = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
-      const file = name.replace(swapPrefix, '');
-      const isOpen = attributes[5] === 'o';
-      return file !== name && !isOpen && (file === image || snapshotIn(file, image) !== undefined);
+    const findLeftovers = async () => {
+      const rows = await this.group.volumes();
+      const has = (name: string) => rows.some((row) => row.lv_name === name);
+      return rows.flatMap((row) => {
+        const file = row.lv_name.replace(swapPrefix, '');
+        const isOpen = row.lv_attr[5] === 'o';
+        if (file === row.lv_name || isOpen || (file !== image && snapshotIn(file, image) === undefined))
+          return [];
+        // An image that was created without the tag must still get its name back.
+        return !isForeign(row) || (row.lv_name.startsWith(oldPrefix) && !has(file)) ? row.lv_name : [];
+      });
     };
-    if (!(await this.group.volumes()).some(isLeftover)) return;
+    if ((await findLeftovers()).length === 0) return;
     await this.group.exclusive(async () => {
       const names = await this.names();
       // The sort order puts `new_` volumes first. Once they are handled, the `old_` volumes that they replace
       // can be removed.
-      const leftovers = (await this.group.volumes()).filter(isLeftover).map((row) => row.lv_name);
+      const leftovers = await findLeftovers();
       for (const name of leftovers.sort()) {
         const file = name.replace(swapPrefix, '');
-        if (names.has(file)) await this.group.removeVolumes(name);
-        else await this.group.renameVolume(name, file);
+        if (!names.has(file)) await this.group.renameVolume(name, file);
+        else if (names.has(name)) await this.group.removeVolumes(name);
         names.add(file);
       }
     });
@@ -209,6 +225,7 @@ export class VolumeLayers implements LayerStore {
   /** Creates the empty overlay that will replace the current image. */
   private async makeLayer(image: SnapshotImage, layer: Layer): Promise<void> {
     const name = newPrefix + basename(image.path);
+    await this.assertNotForeign(name);
     if ((await this.names()).has(name)) await this.group.removeVolumes(name);
     await this.group.make(name, layer.size);
     const backing = { file: basename(layer.path), format: 'qcow2' as const };
@@ -216,8 +233,19 @@ export class VolumeLayers implements LayerStore {
     await createImage(join(dirname(image.path), name), empty);
   }
 
+  private async assertNotForeign(name: string): Promise<void> {
+    if (!(await this.group.volumes()).some((row) => row.lv_name === name && isForeign(row))) return;
+    throw new RyokanError(
+      'state',
+      msg(
+        'storage.swapNameTaken',
+      )`The name of the logical volume '${name}' is needed for a snapshot operation. Rename the volume with lvrename.`,
+    );
+  }
+
+  /** Returns the names of all volumes, except an administrator's volumes with a swap name. */
   private async names(): Promise<Set<string>> {
-    return new Set((await this.group.volumes()).map((row) => row.lv_name));
+    return new Set((await this.group.volumes()).filter((row) => !isForeign(row)).map((row) => row.lv_name));
   }
 }
 
