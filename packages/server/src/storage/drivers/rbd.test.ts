@@ -24,6 +24,7 @@ case $1 in
   fsid) echo '{"fsid":"'$(cat fsid)'"}' ;;
   info) echo '{"id":"'$(cat id)'","size":4096,"features":["layering"],"flags":[]}' ;;
   snap) cat snapshots 2>/dev/null || echo '[{"id":4,"name":"one"}]' ;;
+  status) cat status 2>/dev/null || echo '{"watchers":[]}' ;;
   df) echo '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":4096}}]}' ;;
   ls|trash) . ./listing ;;
   map) number=0; while [ -e dev/rbd$number ]; do number=$((number + 1)); done
@@ -144,4 +145,11 @@ it('clones and removes a base image whose snapshot was left unprotected', async 
   await driver.linkedClone('base-100-disk-0', 101);
   await driver.remove('base-100-disk-0');
   expect((await calls()).match(/^snap (?!ls)\w+/gm)).toEqual(['snap protect', 'snap rm']);
+});
+
+it('keeps the snapshots of an image that another client has open', async () => {
+  const driver = await driverOf('aaaa');
+  await writeFile(join(root, 'status'), '{"watchers":[{"address":"192.0.2.1:0/1"}]}');
+  await expect.soft(driver.remove(disk)).rejects.toThrow(/in use/);
+  expect(await calls()).not.toContain('snap rm');
 });

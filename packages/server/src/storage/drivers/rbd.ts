@@ -14,6 +14,7 @@ import type {
   StorageDriver,
   StorageStatus,
 } from '../driver.ts';
+import { imageInUseError } from '../errors.ts';
 import { isOn } from '../storage-config.ts';
 import { CephClient } from '../tools/ceph.ts';
 import {
@@ -49,6 +50,7 @@ interface ImageInfo extends Pick<ImageRow, 'size' | 'parent'> {
   readonly features?: readonly string[];
   /** Problems such as `fast diff invalid`. */
   readonly flags?: readonly string[];
+  readonly mirroring?: { readonly state: string };
 }
 
 /** A row of `rbd snap ls`. */
@@ -201,7 +203,9 @@ class CephPool implements FlatBackend {
     if (trashId !== undefined)
       return void (await this.rbd(['trash', 'rm', '--no-progress', this.nameOf(trashId)]));
     await this.unmapWithSnapshots(file);
-    for (const { name: snapshot, protected: isProtected } of await this.allSnapshots(file)) {
+    const snapshots = await this.allSnapshots(file);
+    if (snapshots.length > 0) await this.assertNotOpen(file);
+    for (const { name: snapshot, protected: isProtected } of snapshots) {
       const name = `${this.nameOf(file)}@${snapshot}`;
       // An interrupted conversion or removal leaves the snapshot unprotected, and rbd would refuse to unprotect it.
       if (snapshot === baseSnapshot && isProtected !== 'false') await this.rbd(['snap', 'unprotect', name]);
@@ -244,9 +248,22 @@ class CephPool implements FlatBackend {
   }
 
   private async blocklistWatchers(file: string): Promise<void> {
+    for (const address of await this.watchers(file))
+      await this.client.run('ceph', ['osd', 'blocklist', 'add', address]);
+  }
+
+  /** `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed. */
+  private async assertNotOpen(file: string): Promise<void> {
+    if ((await this.watchers(file)).length === 0) return;
+    // rbd-mirror watches every mirrored image, and `rbd rm` ignores its watch.
+    if ((await this.imageInfo(file)).mirroring?.state !== 'enabled') throw imageInUseError(undefined);
+  }
+
+  /** Returns the addresses of the clients that have the image open. */
+  private async watchers(file: string): Promise<string[]> {
     const text = await this.rbd(['status', '--format', 'json', this.nameOf(file)]);
     const { watchers = [] } = JSON.parse(text) as { watchers?: readonly { readonly address: string }[] };
-    for (const { address } of watchers) await this.client.run('ceph', ['osd', 'blocklist', 'add', address]);
+    return watchers.map(({ address }) => address);
   }
 
   get path(): ((file: string) => string) | undefined {
