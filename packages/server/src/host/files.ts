@@ -1,6 +1,15 @@
 /** File system helpers for atomic writes and for directories with a given mode and owner. */
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { chmod, open, rename, unlink } from 'node:fs/promises';
+import {
+  chownSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { chmod, type FileHandle, open, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
 export interface Owner {
@@ -55,6 +64,17 @@ export async function syncFolder(folder: string): Promise<void> {
   } finally {
     await handle.close();
   }
+}
+
+/**
+ * Opens a file in order to sync it. The kernel's SMB client ignores fsync on a read-only handle, so the handle is
+ * writable unless the file's permissions forbid that.
+ */
+export function openForSync(path: string, flags = 0): Promise<FileHandle> {
+  return open(path, constants.O_RDWR | flags).catch((error: unknown) => {
+    if (!['EACCES', 'EPERM'].includes(errorCode(error))) throw error;
+    return open(path, constants.O_RDONLY | flags);
+  });
 }
 
 export interface FolderOptions {

@@ -1,6 +1,6 @@
 /** Reads, writes and syncs the files of a chunk store. */
 import { open, statfs } from 'node:fs/promises';
-import { errorCode } from '../../host/files.ts';
+import { openForSync } from '../../host/files.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { ignoreMissing } from './damage.ts';
 
@@ -24,13 +24,7 @@ export async function isLocalFileSystem(path: string): Promise<boolean> {
 }
 
 /** Syncs a chunk to disk. Returns false if it does not exist. */
-export async function syncChunkFile(path: string): Promise<boolean> {
-  // The SMB client ignores fsync on a read-only handle.
-  return syncFile(path, 'r+').catch((error: unknown) => {
-    if (!['EACCES', 'EPERM'].includes(errorCode(error))) throw error;
-    return syncFile(path);
-  });
-}
+export const syncChunkFile = (path: string): Promise<boolean> => syncFile(path, openForSync);
 
 /** Writes a new file with a single call. `writeFile` would need eight calls for 4 MiB. */
 export async function writeNew(path: string, parts: readonly Buffer[], mustSync: boolean): Promise<void> {
@@ -60,8 +54,8 @@ export async function readWhole(path: string, memory?: Buffer): Promise<Buffer> 
 }
 
 /** Syncs a file or directory to disk. Returns false if it does not exist. */
-export async function syncFile(path: string, flags = 'r'): Promise<boolean> {
-  const file = await open(path, flags).catch(ignoreMissing);
+export async function syncFile(path: string, openFile: typeof openForSync = open): Promise<boolean> {
+  const file = await openFile(path).catch(ignoreMissing);
   await file?.sync().finally(() => file.close());
   return file !== undefined;
 }

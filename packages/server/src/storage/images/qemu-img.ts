@@ -7,6 +7,7 @@ import { open } from 'node:fs/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { openForSync } from '../../host/files.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
 import type { ImageSource, KeyFile } from '../driver.ts';
 import { imageInUseError } from '../errors.ts';
@@ -220,7 +221,8 @@ export async function fillImage(request: FillImage): Promise<void> {
   if (request.writeThrough || (driver !== 'file' && driver !== 'host_device'))
     // Parallel writes that are not split at small holes make up for the flushes.
     return convert(request, ['-t', 'writethrough', '-W', '-S', '64k']);
-  const target = await open(String(filename), 'r');
+  // Closing a writable handle of a block device would make udev probe it again.
+  const target = await (driver === 'file' ? openForSync(String(filename)) : open(String(filename), 'r'));
   try {
     await convert(request, ['-t', 'writeback']);
     await target.datasync().catch((cause: unknown) => {

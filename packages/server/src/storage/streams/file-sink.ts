@@ -1,8 +1,8 @@
 import { createWriteStream } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { finished } from 'node:stream/promises';
-import { syncFolder } from '../../host/files.ts';
+import { openForSync, syncFolder } from '../../host/files.ts';
 import type { ByteSink } from './format.ts';
 
 /** Returns a sink that writes to a new file, an empty file or a pipe. `finish` makes a file durable. */
@@ -22,7 +22,7 @@ export function fileSink(path: string): { readonly sink: ByteSink; finish(): Pro
       await finished(output.end());
       const stats = await stat(path);
       if (!stats.isFile() && !stats.isBlockDevice()) return;
-      const file = await open(path, 'r');
+      const file = await openForSync(path);
       await file.sync().finally(() => file.close());
       await syncFolder(dirname(path));
     },

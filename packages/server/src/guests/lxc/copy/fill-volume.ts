@@ -2,7 +2,9 @@
  * Copies container volumes. Images are copied directly, and the file tree is copied if the source or target
  * is a directory.
  */
+import { stat } from 'node:fs/promises';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { openForSync } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import {
   type CopyPlan,
@@ -52,7 +54,10 @@ export async function fillVolume(
     namespace.close();
   }
   // Sync so that a copy reported as complete survives a power failure.
-  await run('sync', plan.format === 'raw' ? [to] : ['--file-system', to]);
+  if ((await stat(to)).isFile()) {
+    const image = await openForSync(to);
+    await image.sync().finally(() => image.close());
+  } else await run('sync', plan.format === 'raw' ? [to] : ['--file-system', to]);
 }
 
 /**

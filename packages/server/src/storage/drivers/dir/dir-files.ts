@@ -8,7 +8,7 @@ import { dirname, sep } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
+import { errorCode, type Owner, openForSync, syncFolder } from '../../../host/files.ts';
 import { freeDiskNumber, imagePrefix } from '../../images/image-names.ts';
 import type { DirLayout } from './dir-layout.ts';
 
@@ -160,7 +160,7 @@ export async function chownToGuestUser(path: string, owner: Owner): Promise<bool
  * disk.
  */
 export async function finalizeFile(path: string, mode: number, owner: Owner | undefined): Promise<void> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  const file = await openForSync(path, constants.O_NOFOLLOW);
   try {
     if (owner) await file.chown(owner.uid, owner.gid);
     await file.chmod(mode);
