@@ -4,7 +4,9 @@
  * restored documents and notifies the other nodes. They discard their data and join the new cluster. A
  * restore is an administrator's decision, so the most recent restore overrides any majority.
  */
-import { messageOf } from '@ryokan/api/errors.ts';
+import { existsSync } from 'node:fs';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
 import { decode, encode, type RangeResponse } from '../config-store/etcd/wire.ts';
@@ -12,7 +14,7 @@ import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
 import { restoreTimeOf } from '../config-store/sqlite/replica-membership.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
-import type { DataPaths } from '../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../host/paths.ts';
 import type { EtcdProcess } from './etcd/process.ts';
 import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
 import {
@@ -32,12 +34,20 @@ import { confirmNodes } from './unconfirmed-nodes.ts';
 
 /**
  * Detaches a restored store from the cluster. Must run before the store is opened, because replicating from
- * the old cluster would undo the restore.
+ * the old cluster would undo the restore. Throws if the backup would turn a cluster member into a standalone node.
  */
 export async function detachRestored(paths: DataPaths): Promise<void> {
   if (!isForCluster(paths)) return;
   const store = openSqliteStore(paths.configDb);
   try {
+    if (existsSync(clusterFiles(paths).cert) && !readMembers(store)) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'cluster.backupWithoutCluster',
+        )`The restored backup was made while this node was not in a cluster. The node does not start, because it would run alone and the other nodes could start its guests too. Restore a later backup with 'ryokan restore-config FILE --cluster'. To undo the restore, restore the file ${paths.configDb}.replaced-… without --cluster`,
+      );
+    }
     await store.exclusively(() => store.replica.detach(() => true));
   } finally {
     await store.close();

@@ -3,6 +3,8 @@ export const cluster = {
   'cluster.alreadyMember': 'このノードはすでにクラスタに参加しています。',
   'cluster.applicantTooOld':
     'ノード「{0}」のバージョンは古く、このクラスタのゲストを起動できません。アップグレードしてから、もう一度参加させてください。',
+  'cluster.backupWithoutCluster':
+    '復元したバックアップは、このノードがクラスタに属していないときに作成されたものです。ノードが単独で動作し、ほかのノードも同じゲストを起動するおそれがあるため、ノードは起動しません。「ryokan restore-config FILE --cluster」で、より新しいバックアップを復元してください。復元を取り消すには、ファイル {0}.replaced-… を --cluster なしで復元してください',
   'cluster.badJoinToken':
     '参加トークンが正しくないか、有効期限が切れています。クラスタのノードで pvecm token を実行し、新しいトークンを発行してください。',
   'cluster.clocksDiffer':

@@ -1,0 +1,27 @@
+/** @module-tag safety */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { membersPath } from '../cluster/members-document.ts';
+import { detachRestored } from '../cluster/restored-cluster.ts';
+import { clusterFiles, dataPaths } from '../host/paths.ts';
+import { markForCluster } from './backup-files.ts';
+import { openSqliteStore } from './sqlite/store.ts';
+
+it('starts a cluster member only from a backup that has a cluster', async () => {
+  const paths = dataPaths(await mkdtemp(join(tmpdir(), 'ryokan-restored-')));
+  onTestFinished(() => rm(paths.root, { recursive: true }));
+  await markForCluster(paths);
+  await detachRestored(paths);
+
+  const { cert } = clusterFiles(paths);
+  await mkdir(dirname(cert), { recursive: true });
+  await writeFile(cert, '');
+  await expect(detachRestored(paths)).rejects.toThrow('while this node was not in a cluster');
+
+  const store = openSqliteStore(paths.configDb);
+  await store.commit([], [{ path: membersPath, text: '{"name":"lab","version":1,"nodes":{}}\n' }]);
+  await store.close();
+  await detachRestored(paths);
+});
