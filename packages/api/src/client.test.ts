@@ -4,6 +4,7 @@ import { Type } from '@sinclair/typebox';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ApiError, createClient, encodeParams, fillPath } from './client.ts';
 import type { Method } from './method.ts';
+import { msg, withTexts } from './text.ts';
 
 /** A real HTTP server that responds based on the path and records the last request. */
 let server: Server;
@@ -120,4 +121,17 @@ describe('parameter encoding', () => {
   it('omits null and undefined values', () => {
     expect(encodeParams({ a: null, b: undefined, c: 0, d: '' }).toString()).toBe('c=0&d=');
   });
+});
+
+it('reports the warnings of a successful response with their message IDs', async () => {
+  const warnings = [msg('api.noAnswer')`The server does not respond.`];
+  const bodies = [{ data: null }, { data: null, ...withTexts({ warnings }) }];
+  const reported: unknown[] = [];
+  const client = createClient({
+    fetch: async () => Response.json(bodies.shift()),
+    onWarnings: (texts) => reported.push(texts),
+  });
+  await client.request('PUT', '/config');
+  await client.request('PUT', '/config');
+  expect(reported).toMatchObject([[{ id: 'api.noAnswer' }]]);
 });

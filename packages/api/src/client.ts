@@ -5,7 +5,7 @@
 import { type ErrorBody, textsOfBody } from './error-body.ts';
 import { type ErrorCode, inEnglish, RyokanError } from './errors.ts';
 import type { Method, ParamsOf, ResultOf, Verb } from './method.ts';
-import { type AnyText, msg } from './text.ts';
+import { type AnyText, msg, textsIn } from './text.ts';
 
 /** An error response, or a failure to get any response (`status` 0). */
 export class ApiError extends RyokanError {
@@ -63,6 +63,8 @@ export interface ClientOptions {
    * when the request was sent.
    */
   readonly onUnauthenticated?: (csrf: string | undefined) => void;
+  /** Called if a successful response has warnings, for example about a volume that was kept. */
+  readonly onWarnings?: (warnings: readonly AnyText[]) => void;
   readonly fetch?: typeof fetch;
 }
 
@@ -131,7 +133,9 @@ async function sendRequest<T>(
     if (response.status === 401) options.onUnauthenticated?.(csrf);
     throw await errorOf(response);
   }
-  return (await response.json()) as Envelope<T>;
+  const body = (await response.json()) as Envelope<T> & { readonly warnings?: readonly string[] };
+  if (body.warnings?.length) options.onWarnings?.(textsIn({ ...body, warnings: body.warnings }, 'warnings'));
+  return body;
 }
 
 /** Substitutes the `{name}` placeholders in a path. `rest` holds the remaining parameters. */

@@ -13,7 +13,7 @@ import { localized } from '../i18n/messages.ts';
 import { describeTask, warningsIn } from '../util/task-text.ts';
 import { onStreamOpen, onTaskEnd } from './live.ts';
 import { outcome, type Task } from './rows.ts';
-import { api } from './session.ts';
+import { api, onApiWarnings } from './session.ts';
 
 /**
  * Tasks started by this tab, by UPID. If a task creates a guest, the value is the path of that guest's page.
@@ -43,6 +43,14 @@ export function announceTaskEnds(): () => void {
         ? {}
         : { link: { text: translate('task.openGuest'), onClick: () => showPage(path) } }),
     });
+  });
+}
+
+/** Shows a toast whenever a change without a task succeeds with warnings. Call once at startup. */
+export function announceWarnings(): () => void {
+  return onApiWarnings((warnings) => {
+    const body = warnings.map(localized).join('\n');
+    toast({ variant: 'warning', title: translate('task.changedWithWarnings'), body });
   });
 }
 

@@ -8,6 +8,7 @@ import { createClient } from '@ryokan/api/client.ts';
 import { confirmsHeader, type ResultOf, sessionHeader } from '@ryokan/api/method.ts';
 import { accessLogin } from '@ryokan/api/methods/access/access.ts';
 import { sessionEnd, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import { useSyncExternalStore } from 'react';
 
 export interface Session {
@@ -63,6 +64,14 @@ export function useSession(): Session | undefined {
   }, session);
 }
 
+const warningListeners = new Set<(warnings: readonly AnyText[]) => void>();
+
+/** Subscribes to the warnings of successful responses. Returns a function that unsubscribes. */
+export function onApiWarnings(listener: (warnings: readonly AnyText[]) => void): () => void {
+  warningListeners.add(listener);
+  return () => warningListeners.delete(listener);
+}
+
 /**
  * The API client used by all pages. A 401 response ends the session, and the app shell then shows the login
  * page. The server delays 401 responses, so a late 401 for a previous session can arrive. Such a response is
@@ -72,6 +81,9 @@ export const api = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [confirmsHeader]: '1' }),
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
+  onWarnings(warnings) {
+    for (const listener of warningListeners) listener(warnings);
+  },
 });
 /**
  * API client for login, renewal and logout, which modify the cookie. A 401 response for a wrong password does

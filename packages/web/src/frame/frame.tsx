@@ -2,7 +2,7 @@ import { lazy, Suspense, useEffect, useRef, useState } from 'react';
 import { Navigate, Outlet, useLocation, useNavigate } from 'react-router';
 import { startLiveUpdates } from '../api/live.ts';
 import { queryClient } from '../api/query.ts';
-import { announceTaskEnds, setOpeners } from '../api/run.ts';
+import { announceTaskEnds, announceWarnings, setOpeners } from '../api/run.ts';
 import { didSessionExpire, useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { Toasts } from '../components/feedback/toasts.tsx';
@@ -56,6 +56,7 @@ function Workspace() {
   useEffect(() => () => queryClient.clear(), []);
   useEffect(startLiveUpdates, []);
   useEffect(announceTaskEnds, []);
+  useEffect(announceWarnings, []);
   useEffect(
     () => setOpeners({ task: task.open, page: (path) => void navigate(path) }),
     [task.open, navigate],

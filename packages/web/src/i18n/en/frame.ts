@@ -86,6 +86,7 @@ export const frame = {
   'task.zfscreate': '{{id}} – Create ZFS pool',
   'task.zfsremove': '{{id}} – Destroy ZFS pool',
   'task.download': '{{id}} – Download from URL',
+  'task.changedWithWarnings': 'Saved with warnings',
   'task.drawer': 'Tasks',
   'task.endedWithWarnings': '{{task}}: finished with warnings',
   'task.failed': '{{task}}: failed',

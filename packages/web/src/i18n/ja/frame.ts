@@ -86,6 +86,7 @@ export const frame = {
   'task.zfscreate': '{{id}} – ZFS プールの作成',
   'task.zfsremove': '{{id}} – ZFS プールの削除',
   'task.download': '{{id}} – URL からダウンロード',
+  'task.changedWithWarnings': '警告付きで保存しました',
   'task.drawer': 'タスク',
   'task.endedWithWarnings': '{{task}}: 警告付きで完了しました',
   'task.failed': '{{task}}: 失敗しました',
