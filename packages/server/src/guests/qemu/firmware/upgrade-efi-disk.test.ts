@@ -17,8 +17,15 @@ test('replaces the variables of a 4 MB store and keeps its headers', ({ skip }) 
   expect(withVariablesOf(template('OVMF_VARS'), merged)?.equals(empty)).toBe(true);
 });
 
-test('rejects a source that is blank or has another size', () => {
+test('keeps the variables of a source that already is a 4 MB store', () => {
+  const keys = template('OVMF_VARS_4M.ms');
+  // This byte is beyond the end of a 2 MB store.
+  keys[0x3_00_00] = 0;
+  expect(withVariablesOf(keys, template('OVMF_VARS_4M'))?.equals(keys)).toBe(true);
+});
+
+test('rejects a source that is blank or truncated', () => {
   const target = template('OVMF_VARS_4M');
   expect(withVariablesOf(Buffer.alloc(0xe000), target)).toBeUndefined();
-  expect(withVariablesOf(target, target)).toBeUndefined();
+  expect(withVariablesOf(target.subarray(0, 0x2_00_00), target)).toBeUndefined();
 });

@@ -29,14 +29,16 @@ const storeEnd = { '2m': 0xe000, '4m': 0x4_00_00 } as const;
 
 /**
  * Returns the variable store `target` with the variables of `source` in place of its own. Returns undefined
- * if `source` is not a variable store of the 2 MB firmware.
+ * if `source` is not a complete variable store. It may have either size, because a 4 MB volume can be attached
+ * without `efitype`.
  */
 export function withVariablesOf(source: Buffer, target: Buffer): Buffer | undefined {
   const guid = (image: Buffer) => image.subarray(storeOffset, storeSizeOffset);
   if (!guid(source).equals(guid(target))) return undefined;
-  if (storeOffset + source.readUInt32LE(storeSizeOffset) !== storeEnd['2m']) return undefined;
+  const end = storeOffset + source.readUInt32LE(storeSizeOffset);
+  if ((end !== storeEnd['2m'] && end !== storeEnd['4m']) || end > source.length) return undefined;
   const merged = Buffer.from(target).fill(0xff, variablesOffset, storeEnd['4m']);
-  source.copy(merged, variablesOffset, variablesOffset, storeEnd['2m']);
+  source.copy(merged, variablesOffset, variablesOffset, end);
   return merged;
 }
 
@@ -91,10 +93,16 @@ async function copyVariables(
   context: ChangeContext,
 ): Promise<boolean> {
   const options = { run: paths.run, signal: context.signal, undo: context.undo.bind(context) };
-  const [source, target] = [Buffer.alloc(storeEnd['2m']), Buffer.alloc(storeEnd['4m'])];
-  await withImage(await storage.imageSource(from), { ...options, name: from }, (disk) =>
-    disk.read(0, source),
+  const source = await withImage(
+    await storage.imageSource(from),
+    { ...options, name: from },
+    async (disk) => {
+      const bytes = Buffer.alloc(Math.min(disk.size, storeEnd['4m']));
+      await disk.read(0, bytes);
+      return bytes;
+    },
   );
+  const target = Buffer.alloc(storeEnd['4m']);
   return withImage(await storage.imageSource(to), { ...options, name: to, writable: true }, async (disk) => {
     await disk.read(0, target);
     const merged = withVariablesOf(source, target);
