@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
+import { StreamWriter } from '../storage/datastore/stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { copyBackups } from './copy-backups.ts';
 
@@ -27,10 +28,11 @@ afterEach(async () => {
 });
 
 /** Copies to 'far' and returns the warnings. */
-async function copy(from = 'near'): Promise<string[]> {
+async function copy(from = 'near', lines: string[] = []): Promise<string[]> {
   const warnings: string[] = [];
   const task = {
-    ...Object.fromEntries(['log', 'progress', 'undo', 'keep', 'rollBack'].map((name) => [name, () => {}])),
+    ...Object.fromEntries(['progress', 'undo', 'keep', 'rollBack'].map((name) => [name, () => {}])),
+    log: (line: unknown) => lines.push(String(line)),
     warn: (line: unknown) => warnings.push(String(line)),
     signal: new AbortController().signal,
   } as unknown as TaskContext;
@@ -77,4 +79,23 @@ test("fails if a guest's directory on the source cannot be listed", async () => 
   await backUp('near', 1000);
   await symlink('101', join((await datastoreOf('near')).place, 'ct/101'));
   await expect(copy()).rejects.toThrow(/1 backups could not be copied/);
+});
+
+test.each([
+  [['near'], 1],
+  [['near', 'far'], 0],
+  [[], 0],
+])('with keys on %j, logs %i times that the copy is not encrypted', async (storages, count) => {
+  for (const storage of storages)
+    await bed.call('PUT', `/storage/${storage}`, { 'encryption-key': 'autogen' });
+  const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time: 1000 });
+  const index = await backup.beginIndex('root.pxar');
+  const stream = new StreamWriter(index);
+  await stream.write(Buffer.from('secret'));
+  await stream.finish();
+  await index.finish(stream.index);
+  await backup.finish();
+  const lines: string[] = [];
+  expect(await copy('near', lines)).toEqual([]);
+  expect(lines.filter((line) => line.includes('not encrypted'))).toHaveLength(count);
 });

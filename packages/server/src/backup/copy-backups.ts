@@ -254,8 +254,21 @@ async function copyOne(
             'backup.copyTimeTaken',
           )`an unreadable or unfinished backup on storage '${to}' is in its way. Remove that backup`,
         );
-      const { signal } = task;
-      const bytes = await copyBackup(stored, backup, { signal, onProgress: (part) => task.progress(part) });
+      let isDecrypted = false;
+      const bytes = await copyBackup(stored, backup, {
+        signal: task.signal,
+        onProgress: (part) => task.progress(part),
+        onDecrypted() {
+          isDecrypted = true;
+        },
+      });
+      // Not a warning, because a job that is meant to do this would then send a notification after every run.
+      if (isDecrypted)
+        task.log(
+          msg(
+            'backup.copyDecrypted',
+          )`the copy of the encrypted backup '${request.name}' is not encrypted, because storage '${to}' has no key. To encrypt later copies, set 'encryption-key' on that storage`,
+        );
       return { name: backup.name, stored: bytes };
     } finally {
       backup.close();

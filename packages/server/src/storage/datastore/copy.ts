@@ -11,13 +11,15 @@ const copyConcurrency = 4;
 export interface CopyOptions {
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
+  /** Called for each encrypted disk or stream that the target stores without encryption. */
+  readonly onDecrypted?: (() => void) | undefined;
 }
 
 /** Copies a backup and returns the number of bytes newly stored in the target. */
 export async function copyBackup(
   source: StoredBackup,
   target: NewBackup,
-  { signal, onProgress }: CopyOptions,
+  { signal, onProgress, onDecrypted }: CopyOptions,
 ): Promise<number> {
   const { files } = source;
   let stored = 0;
@@ -35,7 +37,7 @@ export async function copyBackup(
     // A backup server allows chunks to be reused only after the previous index has been downloaded.
     await target.previous(filename).catch(() => undefined);
     const onPart = (part: number) => onProgress((number + part) / files.length);
-    stored += await copyIndex(source, target, entry, { signal, onProgress: onPart });
+    stored += await copyIndex(source, target, entry, { signal, onProgress: onPart, onDecrypted });
   }
   await target.finish();
   return stored;
@@ -80,10 +82,11 @@ async function copyChunks(
   sink: NewIndex,
   entry: ManifestEntry,
   chunks: readonly { readonly digest: Buffer }[],
-  { signal, onProgress }: CopyOptions,
+  { signal, onProgress, onDecrypted }: CopyOptions,
 ): Promise<CopiedChunks> {
   const sourceFingerprint = entry['crypt-mode'] === 'encrypt' ? source.key?.fingerprint : undefined;
   const sameKey = sourceFingerprint === sink.key?.fingerprint;
+  if (entry['crypt-mode'] === 'encrypt' && !sink.key) onDecrypted?.();
   const digests = [...new Set(chunks.map(({ digest }) => digest.toString('hex')))];
   const names = new Map<string, Buffer>();
   let [done, stored] = [0, 0];
