@@ -25,6 +25,7 @@ import {
   salvageVolume,
   volumeKind,
 } from '../../guests/lxc/volumes/volume-value.ts';
+import { containerFormat } from '../../guests/lxc/volumes/volumes.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../storage/datastore/stored-stream.ts';
@@ -50,7 +51,7 @@ export const containerRestorer: BackupRestorer = {
   },
 };
 
-/** Size of a volume in GiB if the backup does not specify one. */
+/** Size in GiB of a volume that had no size limit, on a storage that needs one. */
 const defaultSizeGib = 8;
 
 async function restoreVolumes(
@@ -80,7 +81,7 @@ async function restoreVolumes(
     Object.entries(properties).filter(([key]) => !(key in retained || key in changes)),
   );
   const wanted = {
-    ...newValues(services, toCreate, options, task),
+    ...(await newValues(services, toCreate, options, task)),
     ...withSavedVolumeOptions(changes, properties),
   };
   warnOfMissingRoot(file.properties.rootfs, wanted.rootfs, task);
@@ -187,12 +188,12 @@ const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
  * Converts the backed-up config to the options for a new container. Each volume becomes a request to allocate
  * a volume of the same size.
  */
-function newValues(
-  { store }: GuestServices,
+async function newValues(
+  services: GuestServices,
   properties: ConfigProperties,
   { storage, unique }: RestoreOptions,
   task: TaskContext,
-): Record<string, string> {
+): Promise<Record<string, string>> {
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(unique ? withoutUid(properties) : properties)) {
     if (omittedKeyPattern.test(key)) continue;
@@ -201,8 +202,8 @@ function newValues(
       if (volumeKind(value) === 'volume') {
         const { size, ...rest } = value;
         const bytes = size === undefined ? undefined : parseSize(size);
-        const gib = bytes ? bytes / 1024 ** 3 : defaultSizeGib;
         const targetStorage = storage ?? parseVolumeId(value.volume).storage;
+        const gib = bytes ? bytes / 1024 ** 3 : await sizeForUnlimited(services, key, targetStorage, task);
         values[key] = formatVolume(key, { ...rest, volume: `${targetStorage}:${gib}` });
         if (key !== 'rootfs' && value.backup !== true)
           task.warn(
@@ -219,8 +220,24 @@ function newValues(
         );
     } else if (unique && (lxcNetKeys as readonly string[]).includes(key)) {
       const { hwaddr: _hwaddr, ...netDevice } = parseNetDevice(key, text);
-      values[key] = completeNetDevice(key, formatPropertyString(lxcNetFields, netDevice), store);
+      values[key] = completeNetDevice(key, formatPropertyString(lxcNetFields, netDevice), services.store);
     } else values[key] = text;
   }
   return values;
+}
+
+/** Returns the size in GiB for a volume that had no size limit. A subvolume gets 0, which keeps it unlimited. */
+async function sizeForUnlimited(
+  { storage }: GuestServices,
+  key: string,
+  target: string,
+  task: TaskContext,
+): Promise<number> {
+  if (containerFormat((await storage.driver(target)).capabilities) === 'subvol') return 0;
+  task.log(
+    msg(
+      'backup.sizeAssumed',
+    )`${key}: the volume had no size limit, but storage '${target}' needs one, so it gets ${defaultSizeGib} GiB. Use --${key} to choose another size`,
+  );
+  return defaultSizeGib;
 }

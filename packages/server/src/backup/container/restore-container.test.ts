@@ -1,0 +1,67 @@
+/** Restores containers to subvolumes, for which plain directories stand in. */
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import { run } from '../../host/process/exec.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { containerRestorer } from './restore-container.ts';
+
+// A restore syncs the file system, which is slow on a busy disk.
+vi.setConfig({ testTimeout: 120_000 });
+
+let bed: Testbed;
+beforeEach(async () => {
+  bed = await Testbed.make();
+  await registerGuest(bed.services.store, 'lxc', 'pve1', 100, 'lock: create\n', 'test');
+});
+afterEach(() => bed.cleanup());
+
+const volumePath = (number: number) => join(bed.root, `subvol-100-disk-${number}`);
+
+/** Returns an archive with a merged /usr, an absolute link, and the file /usr/lib/x/data. */
+async function archiveWith(config: string): Promise<string> {
+  const [tree, archive] = [join(bed.root, 'tree'), join(bed.root, 'vzdump-lxc-100.tar')];
+  for (const folder of ['etc/vzdump', 'usr/lib/x']) await mkdir(join(tree, folder), { recursive: true });
+  await writeFile(join(tree, 'etc/vzdump/pct.conf'), config);
+  await writeFile(join(tree, 'usr/lib/x/data'), 'saved');
+  await symlink('usr/lib', join(tree, 'lib'));
+  await symlink('/lib/../lib/x', join(tree, 'srv'));
+  await run('tar', ['--create', '--file', archive, '--sort=name', '--directory', tree, '.']);
+  return archive;
+}
+
+/** Restores to a storage that supports `format`. Adds the size of each new volume to `sizes`. */
+async function restore(config: string, format: string, sizes: number[] = [], lines: string[] = []) {
+  const storage = {
+    assertContentAllowed() {},
+    mustWait: async () => false,
+    driver: async () => ({ capabilities: { localPath: true, imageFormats: [format] } }),
+    async allocate(_storage: string, { size }: { size: number }) {
+      const number = sizes.push(size) - 1;
+      await mkdir(volumePath(number));
+      return `tank:subvol-100-disk-${number}`;
+    },
+    path: async (volid: string) => volumePath(Number(volid.at(-1))),
+    info: async (volid: string) => ({ size: sizes[Number(volid.at(-1))] }),
+  };
+  const services = { ...bed.services, storage } as unknown as GuestServices;
+  const log = (line: unknown) => void lines.push(String(line));
+  const task = { log, warn: log, undo() {}, signal: new AbortController().signal } as unknown as TaskContext;
+  const options = { source: await archiveWith(config), changes: {}, limit: {} };
+  return (await containerRestorer.restoreVolumes(services, 100, options as never, task)).config.properties;
+}
+
+test.each([
+  [',size=0', 'subvol', 0],
+  ['', 'subvol', 0],
+  [',size=0', 'raw', 8],
+])('restores a subvolume with the options "%s" as a %s volume of %i GiB', async (size, format, gib) => {
+  const [sizes, lines]: [number[], string[]] = [[], []];
+  // Only the allocation matters here. The later steps need root, or an image.
+  await restore(`rootfs: tank:subvol-100-disk-0${size}\n`, format, sizes, lines).catch(() => {});
+  expect(sizes).toEqual([gib * 1024 ** 3]);
+  expect(lines.join().includes('8 GiB')).toBe(gib > 0);
+});
