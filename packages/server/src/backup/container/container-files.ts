@@ -16,7 +16,7 @@ import type { FileBrowser, PathInBackup } from '../strategy.ts';
 import { configFolder } from './archive-container.ts';
 import type { FileEntry } from './pxar/file-entry.ts';
 import { readTar, type TarMember } from './pxar/tar-reader.ts';
-import { storedFiles } from './restore-container.ts';
+import { storedFiles } from './stored-files.ts';
 import { TarPipe } from './tar-pipe.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
@@ -133,7 +133,7 @@ class LinksByTarget {
 }
 
 /** Calls `visit` for each of the container's files. The config in the archive is not one of them. */
-async function scan(
+export async function scan(
   { backup, signal }: PathInBackup,
   visit: (member: TarMember) => Promise<void> | void,
 ): Promise<void> {

@@ -1,5 +1,5 @@
 /** Restores containers to subvolumes, for which plain directories stand in. */
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
@@ -53,6 +53,17 @@ async function restore(config: string, format: string, sizes: number[] = [], lin
   const options = { source: await archiveWith(config), changes: {}, limit: {} };
   return (await containerRestorer.restoreVolumes(services, 100, options as never, task)).config.properties;
 }
+
+test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/lib/x', '/srv'])(
+  'restores the files of a mount point at %s to its volume, and keeps the links in its path',
+  async (path) => {
+    const mount = `mp0: tank:subvol-100-disk-1,mp=${path},backup=1,size=1G`;
+    const { mp0 } = await restore(`rootfs: tank:subvol-100-disk-0,size=1G\n${mount}\n`, 'subvol');
+    expect(mp0).toContain(`mp=${path},`);
+    expect(await readFile(join(volumePath(1), 'data'), 'utf8')).toBe('saved');
+    expect(await readlink(join(volumePath(0), 'lib'))).toBe('usr/lib');
+  },
+);
 
 test.each([
   [',size=0', 'subvol', 0],

@@ -26,19 +26,16 @@ import {
   volumeKind,
 } from '../../guests/lxc/volumes/volume-value.ts';
 import { containerFormat } from '../../guests/lxc/volumes/volumes.ts';
-import type { StoredBackup } from '../../storage/datastore/datastore.ts';
-import { DynamicIndex } from '../../storage/datastore/index-file.ts';
-import { StoredStream } from '../../storage/datastore/stored-stream.ts';
-import { readStream } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isOwnedBy, volumesIn } from '../restore/replaced-volumes.ts';
 import { noConfig } from '../restore/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { volumesInBackup } from './archive-container.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
-import { pxarAsTar } from './pxar/reader.ts';
+import { resolveMountPaths } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';
 import { restoredMounts } from './replaced-mounts.ts';
+import { storedFiles } from './stored-files.ts';
 
 export const containerRestorer: BackupRestorer = {
   readConfig: (source, signal) => readContainerConfig(source, 'pct.conf', signal),
@@ -96,6 +93,7 @@ async function restoreVolumes(
     {
       change,
       restores: true,
+      mountPaths: await resolveMountPaths(source, wanted, task.signal),
       storage,
       pace: limit.rate === undefined ? undefined : (bytes) => limit.throttle(bytes, task.signal),
       ignoresErrors,
@@ -168,18 +166,6 @@ function retainedMounts(
     if (salvageVolume(key, text)?.mp === value.mp) retained[key] = text;
   }
   return retained;
-}
-
-/** Returns the files of a deduplicated backup as a tar stream. */
-export async function* storedFiles(backup: StoredBackup): AsyncGenerator<Buffer> {
-  const has = (name: string) => backup.files.some(({ filename }) => filename === name);
-  const index = async (name: string) => DynamicIndex.decode(await backup.index(name));
-  const stream = async (name: string) => new StoredStream(backup, await index(name));
-  // Backups from earlier versions contain a tar archive instead of pxar.
-  if (has('root.tar.didx')) yield* readStream(backup, await index('root.tar.didx'));
-  else if (has('root.mpxar.didx'))
-    yield* pxarAsTar(await stream('root.mpxar.didx'), await stream('root.ppxar.didx'));
-  else yield* pxarAsTar(await stream('root.pxar.didx'));
 }
 
 const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;

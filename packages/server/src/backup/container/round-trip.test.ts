@@ -24,7 +24,7 @@ import { containerFiles } from './container-files.ts';
 import { excludeOptions } from './excludes.ts';
 import { Catalog } from './pxar/catalog.ts';
 import { writePxar } from './pxar/writer.ts';
-import { storedFiles } from './restore-container.ts';
+import { storedFiles } from './stored-files.ts';
 
 const mib = 1024 ** 2;
 const { signal } = new AbortController();

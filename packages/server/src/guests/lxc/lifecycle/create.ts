@@ -23,7 +23,7 @@ import { detectSystem } from '../setup/detect.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
-import { flushVolumes, withMounted } from '../volumes/task-mount.ts';
+import { containerVolumes, flushVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { assertRootHasFiles, discardUnpackedRoot } from './host-root.ts';
@@ -44,6 +44,8 @@ export interface CreateOptions {
    * restored system stays unchanged. The caller is responsible for the hook script.
    */
   readonly restores?: boolean;
+  /** Paths at which volumes are mounted for unpacking instead of their `mp`, by key. */
+  readonly mountPaths?: Readonly<Record<string, string>>;
   /** Default storage for volumes that specify only a size. */
   readonly storage?: string | undefined;
   readonly password?: string | undefined;
@@ -112,7 +114,8 @@ async function populateVolumes(
 ): Promise<void> {
   const { services, vmid, ids } = owner;
   const { archive, content, pace, ignoresErrors, onIgnoredError, restores = false } = options;
-  await withMounted(owner, values, context, async (root) => {
+  const volumes = containerVolumes(values, options.mountPaths);
+  await withVolumes(owner, volumes, context, async (root) => {
     const { program } = await unpackTemplate({
       archive,
       ...(content ? { content } : {}),

@@ -25,14 +25,18 @@ export interface ContainerVolume {
 
 /**
  * Returns the container's storage volumes in mount order, parents first. Host directories and devices are
- * excluded.
+ * excluded. `mountPaths` overrides the `mp` of volumes, by key.
  */
-export function containerVolumes(values: ConfigProperties): ContainerVolume[] {
+export function containerVolumes(
+  values: ConfigProperties,
+  mountPaths: Readonly<Record<string, string>> = {},
+): ContainerVolume[] {
   const depth = ({ value }: ContainerVolume) => (value.mp ?? '').split('/').filter(Boolean).length;
   return ['rootfs', ...lxcMountKeys]
     .flatMap((key) => {
       const text = values[key];
-      return text === undefined ? [] : [{ key, value: parseVolume(key, text) }];
+      const mp = mountPaths[key];
+      return text === undefined ? [] : [{ key, value: { ...parseVolume(key, text), ...(mp ? { mp } : {}) } }];
     })
     .filter(({ value }) => volumeKind(value) === 'volume')
     .sort((a, b) => depth(a) - depth(b));
@@ -49,8 +53,18 @@ export async function withMounted<T>(
   context: Pick<ChangeContext, 'undo'>,
   work: (root: string) => Promise<T>,
 ): Promise<T> {
+  return withVolumes(owner, containerVolumes(values), context, work);
+}
+
+/** Like `withMounted`, but for the given volumes. */
+export async function withVolumes<T>(
+  owner: VolumeOwner,
+  volumes: readonly ContainerVolume[],
+  context: Pick<ChangeContext, 'undo'>,
+  work: (root: string) => Promise<T>,
+): Promise<T> {
   try {
-    return await work(await mountVolumes(owner, containerVolumes(values), context));
+    return await work(await mountVolumes(owner, volumes, context));
   } finally {
     await unmountAll(owner.services.paths, owner.vmid);
   }
@@ -64,11 +78,7 @@ export async function withVolume<T>(
   work: (path: string) => Promise<T>,
 ): Promise<T> {
   const { mp: _mp, ...alone } = value;
-  try {
-    return await work(await mountVolumes(owner, [{ key, value: alone }], context));
-  } finally {
-    await unmountAll(owner.services.paths, owner.vmid);
-  }
+  return withVolumes(owner, [{ key, value: alone }], context, work);
 }
 
 /** Returns the mount(8) arguments that mount a volume on `target`. */
