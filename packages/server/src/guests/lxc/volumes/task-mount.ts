@@ -1,9 +1,11 @@
 /** Mounts a stopped container's volumes on the host while a task works on their files. */
 
 import { mkdir, rmdir } from 'node:fs/promises';
+import { posix } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -101,11 +103,36 @@ export async function mountVolumes(
   await mkdir(root, { recursive: true, mode: 0o755 });
   for (const { key, value } of volumes) {
     // Resolve the path within the tree, because it may contain symlinks that point outside.
-    const target = value.mp === undefined ? root : new ContainerTree(root, ids).folderOnNode(value.mp);
+    const target = value.mp === undefined ? root : await mountTarget(new ContainerTree(root, ids), value.mp);
     await run('mount', await mountArgs({ key, value }, target));
     await translateOwners({ pid: process.pid, path: target, key }, ids, value.idmap);
   }
   return root;
+}
+
+/**
+ * Returns the host path of a mount point's directory, which is created if necessary. It is missing if it belongs to a
+ * parent mount point that the backup excludes. A snapshot is read-only, so a tmpfs then takes the parent's place.
+ */
+async function mountTarget(tree: ContainerTree, path: string): Promise<string> {
+  try {
+    return tree.folderOnNode(path);
+  } catch (error) {
+    if (errorCode(error) !== 'EROFS') throw error;
+  }
+  let parent = posix.resolve('/', path);
+  while (parent !== '/' && tree.kind(parent) !== 'folder') parent = posix.dirname(parent);
+  const covered = tree.attributes(parent);
+  if (!covered || tree.list(parent).length > 0)
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'lxc.mountFolderMissing',
+      )`The directory for the mount point '${path}' cannot be created, because the volume that contains '${parent}' is mounted read-only. Back up the container once in mode 'stop', which creates it.`,
+    );
+  const options = `size=1m,mode=${covered.mode.toString(8)},uid=${covered.uid},gid=${covered.gid}`;
+  await run('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', tree.folderOnNode(parent)]);
+  return tree.folderOnNode(path);
 }
 
 /** Returns the mount points at or below `root`, in mount order. */

@@ -1,5 +1,7 @@
 /** Japanese messages about containers. */
 export const lxc = {
+  'lxc.mountFolderMissing':
+    '「{1}」を含むボリュームが読み取り専用でマウントされているため、マウントポイント「{0}」のディレクトリを作成できません。コンテナを一度 stop モードでバックアップすると作成されます。',
   'lxc.noFreezer': 'このノードには cgroup の freezer がないため、コンテナを一時停止できません。',
   'lxc.freezeTimeout': '{0} 秒以内に停止できないプロセスがありました。',
   'lxc.invalidOption': '「{0}: {1}」は正しくありません: {2}',
