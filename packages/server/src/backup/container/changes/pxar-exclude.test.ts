@@ -25,6 +25,12 @@ test.each([
   expect(isExcluded(parseExcludeFile(text, 'srv'), path, false)).toBe(expected);
 });
 
+test.each(['アルバム', 'voilà'])('keeps the last byte of %s, which is a space in Latin-1', (name) => {
+  const bytes = Buffer.from(name).toString('latin1');
+  expect(isExcluded(parseExcludeFile(`/*\r\n !/${bytes} \r\n`, ''), bytes, true)).toBe(false);
+  expect(isExcluded(parseExcludeFile(`${bytes}\r\n`, ''), bytes, true)).toBe(true);
+});
+
 test('a .pxarexclude file applies only below its own directory', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-pxarexclude-'));
   onTestFinished(() => rm(folder, { recursive: true }));

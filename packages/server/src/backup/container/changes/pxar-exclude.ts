@@ -27,7 +27,8 @@ export async function readExcludeFile(path: Buffer, folder: string): Promise<Exc
 
 export function parseExcludeFile(text: string, folder: string): ExcludeRule[] {
   return text.split('\n').flatMap((raw) => {
-    const line = raw.trim();
+    // `trim` would also remove the byte 0xA0, with which UTF-8 characters such as ム end.
+    const line = /[^ \t\v\f\r](?:.*[^ \t\v\f\r])?/s.exec(raw)?.[0] ?? '';
     return line === '' || line.startsWith('#') ? [] : [parseRule(line, folder)];
   });
 }
