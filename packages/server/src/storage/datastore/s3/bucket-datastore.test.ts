@@ -152,6 +152,16 @@ test.each([
   expect(objects).toEqual(before);
 });
 
+test('verification does not take the 404 page of a reverse proxy for a missing chunk', async () => {
+  const store = datastore();
+  const backup = await backUp(store, ['one']);
+  await backup.finish();
+  const before = new Map(objects);
+  fault = { match: '.chunks/', status: 404, body: '404 page not found\n' };
+  await expect(verify(store, backup.name)).rejects.toThrow(/404.*Nothing was changed/);
+  expect(objects).toEqual(before);
+});
+
 test('verification quarantines a corrupt chunk instead of deleting it', async () => {
   const store = datastore();
   const backup = await backUp(store, ['one']);

@@ -67,6 +67,11 @@ test('does not retry a refusal', async () => {
   expect(delays).toEqual([]);
 });
 
+test('does not report an object as removed when a reverse proxy has no route to the service', async () => {
+  const { client } = await serve((_request, response) => response.writeHead(404).end('404 page not found'));
+  await expect(client.remove('key')).rejects.toThrow(/404/);
+});
+
 test('parses namespace prefixes, attributes, character references and CDATA in a list', () => {
   const text = `<?xml version="1.0"?><s3:ListBucketResult xmlns:s3="urn:s3"><!-- <Contents> -->
     <s3:Contents id="1"><s3:Key><![CDATA[a+b%2Bc]]></s3:Key><s3:Owner><s3:Size>9</s3:Size></s3:Owner><s3:Size>3</s3:Size></s3:Contents>

@@ -143,7 +143,7 @@ export class S3Client implements ObjectStore {
         throw this.failure(messageOf(error), error);
       });
       if (!result) continue;
-      if (expected.includes(result.status)) return result;
+      if (expected.includes(result.status) && !isForeignNotFound(result)) return result;
       if (!isTransient(result) || !(await backoff.wait(retryAfterMs(result.headers['retry-after']))))
         throw this.failure(reasonOf(result));
     }
@@ -221,6 +221,10 @@ export class S3Client implements ObjectStore {
     return { ...headers, Authorization: `AWS4-HMAC-SHA256 ${credential}` };
   }
 }
+
+/** A reverse proxy may answer with its own 404 page while the service is down. That says nothing about the object. */
+const isForeignNotFound = ({ status, body }: S3Response): boolean =>
+  status === 404 && body.length > 0 && parseError(body).code === '';
 
 /** 501 means that the service does not implement the request, and 507 that it is full. */
 const isTransient = ({ status, body }: S3Response): boolean =>
