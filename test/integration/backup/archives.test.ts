@@ -99,6 +99,8 @@ test('backs up a stopped VM and restores it as a new VM with identical disks', a
 
 test('captures the disks of a running VM as of the start of the backup while the VM keeps writing', async () => {
   await admin.run('POST', qemu(400, '/status/start'));
+  // The firmware would write to the EFI disk between the clone and the backup. The test writes through the monitor.
+  await admin.run('POST', qemu(400, '/status/suspend'));
   const before = await admin.run('POST', qemu(400, '/clone'), { newid: 402 }).then(() => config(402));
   const running = backUp({ bwlimit: 20_000 });
   await waitFor(async () => (await nodeNames()).includes('moment-virtio0'), {
