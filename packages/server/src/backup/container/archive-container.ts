@@ -6,6 +6,7 @@
 import { chown, mkdir, readdir, rm, statfs, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
   type ConfigProperties,
@@ -31,6 +32,7 @@ import {
   mountVolumes,
   unmountAll,
 } from '../../guests/lxc/volumes/task-mount.ts';
+import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError } from '../../host/process/exec.ts';
@@ -96,6 +98,14 @@ export function volumesInBackup(properties: ConfigProperties): {
   return { included: volumes.filter(isIncluded), excluded: volumes.filter((volume) => !isIncluded(volume)) };
 }
 
+/** Returns the mount points that are directories or devices of the node. They are never backed up. */
+export const hostMountsIn = (properties: ConfigProperties): ContainerVolume[] =>
+  lxcMountKeys
+    .flatMap((key) =>
+      properties[key] === undefined ? [] : [{ key, value: parseVolume(key, properties[key]) }],
+    )
+    .filter(({ value }) => volumeKind(value) !== 'volume');
+
 /** Writes the archive. The caller must hold the guest lock. */
 export async function archiveContainer(
   services: GuestServices,
@@ -116,8 +126,15 @@ export async function archiveContainer(
   }
   for (const { key, value } of included)
     task.log(msg('backup.mountIncluded')`including mount point ${key} ('${value.mp ?? '/'}') in backup`);
-  for (const { key, value } of excluded)
-    task.log(msg('backup.mountExcluded')`excluding mount point ${key} ('${value.mp ?? ''}') from backup`);
+  for (const { key, value } of [...excluded, ...hostMountsIn(properties)])
+    if (value.backup)
+      task.warn(
+        msg(
+          'backup.hostMountSkipped',
+        )`${key}: '${value.volume}' is a directory or device of the node and is not backed up. Back up its files on the node, and remove backup=1 from the mount point`,
+      );
+    else
+      task.log(msg('backup.mountExcluded')`excluding mount point ${key} ('${value.mp ?? ''}') from backup`);
   const owner = { services, vmid, ids: idRanges(requireLxcConfig(properties, vmid)) };
   const chosen = stagingPath(services.paths.run);
   task.undo(stagedFileUndo, { path: chosen });

@@ -1,7 +1,6 @@
 /** Decides how the mount point options of a restore affect the volumes whose files are in the backup. */
 import { posix } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
-import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { rootNotVolumeError } from '../../guests/lxc/lifecycle/host-root.ts';
@@ -11,7 +10,7 @@ import {
   type VolumeValue,
   volumeKind,
 } from '../../guests/lxc/volumes/volume-value.ts';
-import { volumesInBackup } from './archive-container.ts';
+import { hostMountsIn, volumesInBackup } from './archive-container.ts';
 
 /** Returns the normalized mount path with a trailing slash. */
 const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');
@@ -21,9 +20,7 @@ const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');
  * directory or device of the node in `changes` would hide the restored files of a volume.
  */
 export function restoredMounts(backup: ConfigProperties, changes: ConfigProperties): ConfigProperties {
-  const hostMounts = lxcMountKeys
-    .flatMap((key) => (changes[key] === undefined ? [] : [{ key, value: parseVolume(key, changes[key]) }]))
-    .filter(({ value }) => volumeKind(value) !== 'volume');
+  const hostMounts = hostMountsIn(changes);
   const restored: Record<string, string> = {};
   for (const { key, value } of volumesInBackup(backup).included) {
     const path = pathOf(value);

@@ -4,7 +4,12 @@ import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupSettings } from '../options.ts';
 import type { BackupWriter } from '../strategy.ts';
-import { type ArchiveContainerOptions, archiveContainer, volumesInBackup } from './archive-container.ts';
+import {
+  type ArchiveContainerOptions,
+  archiveContainer,
+  hostMountsIn,
+  volumesInBackup,
+} from './archive-container.ts';
 import { standardExcludes } from './excludes.ts';
 import { storeContainer } from './store-container.ts';
 
@@ -16,7 +21,8 @@ export const containerWriter: BackupWriter = {
   coverage(properties) {
     const { included, excluded } = volumesInBackup(properties);
     const asDisk = ({ key, value }: ContainerVolume) => ({ key, volid: value.volume });
-    return { included: included.map(asDisk), excluded: excluded.map(asDisk) };
+    const skipped = hostMountsIn(properties).filter(({ value }) => value.backup);
+    return { included: included.map(asDisk), excluded: [...excluded, ...skipped].map(asDisk) };
   },
 
   writeArchive: (services, { guest, settings }, output, task) =>
