@@ -58,6 +58,15 @@ export function selectionOf(selection: Selection): (guest: Candidate) => boolean
   return all || excluded.size > 0 ? onNode : () => false;
 }
 
+/**
+ * Returns the option that `selectionOf` follows and one that it ignores, if the selection has both. `all` with a pool
+ * or tags is no conflict, because it reads as all guests that have them.
+ */
+export function conflictIn(selection: Selection): { used: string; ignored: string } | undefined {
+  const [used, ignored] = (['pool', 'vmid', 'tags', 'all'] as const).filter((key) => selection[key]);
+  return used && ignored && (ignored !== 'all' || used === 'vmid') ? { used, ignored } : undefined;
+}
+
 export const vmidsIn = (text = ''): Set<number> =>
   new Set(
     text

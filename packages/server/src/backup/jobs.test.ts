@@ -39,3 +39,25 @@ test.each([
     expect(due < Date.now() - 60_000).toBe(missed);
   },
 );
+
+test.each([
+  { vmid: '100', pool: 'web' },
+  { vmid: '100', tags: 'db' },
+  { vmid: '100', all: true },
+  { pool: 'web', tags: 'db' },
+])('a job refuses the selection %j instead of dropping a part of it', async (selection) => {
+  const store = await storeWith('vmid 101');
+  await expect(updateBackupJob(store, 'job0', selection, [], 'test')).rejects.toMatchObject({
+    code: 'parameter',
+  });
+  expect(selectionsIn(store)).toEqual(['vmid 101']);
+});
+
+test.each([
+  [{ vmid: '100', all: false }, 'vmid 100'],
+  [{ pool: 'web', all: true }, 'pool web'],
+])('a job accepts the selection %j', async (selection, stored) => {
+  const store = await storeWith('vmid 101');
+  await updateBackupJob(store, 'job0', selection, [], 'test');
+  expect(selectionsIn(store)).toEqual([stored]);
+});

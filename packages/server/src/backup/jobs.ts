@@ -27,7 +27,7 @@ import {
   requireJob,
 } from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
-import { vmidsIn } from './job-selection.ts';
+import { conflictIn, vmidsIn } from './job-selection.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
@@ -117,6 +117,13 @@ function withSettings(job: Section, settings: JobSettings): Section {
   const { starttime, dow, stop: _stop, ...rest } = settings;
   if (starttime !== undefined && rest.schedule !== undefined)
     throw new ParameterError({ starttime: msg('backup.twoSchedules')`specify either schedule or starttime` });
+  const conflict = conflictIn(settings);
+  if (conflict)
+    throw new ParameterError({
+      [conflict.ignored]: msg(
+        'backup.selectionConflict',
+      )`a job cannot combine this option with '${conflict.used}'. Create a job for each selection`,
+    });
   const schedule =
     starttime === undefined ? rest.schedule : `${dow ? `${splitList(dow).join(',')} ` : ''}${starttime}`;
   const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));

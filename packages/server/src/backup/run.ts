@@ -17,7 +17,7 @@ import { assertTestsPassed, testBackups, testNewest } from './boot-test/run-test
 import { assertBackupsCopyable, copyBackups } from './copy-backups.ts';
 import { type BackupState, updateBackupState } from './guest-state.ts';
 import { type HookPhase, hookOf } from './hook.ts';
-import { selectionOf, vmidsIn } from './job-selection.ts';
+import { conflictIn, selectionOf, vmidsIn } from './job-selection.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
 import { backupSettings } from './options.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
@@ -138,6 +138,13 @@ async function performRun(
   const settings = backupSettings(options, services.storage);
   const guests = guestsToBackUp(services, options).filter((guest) => mayBackUp(services, task.user, guest));
   reportGuestsElsewhere(services, options, task);
+  const conflict = conflictIn(options);
+  if (conflict)
+    task.warn(
+      msg(
+        'backup.selectionIgnored',
+      )`only the guests of '${conflict.used}' are selected, because it cannot be combined with '${conflict.ignored}'. Back up the others separately`,
+    );
   // A guest that was migrated while queued is backed up here, even if the job is restricted to another node.
   if (guests.length === 0 && selectsNoGuest(services, options, task.user))
     task.warn(

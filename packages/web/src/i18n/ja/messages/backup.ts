@@ -234,6 +234,10 @@ export const backup = {
   'backup.scratchSilent':
     '一時イメージのある「{0}」が応答しません。ゲストは動作を続け、バックアップは応答が戻ってから終了します',
   'backup.scriptPassed': '「{0}」はゲストが正常であることを確認しました',
+  'backup.selectionConflict':
+    '1 つのジョブでこのオプションと「{0}」を併用することはできません。選択条件ごとにジョブを作成してください。',
+  'backup.selectionIgnored':
+    '「{0}」は「{1}」と併用できないため、「{0}」で指定したゲストだけが対象になります。残りのゲストは別途バックアップしてください。',
   'backup.signature':
     'バックアップのファイル一覧が署名と一致しません。別のバックアップをリストアしてください。',
   'backup.sizeAssumed':

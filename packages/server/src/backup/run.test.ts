@@ -1,0 +1,23 @@
+/** Tests what a backup run reports about its selection. */
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { runBackup } from './run.ts';
+import type { BackupServices } from './services.ts';
+
+test.each([
+  [{ vmid: '100', pool: 'web' }, true],
+  [{ pool: 'web', tags: 'db' }, true],
+  [{ pool: 'web', all: true }, false],
+])('a run with the selection %j warns that a part is ignored: %s', async (selection, warns) => {
+  const storage = { assertContentAllowed() {}, config: () => ({ properties: {} }), list: async () => [] };
+  const services = { store: new MemoryStore(), settings: { node: 'pve1' }, storage };
+  const warnings: string[] = [];
+  const task = { user: 'root@pam', log() {}, warn: (line: unknown) => void warnings.push(String(line)) };
+  await runBackup(
+    services as unknown as BackupServices,
+    { ...selection, 'test-only': true },
+    task as unknown as TaskContext,
+  );
+  expect(warnings.some((line) => line.includes("only the guests of 'pool'"))).toBe(warns);
+});
