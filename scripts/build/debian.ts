@@ -50,6 +50,12 @@ export async function choosePackages(path: string): Promise<string[]> {
 export const unusedServices: Readonly<Record<string, readonly string[]>> = {
   'etcd-server': ['etcd.service'],
   lxc: ['lxc-net.service', 'lxc-monitord.service'],
+  // A dependency of skopeo recommends this package.
+  netavark: [
+    'netavark-dhcp-proxy.service',
+    'netavark-dhcp-proxy.socket',
+    'netavark-firewalld-reload.service',
+  ],
   ulogd2: ['ulogd2.service', 'ulogd.service'],
 };
 

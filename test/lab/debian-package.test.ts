@@ -46,16 +46,19 @@ test('installs from the signed repository on a minimal system, without build too
       await system.run(['tee', '/etc/apt/sources.list.d/ryokan.sources'], {
         input: `${source.join('\n')}\n`,
       });
-      const install = 'apt-get install -y --no-remove --no-install-recommends ryokan ryokan-commands';
+      const runningUnits = async () => {
+        const list =
+          'systemctl list-units --type=service,socket --state=running,listening --plain --no-legend';
+        return (await system.shell(list)).split('\n').map((line) => line.split(' ')[0]);
+      };
+      const before = await runningUnits();
+      // apt installs recommended packages by default, and they can bring services too.
+      const install = 'apt-get install -y --no-remove ryokan';
       await system.shell(`apt-get update --error-on=any; ${install} --download-only`, { hostNetwork: true });
       // The system has no network from here on.
       expect(await system.shell(install)).toMatch(/^URL: https:/m);
       expect(await system.shell('command -v gcc npm || true')).toBe('');
-      const running = await system.shell(
-        'systemctl list-units --type=service --state=active,activating --plain',
-      );
-      expect(running).toContain('ryokan.service');
-      expect(running).not.toMatch(/etcd|lxc-net|lxc-monitord|ulogd|dnsmasq|rsync/);
+      expect((await runningUnits()).filter((unit) => !before.includes(unit))).toEqual(['ryokan.service']);
 
       await system.copyIn(
         (await buildTinyGuest(testCacheDir())).iso,
