@@ -32,7 +32,8 @@ async function configuration(): Promise<string> {
     const { stdout } = await runTool('lvmconfig', args, { timeout: 120_000 });
     cachedFilter = { setting: deviceFilter(stdout), readAt: performance.now() };
   }
-  return `devices { ${cachedFilter.setting} } report { time_format="%s" }`;
+  // By default, the LVM of Debian 13 moves the error messages of a JSON report from stderr into the report.
+  return `devices { ${cachedFilter.setting} } report { time_format="%s" } log { report_command_log=0 }`;
 }
 
 /**
