@@ -49,7 +49,8 @@ export async function choosePackages(path: string): Promise<string[]> {
 /** Services that Ryokan does not use, by the package that would start them. A node runs its own instances. */
 export const unusedServices: Readonly<Record<string, readonly string[]>> = {
   'etcd-server': ['etcd.service'],
-  lxc: ['lxc-net.service', 'lxc-monitord.service'],
+  // lxc.service would wait 30 s at each boot for the bridge of lxc-net. apparmor.service loads the same profiles.
+  lxc: ['lxc.service', 'lxc-net.service', 'lxc-monitord.service'],
   // A dependency of skopeo recommends this package.
   netavark: [
     'netavark-dhcp-proxy.service',

@@ -59,6 +59,8 @@ test('installs from the signed repository on a minimal system, without build too
       expect(await system.shell(install)).toMatch(/^URL: https:/m);
       expect(await system.shell('command -v gcc npm || true')).toBe('');
       expect((await runningUnits()).filter((unit) => !before.includes(unit))).toEqual(['ryokan.service']);
+      // This unit would delay each boot, because it waits for a bridge that is never created.
+      expect(await system.shell('systemctl is-active lxc.service', { okCodes: [0, 3] })).toBe('inactive');
 
       await system.copyIn(
         (await buildTinyGuest(testCacheDir())).iso,
