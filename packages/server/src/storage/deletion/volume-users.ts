@@ -114,7 +114,7 @@ function namesInPath(path: string): Set<string> {
 function mayBeOn(config: StorageConfig, path: string): boolean {
   const { vgname, pool, path: folder } = config.properties;
   if (folder !== undefined || mountsItself(config))
-    return path.startsWith(`${mountPointOf(config).replace(/\/+$/, '')}/`);
+    return path.startsWith(`${mountPointOf(config).replace(/(?<!\/)\/+$/, '')}/`);
   if (!path.startsWith('/dev/')) return vgname === undefined;
   return path.replaceAll('--', '-').includes(vgname ?? pool ?? '');
 }

@@ -108,7 +108,7 @@ function describe(device: BlockDevice, owners: DiskOwners, parent?: BlockDevice)
 /** MBR types of extended partitions. */
 const extendedTypes = ['0x5', '0xf', '0x85'];
 
-const isLogicalPartition = (path: string): boolean => Number(/\d+$/.exec(path)?.[0]) > 4;
+const isLogicalPartition = (path: string): boolean => Number(/(?<!\d)\d+$/.exec(path)?.[0]) > 4;
 
 /** GPT type of the empty 8 MiB partition that ZFS adds when it is given a whole disk. */
 const zfsReservedType = '6a945a3b-1dd2-11b2-99a6-080020736631';
