@@ -109,7 +109,7 @@ test('a tab that was opened before an upgrade reloads when its scripts are gone'
   });
   const reloaded = page.waitForEvent('load');
   await page.evaluate(
-    `history.pushState(null, '', '/node/${node.name}/network'); dispatchEvent(new PopStateEvent('popstate'))`,
+    "history.pushState(null, '', '/datacenter/users'); dispatchEvent(new PopStateEvent('popstate'))",
   );
   await reloaded;
   await page.getByRole('table').first().waitFor();
