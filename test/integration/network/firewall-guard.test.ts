@@ -66,11 +66,12 @@ test('logs connections only while log_nf_conntrack is set', async () => {
   const log = () => readFileSync(`${lab.dataDir}/log/firewall.json`, 'utf8').split('\n');
   await write('nodes/lab/host.fw', '[OPTIONS]\nlog_nf_conntrack: 1\n');
   await lab.call('node', 'applyFirewall');
-  await lab.inside('node', 'busybox', 'ping', '-c', '1', '127.0.0.1');
-  const line = await waitFor(() => log().map(parsePacket).find(Boolean), {
-    timeout: 5,
-    what: 'a connection',
-  });
+  // ulogd misses the connections that begin before it has subscribed to them.
+  const logNewConnection = async () => {
+    await lab.inside('node', 'busybox', 'ping', '-c', '1', '127.0.0.1');
+    return log().map(parsePacket).find(Boolean);
+  };
+  const line = await waitFor(logNewConnection, { timeout: 30, what: 'a connection' });
   expect(line?.text).toMatch(/^0 6 conntrack .* NEW: SRC=127\.0\.0\.1 DST=127\.0\.0\.1 PROTO=ICMP/);
   await write('nodes/lab/host.fw', null);
   await lab.call('node', 'applyFirewall');
