@@ -89,7 +89,7 @@ async function startLogger(
     if (user) chownSync(file, user.uid, user.gid);
   }
   await writeFile(config, text);
-  // ulogd daemonizes once it is listening, so startup errors show up in its exit code.
+  // ulogd forks before it subscribes to the kernel's messages, so logging begins shortly after this returns.
   await run('ulogd', ['-d', '-c', config, '-p', pidFile, ...(user ? ['-u', logUser] : [])]);
 }
 
