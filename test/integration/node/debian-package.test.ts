@@ -133,13 +133,14 @@ test('an upgrade interrupts neither the guests nor a running backup', async () =
     chmod 755 /var/lib/ryokan/storage/snippets/hook.sh
     systemd-run --quiet vzdump 100 --storage store --script local:snippets/hook.sh
     timeout 120 sh -c 'until [ -e /run/backup-started ]; do sleep 0.2; done' || { journalctl -n 20 >&2; exit 1; }`);
+  const active = ['--typefilter', 'vzdump', '--source', 'active'];
+  const [task] = await pvesh<Array<{ upid: string }>>(system, 'get', `${node}/tasks`, ...active);
 
   await system.shell('dpkg --install /packages/next.deb; touch /run/upgraded');
 
   expect(await daemonPid()).not.toBe(oldDaemon);
   const finished = async () =>
-    (await pvesh<Array<{ status?: string }>>(system, 'get', `${node}/tasks`, '--typefilter', 'vzdump'))[0]
-      ?.status;
+    (await pvesh<{ exitstatus?: string }>(system, 'get', `${node}/tasks/${task?.upid}/status`)).exitstatus;
   expect(await waitFor(finished, { timeout: 180, every: 1000, what: 'the backup' })).toBe('OK');
   expect(await guestStatus(system, 'qemu/100')).toMatchObject({ status: 'running', pid });
 });
