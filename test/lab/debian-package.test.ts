@@ -107,7 +107,7 @@ const recordingWatchdog = `require('net').createServer((socket) => socket.on('da
   for (const byte of bytes) require('fs').appendFileSync('/run/watchdog.log', Date.now() + ' ' + byte + '\\n');
 })).listen('/run/watchdog.sock')`;
 
-test('an upgrade keeps an HA guest running and hands it to the new guard', async () => {
+test('an upgrade keeps an HA guest running and its watchdog armed', async () => {
   await buildNextVersion(packages);
   await withDebian13({ root: 'node', systemd: true, mounts: { '/packages': packages } }, async (system) => {
     await system.run(['systemd-run', '--quiet', 'node', '--eval', recordingWatchdog]);
@@ -140,10 +140,8 @@ test('an upgrade keeps an HA guest running and hands it to the new guard', async
     expect(await guestStatus(system, 'qemu/100')).toMatchObject({ status: 'running', pid });
     const end = Date.now();
     const sent = (await keepalives()).filter(([time = 0]) => time >= start);
-    // The old guard disarms the watchdog, and the new one arms it again with its timeout.
-    const commands = sent.filter(([, byte]) => byte !== 0);
-    expect(commands.map(([, byte]) => byte)).toEqual(['V'.charCodeAt(0), timeoutMs / 1000]);
-    process.stdout.write(`without a guard for ${Number(commands[1]?.[0]) - Number(commands[0]?.[0])} ms\n`);
+    // Any byte other than a keepalive would disarm the watchdog or set it up again.
+    expect(sent.filter(([, byte]) => byte !== 0)).toEqual([]);
     const times = [start, ...sent.map(([time = 0]) => time), end];
     expect(Math.max(...times.slice(1).map((time, index) => time - Number(times[index])))).toBeLessThan(
       timeoutMs,

@@ -22,10 +22,13 @@ const endTimeoutMs = 8000;
 
 export const guardSocket = (paths: DataPaths): string => join(paths.run, 'guard.sock');
 const pidFile = (paths: DataPaths): string => join(paths.run, 'guard.pid');
-/** Records the build that started the guard. */
-const buildFile = (paths: DataPaths): string => join(paths.run, 'guard.build');
-/** Read once, so that an upgrade takes effect when the daemon restarts and not while files are replaced. */
-const ownBuild = readTextIfPresent(installedPath('.server-stamp')) ?? '';
+/** Records the revision of the running guard. A guard of the first cluster release has none. */
+const revisionFile = (paths: DataPaths): string => join(paths.run, 'guard.revision');
+/**
+ * Raise this if the daemon cannot work with an earlier guard or heartbeat process, or if a fix to them cannot wait for
+ * the next reboot. The upgrade then replaces the guard, which leaves the guests unprotected for a moment.
+ */
+const guardRevision = '1';
 
 export interface GuardStatus {
   /** In phase `alive`, heartbeats succeed and HA guests may run. */
@@ -48,7 +51,7 @@ export interface GuardStatus {
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
 
 export const isGuardOutdated = (paths: DataPaths): boolean =>
-  readTextIfPresent(buildFile(paths)) !== ownBuild;
+  readTextIfPresent(revisionFile(paths)) !== guardRevision;
 
 /** Returns the parent cgroup of all guests, once for each cgroup hierarchy that can be used to kill them. */
 function groupParents(controlGroup: string): string[] {
@@ -71,7 +74,7 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
       )`This node cannot protect HA guests: ${parents.length === 0 ? 'it has no control groups' : `${program} is missing`}`,
     );
   const heartbeat = [process.execPath, '--max-semi-space-size=2', installedPath('heartbeat.js'), paths.root];
-  writeFileSync(buildFile(paths), ownBuild);
+  writeFileSync(revisionFile(paths), guardRevision);
   const child = spawn(
     program,
     [

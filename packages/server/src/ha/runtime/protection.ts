@@ -29,7 +29,7 @@ export interface GuardHost {
   /** Begins a new epoch of a local guest. Returns false if it was taken over or there is no quorum. */
   beginEpoch(vmid: number): Promise<boolean>;
   isGuardRunning(): boolean;
-  /** Returns whether the running guard is from a different build of Ryokan, and a new one could start. */
+  /** Returns whether the running guard has a different revision, and a new one could start. */
   canReplaceGuard(): Promise<boolean>;
   /** Rejects with RyokanError if the node cannot run a guard. */
   startGuard(): Promise<void>;
