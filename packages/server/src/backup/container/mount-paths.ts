@@ -5,34 +5,46 @@
 import { posix } from 'node:path';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
-import { encodeName } from '../../util/file-name.ts';
+import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { BackupSource } from '../restore/source.ts';
 import { scan } from './container-files.ts';
 
 /** Maximum number of symbolic links in one path, as in the kernel. */
 const maxSymlinks = 40;
 
-/**
- * Returns the link-free path of each mount point volume, by key. Reads the backup only until it has seen the
- * directories of all of them.
- */
-export async function resolveMountPaths(
+export interface MountsInBackup {
+  /** The link-free path of each mount point volume, by key. */
+  readonly paths: Readonly<Record<string, string>>;
+  /** Keys of the mount points for which no file was found. An exclude pattern may have matched all of their files. */
+  readonly withoutFiles: readonly string[];
+}
+
+/** Reads the backup only until it has seen the directory of each mount point, and the entry after it. */
+export async function findMounts(
   backup: BackupSource,
   values: ConfigProperties,
   signal: AbortSignal,
-): Promise<Record<string, string>> {
+): Promise<MountsInBackup> {
   const mounts = containerVolumes(values).flatMap(({ key, value: { mp } }) => (mp ? [{ key, mp }] : []));
-  if (mounts.length === 0) return {};
+  if (mounts.length === 0) return { paths: {}, withoutFiles: [] };
   const unseen = new Set(mounts.map(({ mp }) => posix.resolve('/', mp)));
   const links = new Map<string, string>();
+  const foldersWithFiles = new Set<string>();
   const seenAll = new AbortController();
   await scan({ backup, place: '', signal: AbortSignal.any([signal, seenAll.signal]) }, ({ entry }) => {
     const path = `/${entry.path}`;
     if (entry.type === 'symlink') links.set(path, entry.link);
-    if (entry.type === 'folder' && unseen.delete(path) && unseen.size === 0) seenAll.abort();
+    if (path.endsWith('/lost+found')) return;
+    foldersWithFiles.add(parentOf(path));
+    if (unseen.size === 0) seenAll.abort();
+    if (entry.type === 'folder') unseen.delete(path);
     // Damage is reported when the backup is unpacked, where the user can choose to ignore it.
   }).catch(() => signal.throwIfAborted());
-  return Object.fromEntries(mounts.map(({ key, mp }) => [key, followLinks(mp, links) ?? mp]));
+  const resolved = mounts.map(({ key, mp }) => ({ key, path: followLinks(mp, links) ?? mp }));
+  return {
+    paths: Object.fromEntries(resolved.map(({ key, path }) => [key, path])),
+    withoutFiles: resolved.filter(({ path }) => !foldersWithFiles.has(path)).map(({ key }) => key),
+  };
 }
 
 /** Returns undefined for a loop, and for a result that no volume can be mounted on. */

@@ -7,6 +7,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { excludeOptions } from './excludes.ts';
 import { containerRestorer } from './restore-container.ts';
 
 // A restore syncs the file system, which is slow on a busy disk.
@@ -22,19 +23,26 @@ afterEach(() => bed.cleanup());
 const volumePath = (number: number) => join(bed.root, `subvol-100-disk-${number}`);
 
 /** Returns an archive with a merged /usr, an absolute link, and the file /usr/lib/x/data. */
-async function archiveWith(config: string): Promise<string> {
+async function archiveWith(config: string, exclude: readonly string[]): Promise<string> {
   const [tree, archive] = [join(bed.root, 'tree'), join(bed.root, 'vzdump-lxc-100.tar')];
   for (const folder of ['etc/vzdump', 'usr/lib/x']) await mkdir(join(tree, folder), { recursive: true });
   await writeFile(join(tree, 'etc/vzdump/pct.conf'), config);
   await writeFile(join(tree, 'usr/lib/x/data'), 'saved');
   await symlink('usr/lib', join(tree, 'lib'));
   await symlink('/lib/../lib/x', join(tree, 'srv'));
-  await run('tar', ['--create', '--file', archive, '--sort=name', '--directory', tree, '.']);
+  const members = ['--directory', tree, ...excludeOptions(exclude), '.'];
+  await run('tar', ['--create', '--file', archive, '--sort=name', ...members]);
   return archive;
 }
 
 /** Restores to a storage that supports `format`. Adds the size of each new volume to `sizes`. */
-async function restore(config: string, format: string, sizes: number[] = [], lines: string[] = []) {
+async function restore(
+  config: string,
+  format: string,
+  sizes: number[] = [],
+  lines: string[] = [],
+  exclude: string[] = [],
+) {
   const storage = {
     assertContentAllowed() {},
     mustWait: async () => false,
@@ -50,18 +58,32 @@ async function restore(config: string, format: string, sizes: number[] = [], lin
   const services = { ...bed.services, storage } as unknown as GuestServices;
   const log = (line: unknown) => void lines.push(String(line));
   const task = { log, warn: log, undo() {}, signal: new AbortController().signal } as unknown as TaskContext;
-  const options = { source: await archiveWith(config), changes: {}, limit: {} };
-  return (await containerRestorer.restoreVolumes(services, 100, options as never, task)).config.properties;
+  const options = { source: await archiveWith(config, exclude), changes: {}, limit: {} };
+  return containerRestorer.restoreVolumes(services, 100, options as never, task);
 }
 
 test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/lib/x', '/srv'])(
   'restores the files of a mount point at %s to its volume, and keeps the links in its path',
   async (path) => {
     const mount = `mp0: tank:subvol-100-disk-1,mp=${path},backup=1,size=1G`;
-    const { mp0 } = await restore(`rootfs: tank:subvol-100-disk-0,size=1G\n${mount}\n`, 'subvol');
-    expect(mp0).toContain(`mp=${path},`);
+    const { config, backedUp } = await restore(
+      `rootfs: tank:subvol-100-disk-0,size=1G\n${mount}\n`,
+      'subvol',
+    );
+    expect(config.properties.mp0).toContain(`mp=${path},`);
+    expect(Object.keys(backedUp)).toEqual(['rootfs', 'mp0']);
     expect(await readFile(join(volumePath(1), 'data'), 'utf8')).toBe('saved');
     expect(await readlink(join(volumePath(0), 'lib'))).toBe('usr/lib');
+  },
+);
+
+test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/usr/lib/x/', '/usr/lib'])(
+  'does not replace a mount point whose files were excluded with %s',
+  async (pattern) => {
+    const config =
+      'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/usr/lib/x,backup=1,size=1G\n';
+    const { backedUp } = await restore(config, 'subvol', [], [], [pattern]);
+    expect(Object.keys(backedUp)).toEqual(['rootfs']);
   },
 );
 

@@ -32,7 +32,7 @@ import { noConfig } from '../restore/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { volumesInBackup } from './archive-container.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
-import { resolveMountPaths } from './mount-paths.ts';
+import { findMounts } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';
 import { restoredMounts } from './replaced-mounts.ts';
 import { storedFiles } from './stored-files.ts';
@@ -64,7 +64,7 @@ async function restoreVolumes(
   for (const { line, problem } of problems)
     task.warn(msg('backup.configLineProblem')`configuration in the backup: line ${line}: ${problem}`);
   const properties = options.isolated ? isolatedContainerConfig(file.properties) : file.properties;
-  const backedUp = restoredMounts(properties, changes);
+  const restored = restoredMounts(properties, changes);
   const current = loadLocalGuest(services, 'lxc', vmid);
   const retained = retainedMounts(vmid, current.config.properties, properties, changes);
   for (const key of Object.keys(retained))
@@ -85,6 +85,10 @@ async function restoreVolumes(
   const { hookscript } = toCreate;
   if (hookscript !== undefined && task.user === 'root@pam' && (await scriptDigest(services, hookscript)))
     await approveScript(services, hookscript);
+  const { paths: mountPaths, withoutFiles } = await findMounts(source, wanted, task.signal);
+  const backedUp = Object.fromEntries(
+    Object.entries(restored).filter(([key]) => !withoutFiles.includes(key)),
+  );
   let isComplete = true;
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await provisionContainer(
@@ -93,7 +97,7 @@ async function restoreVolumes(
     {
       change,
       restores: true,
-      mountPaths: await resolveMountPaths(source, wanted, task.signal),
+      mountPaths,
       storage,
       pace: limit.rate === undefined ? undefined : (bytes) => limit.throttle(bytes, task.signal),
       ignoresErrors,
