@@ -1,4 +1,4 @@
-/** Restores containers to subvolumes, for which plain directories stand in. */
+/** Restores containers to subvolumes, which plain directories simulate. */
 import { mkdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';

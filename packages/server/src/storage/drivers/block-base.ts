@@ -114,7 +114,7 @@ export interface FlatSnapshots {
   rollbackBlockers?(file: string, snapshot: string): Promise<string[]>;
   /** Returns true if the image has the snapshot that `sealBase` creates. */
   hasBaseSnapshot?(file: string): Promise<boolean>;
-  /** Makes a base image ready for clones. Idempotent. */
+  /** Prepares a base image for clones. Idempotent. */
   sealBase?(file: string): Promise<void>;
   /** Creates the image `to` as a clone of a base image, or of a snapshot of any image. */
   clone(base: string, snapshot: string | undefined, to: string): Promise<boolean>;
