@@ -23,8 +23,8 @@ export interface BootTestRecord extends BackupRecord {
 }
 
 export interface BackupState {
-  readonly backup?: BackupRecord;
-  readonly test?: BootTestRecord;
+  readonly backup?: BackupRecord | undefined;
+  readonly test?: BootTestRecord | undefined;
   /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
   readonly testEnd?: number;
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */

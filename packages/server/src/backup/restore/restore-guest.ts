@@ -148,7 +148,10 @@ export async function commitRestore(
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.
   task.keep();
-  const { liveRestore } = backupState(store, vmid);
+  const { liveRestore, backup, test } = backupState(store, vmid);
+  // The last backup and boot test of the replaced guest say nothing about another guest.
+  if ((backup || test) && !isSameGuest(identityOf(present.file.properties), identityOf(properties)))
+    await updateBackupState(store, vmid, { backup: undefined, test: undefined });
   if (liveRestore) {
     // The disks of an unfinished live restore that are kept as unused disks still depend on their backup.
     const volumes = liveRestore.volumes.filter((volid) =>

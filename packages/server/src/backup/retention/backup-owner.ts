@@ -26,15 +26,16 @@ export class BackupOwners {
 
   /**
    * Returns true if the VMID is in use, and the backup is not known to belong to that guest. Set `isRemote` for a
-   * backup on another node, whose config cannot be read.
+   * backup on another node, whose config cannot be read. A backup from before `notBeforeMs` is checked like one from
+   * before the VMID was claimed.
    */
-  async isOfEarlierGuest(backup: OwnedBackup, isRemote = false): Promise<boolean> {
+  async isOfEarlierGuest(backup: OwnedBackup, isRemote = false, notBeforeMs = 0): Promise<boolean> {
     const { store } = this.services;
     const { volid, vmid, ctime = 0 } = backup;
     const present = vmid === undefined ? undefined : currentIdentity(store, vmid);
     if (vmid === undefined || !present) return false;
     if (isVmBackup(volid) !== (guestOwner(store, vmid)?.type === 'qemu')) return true;
-    const sinceClaimMs = ctime * 1000 - (await this.claimTime(vmid));
+    const sinceClaimMs = ctime * 1000 - Math.max(notBeforeMs, await this.claimTime(vmid));
     if (sinceClaimMs > timeMarginMs && ctime * 1000 <= Date.now()) return false;
     try {
       if (isRemote) return sinceClaimMs < 0;

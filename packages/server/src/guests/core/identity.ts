@@ -125,6 +125,13 @@ export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity
   return owner && identityOf(salvageGuest(store, owner.type, owner.node, vmid).file.properties);
 }
 
+/** Returns the time in ms at which the guest with this VMID got its uid, or 0 if that is unknown. */
+export function uidTime(store: ConfigStore, vmid: number): number {
+  const owner = guestOwner(store, vmid);
+  const meta = owner && salvageGuest(store, owner.type, owner.node, vmid).file.properties.meta;
+  return Number(memberOf(meta, 'rtime')) || 0;
+}
+
 /** Returns true if any guest in the cluster has a uid. */
 export const anyGuestHasUid = (store: ConfigStore): boolean =>
   [...usedVmids(store)].some((vmid) => currentIdentity(store, vmid)?.uid !== undefined);

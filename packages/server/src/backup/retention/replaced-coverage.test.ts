@@ -1,0 +1,52 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { newConfigFile } from '../../guests/core/config/config-file.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import { identityOf } from '../../guests/core/identity.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { findingsOf } from '../coverage.ts';
+import { updateBackupState } from '../guest-state.ts';
+import { commitRestore } from '../restore/restore-guest.ts';
+import { backupStrategies } from '../strategies.ts';
+import { BackupInventory } from './backup-inventory.ts';
+
+let bed: Testbed;
+beforeEach(async () => {
+  bed = await Testbed.make();
+});
+afterEach(() => bed.cleanup());
+
+const hourMs = 3600_000;
+const { signal } = new AbortController();
+const task = { log() {}, keep() {}, user: 'root@pam', signal } as unknown as TaskContext;
+
+test.each([
+  ['its own backup', 'first', false, []],
+  ['another guest, keeping its uid', 'second', true, []],
+  ['another guest', 'second', false, ['no-backup']],
+])('reports the coverage of a guest that was replaced by %s', async (_title, uid, keepsUid, findings) => {
+  const { services } = bed;
+  const { store } = services;
+  const config = 'hostname: first\nmeta: rtime=1,uid=first\n';
+  await registerGuest(store, 'lxc', 'pve1', 100, config, 'test');
+  // The VMID was claimed well before the backup.
+  const history = store.history.bind(store);
+  store.history = async (...args) =>
+    (await history(...args)).map((change) => ({ ...change, time: change.time - 2 * hourMs }));
+  const time = Math.floor((Date.now() - hourMs) / 1000);
+  const { datastore } = await services.storage.driver('local');
+  const backup = await datastore?.begin({ type: 'ct', vmid: 100, time });
+  await backup?.addBlob('pct.conf', Buffer.from(config));
+  await backup?.finish();
+  const record = { time, volume: `local:backup/${backup?.name}` };
+  await updateBackupState(store, 100, { backup: record, test: record });
+
+  const properties = { hostname: uid, meta: `uid=${uid}` };
+  const restored = { config: newConfigFile(properties), backedUp: {}, readFirewall: async () => undefined };
+  const options = { identity: identityOf(properties), allowsIdentityMismatch: keepsUid };
+  await commitRestore(services, backupStrategies.lxc, 100, restored, options, task);
+
+  const state = (await new BackupInventory(services).statesOf([100], signal)).get(100) ?? {};
+  expect(findingsOf(state, undefined)).toEqual(findings);
+  expect(state.test).toEqual(findings.length === 0 ? record : undefined);
+});
