@@ -8,7 +8,12 @@ import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
 import { formatVolumeId, imageFormats, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
-import { findVolumeUsers, isAttached, type VolumeUserServices } from './deletion/volume-users.ts';
+import {
+  findVolumeUsers,
+  isAttached,
+  type VolumeUserServices,
+  volumeInUseError,
+} from './deletion/volume-users.ts';
 import type { VolumeFormat } from './driver.ts';
 import type { StorageManager, Volume } from './manager.ts';
 
@@ -80,11 +85,5 @@ export function assertVolumeUnused(services: VolumeUserServices, { volid, vmid, 
   const user = findVolumeUsers(services, volid)
     .filter(({ isSameVolume, text }) => isSameVolume || /^lock: migrate$/m.test(text))
     .find((candidate) => isAttached(candidate) || (candidate.vmid === vmid && !candidate.isClone));
-  if (!user) return;
-  throw new RyokanError(
-    'state',
-    msg(
-      'storage.volumeInUse',
-    )`volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
-  );
+  if (user) throw volumeInUseError(volid, user);
 }

@@ -5,7 +5,12 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
-import { findVolumeUsers, isAttached, type VolumeUser } from '../../storage/deletion/volume-users.ts';
+import {
+  findVolumeUsers,
+  isAttached,
+  type VolumeUser,
+  volumeInUseError,
+} from '../../storage/deletion/volume-users.ts';
 import type { Volume } from '../../storage/manager.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import { settleCopyUndo } from './copy/undo-names.ts';
@@ -111,13 +116,7 @@ export function withoutForeignReferences(
 /** Throws 'state' if a guest other than `vmid` has the volume attached, and would lose it in a rename. */
 export function assertNoOtherUser(services: Services, vmid: number, volid: string): void {
   const user = findOtherUser(services, vmid, volid);
-  if (!user) return;
-  throw new RyokanError(
-    'state',
-    msg(
-      'storage.volumeInUse',
-    )`volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
-  );
+  if (user) throw volumeInUseError(volid, user);
 }
 
 const findOtherUser = (services: Services, vmid: number | undefined, volid: string): VolumeUser | undefined =>

@@ -3,7 +3,9 @@
  * text is searched, so that invalid values and damaged configs count too. A config may name a volume by its ID, by
  * another storage on the same backend, with or without the base of a linked clone, or by its path on the host.
  */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { StorageConfig } from '../driver.ts';
 import type { StorageManager } from '../manager.ts';
@@ -35,6 +37,14 @@ export interface VolumeUser {
 /** Returns true unless the line only lists the volume as an unused disk or as the base of a linked clone. */
 export const isAttached = ({ key = '', isClone }: VolumeUser): boolean =>
   !isClone && !/^unused\d+$/.test(key);
+
+export const volumeInUseError = (volid: string, user: VolumeUser): RyokanError =>
+  new RyokanError(
+    'state',
+    msg(
+      'storage.volumeInUse',
+    )`volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
+  );
 
 export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>
   indexVolumeUsers(services, parseVolumeId(volid).storage)(volid);
