@@ -19,6 +19,7 @@ import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { requireReplicationJob } from '../replication/jobs.ts';
 import * as promote from '../replication/target/promote.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
 import * as nodeStream from '../storage/streams/node-stream.ts';
 import { UndoTable } from '../tasks/undo.ts';
 import * as endpoint from '../transfer/endpoint.ts';
@@ -26,7 +27,7 @@ import * as handover from './handover.ts';
 import { receiveContainer } from './lxc/receive.ts';
 import { migrateGuest } from './migrate.ts';
 import { migrationStrategies } from './strategies.ts';
-import { finishContainerUndo, recoverMigrationSourceUndo } from './undo-names.ts';
+import { finishContainerUndo, recoverMigrationSourceUndo, settleContainerUndo } from './undo-names.ts';
 import { migrationUndos } from './undos.ts';
 
 const task = { signal: new AbortController().signal, user: 'test', undo() {}, log() {}, warn() {} };
@@ -94,4 +95,15 @@ test('promotes the replica and reverses its job before a recovered guest migrate
   await migrateGuest(services, request, () => undefined, task as never);
   expect(promoted).toHaveBeenCalledBefore(send);
   expect(requireReplicationJob(store, '100-0').target).toBe('pve2');
+});
+
+test('keeps the local volume of a container that failed over while its migration was running', async () => {
+  const { store, paths, log } = services;
+  const storage = createStorageManager({ store, paths, log, node: 'pve1' });
+  const volid = await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await registerGuest(store, 'lxc', 'pve3', 100, `unused0: ${volid}\n`, 'test');
+  const undos = new UndoTable();
+  migrationUndos(undos, { ...services, storage });
+  await undos.run({ name: settleContainerUndo, args: { vmid: 100, running: 1, volids: volid } });
+  expect((await storage.info(volid)).setAside).toBeDefined();
 });

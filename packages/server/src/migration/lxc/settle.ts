@@ -10,7 +10,7 @@ import {
 } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { setAsideVolume } from '../../guests/core/set-aside.ts';
-import { assertUnused, removeUnusedVolume } from '../../guests/core/undo-volume.ts';
+import { assertUnused } from '../../guests/core/undo-volume.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
@@ -49,8 +49,8 @@ export async function settleContainer(
 }
 
 /**
- * After an interruption, a container on another node does not prove that the migration completed. It may have been
- * recovered or restored there, or be another container with the same VMID.
+ * A container on another node does not prove that the migration completed. HA may have recovered it there, even while
+ * the task was still running. It may also have been restored there, or be another container with the same VMID.
  */
 async function releaseVolume(
   services: GuestServices,
@@ -58,7 +58,6 @@ async function releaseVolume(
   volid: string,
   context: UndoContext,
 ): Promise<void> {
-  if (!context.interrupted) return removeUnusedVolume(services, volid, context);
   if (!(await volumeExists(services, volid))) return;
   await assertUnused(services, volid, context);
   const reason = msg(
