@@ -116,3 +116,14 @@ test.each([
   ).rejects.toThrow();
   expect(replicationJobs(store)).toMatchObject([{ source: 'pve1', target: 'pve2' }]);
 });
+
+test('completes a failover while the run of another guest is in progress', async () => {
+  await addGuest();
+  run.mockImplementationOnce(() => new Promise(() => {}));
+  await vi.advanceTimersByTimeAsync(5000);
+  await registerGuest(store, 'qemu', 'pve1', 200, '', 'test');
+  const text = `${store.get('replication.cfg')?.text}\nlocal: 200-0\n\ttarget pve1\n\tsource pve3\n`;
+  await store.commit([], [{ path: 'replication.cfg', text }]);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(run.mock.calls).toEqual([['100-0'], ['200-0']]);
+});

@@ -32,9 +32,15 @@ const pollsPerReplicaCheck = 3;
 /** Number of polls that an overdue job waits before it is reported, because nodes appear offline just after a start. */
 const pollsBeforeOverdue = 3;
 
+/**
+ * A failover must not wait for the runs of other guests. Until it is completed, the guest's disks may lack their last
+ * increment, and a new snapshot would be taken for one that the failover has lost.
+ */
+type Queue = 'failovers' | 'runs';
+
 export class ReplicationScheduler {
   private timer: NodeJS.Timeout | undefined;
-  private isRunning = false;
+  private readonly busyQueues = new Set<Queue>();
   private isChecking = false;
   private polls = 0;
   /** Number of consecutive polls in which a job was overdue, by job ID. */
@@ -53,19 +59,22 @@ export class ReplicationScheduler {
 
   /** The checks are independent of the runs, because a run can take hours. */
   private async poll(): Promise<void> {
-    if (this.parts.hasQuorum()) await Promise.all([this.runDueJobs(), this.check()]);
+    if (this.parts.hasQuorum())
+      await Promise.all([this.runDueJobs('failovers'), this.runDueJobs('runs'), this.check()]);
   }
 
-  private async runDueJobs(): Promise<void> {
-    if (this.isRunning) return;
-    this.isRunning = true;
+  private async runDueJobs(queue: Queue): Promise<void> {
+    if (this.busyQueues.has(queue)) return;
+    this.busyQueues.add(queue);
+    const { node } = this.parts.services.settings;
+    const due = () => this.due().filter(({ target }) => (target === node ? 'failovers' : 'runs') === queue);
     try {
       // Check each job again before its turn, because the earlier runs may have taken a long time.
-      for (const { id } of this.due()) if (this.due().some((job) => job.id === id)) await this.parts.run(id);
+      for (const { id } of due()) if (due().some((job) => job.id === id)) await this.parts.run(id);
     } catch (error) {
       this.parts.services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
     } finally {
-      this.isRunning = false;
+      this.busyQueues.delete(queue);
     }
   }
 
