@@ -19,6 +19,7 @@ import {
   orphanReason,
   setAsideReason,
   setReplicaAside,
+  warnSetAside,
 } from './ownership.ts';
 import {
   localReplicaJobs,
@@ -105,6 +106,3 @@ async function setOtherReplicasAside(
     await removeReplicaMetadata(paths, id);
   }
 }
-
-const warnSetAside = (task: ClaimTask, volid: string, reason: Text): void =>
-  task.warn(msg('replication.setAside')`set aside '${volid}': ${reason}`);

@@ -247,3 +247,14 @@ test('uses a replica that was set aside as newer if the guest fails over to it n
   expect(await fateOfData()).toBe('in place');
   expect(replicationState(services.store, '100-1').formerNode).toBe('pve3');
 });
+
+test('sets a replicated disk aside that the config of the recovered guest does not list', async () => {
+  const { store, storage, paths } = services;
+  const listed = await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await writeReplica(paths, '100-0', { vmid: 100, guest, moments: ['a'], volumes: [listed, volid] });
+  await registerGuest(store, 'qemu', 'pve2', 100, `scsi0: ${listed}\n`, 'test');
+  await addJob();
+  await promoteReplica(services, 100, task);
+  expect(await fateOfData()).toBe('set aside');
+  expect((await storage.info(listed)).setAside).toBeUndefined();
+});

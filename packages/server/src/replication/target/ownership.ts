@@ -7,6 +7,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { setAsideVolume } from '../../guests/core/set-aside.ts';
 import { findReference } from '../../guests/core/undo-volume.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import { areDifferentGuests } from '../jobs.ts';
 import { isReplicaVolumeComplete, type Replica } from './replica.ts';
 
@@ -97,3 +98,6 @@ export async function setReplicaAside(
   }
   return kept;
 }
+
+export const warnSetAside = (task: Pick<TaskContext, 'warn'>, volid: string, reason: Text): void =>
+  task.warn(msg('replication.setAside')`set aside '${volid}': ${reason}`);

@@ -14,7 +14,7 @@ import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { areDifferentGuests } from '../jobs.ts';
 import { preserveNewerData } from './newer-data.ts';
-import { orphanReason, setReplicaAside } from './ownership.ts';
+import { orphanReason, setReplicaAside, warnSetAside } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
 import {
   isReplicaVolumeComplete,
@@ -113,7 +113,25 @@ async function syncConfigWithReplica(
   for (const volid of present)
     await removeReplicaSnapshots(services, volid, (name) => !(name in pruned.snapshots));
   await updateGuestConfigFile(services, vmid, 'replication', () => described);
-  await removeIfUnreferenced(services, vmid, present).catch((error: unknown) => task.warn(textOf(error)));
+  await setUnlistedAside(services, replica, task).catch((error: unknown) => task.warn(textOf(error)));
+}
+
+/**
+ * Sets aside the replica volumes that the guest does not reference. The config may be from a backup that is older than
+ * the disk, or the disk may have been reassigned, so the replica can be its last copy.
+ */
+async function setUnlistedAside(
+  services: GuestServices,
+  replica: Replica,
+  task: Pick<ChangeContext, 'warn'>,
+): Promise<void> {
+  const isUsed = usesVolume(services, replica.vmid);
+  const volumes = replica.volumes.filter((volid) => !isUsed(volid));
+  const reason = msg(
+    'replication.asideUnlisted',
+  )`Copy of a disk that was not in the configuration of guest ${replica.vmid} at a failover. It may be the last copy of its data`;
+  for (const volid of await setReplicaAside(services, { ...replica, volumes }, reason, { freeName: true }))
+    warnSetAside(task, volid, reason);
 }
 
 /** Removes the replica volumes that the guest does not reference. The guest must now belong to this node. */

@@ -39,6 +39,8 @@ export const replication = {
   'replication.unchanged': 'VM {0} は前回の実行から変わっていません',
   'replication.asideFailover':
     '別のノードに移る前のゲスト {0} のディスクです。フェイルオーバーでゲストから失われた書き込みが含まれている可能性があります。',
+  'replication.asideUnlisted':
+    'フェイルオーバーの時点でゲスト {0} の設定になかったディスクのコピーです。データの最後のコピーである可能性があります。',
   'replication.asideNewer':
     'ゲスト {0} のコピーです。フェイルオーバー後にゲストが使用したノード「{1}」のコピーよりも新しいものです。',
   'replication.asideKept': 'レプリケーションジョブ「{0}」の削除時に残したコピーです。',
