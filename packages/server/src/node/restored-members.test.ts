@@ -66,3 +66,30 @@ test('restores the changes that a crash has left in the write-ahead log', async 
   await restoreConfig(paths, paths.configDb);
   expect(open(paths.configDb).get('a')?.text).toBe('new');
 });
+
+const disks = (efi: number, data: number) =>
+  `efidisk0: lvm:vm-100-disk-${efi}\nscsi1: lvm:vm-100-disk-${data}\n`;
+
+test.each([
+  ['keeps the present config of a guest whose disks were renamed by a migration', 'pve2', disks(2, 1), true],
+  ['keeps the present config of a guest that has migrated away and back', 'pve1', disks(2, 1), true],
+  ['restores the config of a guest that has moved with the same disks', 'pve2', disks(1, 2), false],
+  ['restores the config of a guest whose disk was replaced on its node', 'pve1', disks(1, 3), false],
+])('%s', async (_title, node, presentDisks, isKept) => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  const guest = (owner: string, config: string) => ({
+    'vmlist/100': `qemu ${owner}\n`,
+    [`nodes/${owner}/qemu-server/100.conf`]: config,
+  });
+  const [before, present] = [`cores: 1\n${disks(1, 2)}`, `cores: 2\n${presentDisks}`];
+  await write(backup, guest('pve1', before));
+  // The first write gives the guest a later epoch than it has in the backup.
+  await write(paths.configDb, { a: '', b: '', c: '' });
+  await write(paths.configDb, guest(node, present));
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get(`nodes/${node}/qemu-server/100.conf`)?.text).toBe(
+    isKept ? present : before,
+  );
+});

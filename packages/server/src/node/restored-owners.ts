@@ -24,6 +24,7 @@ import type { ManagerStatus } from '../ha/status.ts';
 import type { Logger } from '../host/log.ts';
 import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
+import { keepConfigsOfRenamedDisks } from './restored-disks.ts';
 import { keepPresentMembers } from './restored-members.ts';
 
 const author = 'restore-config';
@@ -69,6 +70,7 @@ export async function correctRestoredOwners(paths: DataPaths, node: string, log:
   try {
     const host = { store, paths, settings: { node }, log };
     await withReplacedStore(host, (replaced) => keepPresentMembers(host, replaced));
+    await withReplacedStore(host, (replaced) => keepConfigsOfRenamedDisks(host, replaced));
     const others = Object.entries(readMembers(store)?.nodes ?? {}).filter(([name]) => name !== node);
     const views = await Promise.all(others.map(([name, member]) => viewOf(host, name, member)));
     const running = localGuests(host).map((guest) => ({ ...guest, node, status: 'running' }));
