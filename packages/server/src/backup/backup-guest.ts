@@ -37,7 +37,7 @@ export async function backupGuest(
   settings: BackupSettings,
   hook: Hook,
   task: TaskContext,
-): Promise<Pick<GuestResult, 'name' | 'size' | 'volid'>> {
+): Promise<Pick<GuestResult, 'name' | 'size' | 'volid' | 'excluded'>> {
   const { type, vmid } = guest;
   const { label } = guestDrivers[type];
   const begin = new Date();
@@ -52,8 +52,10 @@ export async function backupGuest(
   if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
   await hook('backup-start', facts);
   let volid: string;
+  const excluded: string[] = [];
   try {
-    volid = await makeBackup(services, guest, settings, hook, facts, begin, log);
+    const onVolumeExcluded = (key: string) => void excluded.push(key);
+    volid = await makeBackup(services, guest, settings, hook, facts, { begin, onVolumeExcluded }, log);
     if (settings.notes !== undefined) {
       const node = services.settings.node;
       const cluster = services.membership.members?.name ?? hostname();
@@ -85,7 +87,7 @@ export async function backupGuest(
         'backup.datedInFuture',
       )`'${volid}' is dated in the future, because an earlier backup of this guest is. Retention treats all such backups as made on the same day. Check the clock, and remove the backups with a wrong date`,
     );
-  return { name, volid, size };
+  return { name, volid, size, ...(excluded.length > 0 ? { excluded } : {}) };
 }
 
 /** How far a backup's time may be ahead without a warning. Nodes that share a storage can differ in time zone. */
@@ -101,7 +103,7 @@ async function makeBackup(
   settings: BackupSettings,
   hook: Hook,
   facts: HookGuest,
-  begin: Date,
+  details: Pick<WriteRequest, 'begin' | 'onVolumeExcluded'>,
   task: TaskContext,
 ): Promise<string> {
   const { vmid } = guest;
@@ -120,7 +122,7 @@ async function makeBackup(
         hasStopped = true;
         await locked.shutdown({ timeout: settings.stopWait * 60 });
       }
-      const request: WriteRequest = { guest: locked, settings, begin, restart: hasStopped };
+      const request: WriteRequest = { guest: locked, settings, ...details, restart: hasStopped };
       return datastore?.isTarget
         ? writeSnapshot(services, datastore, request, task)
         : writeArchive(services, request, task);

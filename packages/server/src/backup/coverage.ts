@@ -54,10 +54,13 @@ export function coverageGaps(
       const reason = selections.some((isSelected) => isSelected(guest)) ? 'job-disabled' : 'no-job';
       return [{ ...row, reason }];
     }
-    const { backup, lack } = states.get(vmid) ?? {};
+    const { backup, lack, excluded } = states.get(vmid) ?? {};
     if (backup?.problem !== undefined) return [{ ...row, reason: 'backup-failed' }];
     if (lack) return [{ ...row, reason: lack }];
-    const disks = coveredDisks(store, type, node, vmid).filter(({ included }) => !included);
+    const withoutFiles = excluded && excluded.volume === backup?.volume ? excluded.keys : [];
+    const disks = coveredDisks(store, type, node, vmid).filter(
+      ({ key, included }) => !included || withoutFiles.includes(key),
+    );
     if (disks.length === 0) return [];
     return [{ ...row, reason: 'disks-excluded', disks: disks.map(({ key }) => key) }];
   });

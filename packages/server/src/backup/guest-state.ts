@@ -29,6 +29,8 @@ export interface BackupState {
   readonly testEnd?: number;
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
+  /** Config keys of the volumes whose files are all excluded from the backup with the ID `volume`. */
+  readonly excluded?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
   readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
   /** Set while the guest's disks depend on a backup: its volume ID, its `disksDigest`, and the overlays that it backs. */

@@ -17,6 +17,8 @@ export interface GuestResult {
   /** Backup size in bytes. */
   readonly size?: number | undefined;
   readonly volid?: string | undefined;
+  /** Config keys of the volumes whose files were all excluded. */
+  readonly excluded?: readonly string[] | undefined;
   /** Result of the boot test: `ok` or an error message. Absent if no test was run. */
   readonly test?: string | undefined;
   /** Node that backs up the guest instead, because the guest was migrated there before its backup started. */

@@ -200,7 +200,7 @@ async function performRun(
         results.push({ vmid, duration: duration(), ...created });
         // Commit the finished backup, so that a later failure does not roll it back.
         task.keep();
-        await recordBackup(services, vmid, settings.storage, created.volid, task);
+        await recordBackup(services, vmid, settings.storage, created, task);
       } catch (error) {
         await task.rollBack();
         if (!task.signal.aborted && isMigratedOrMigrating(services, vmid) && !triedAgain.has(guest)) {
@@ -307,12 +307,21 @@ async function recordBackup(
   services: BackupServices,
   vmid: number,
   storage: string,
-  volume: string | undefined,
+  { volid: volume, excluded = [] }: Pick<GuestResult, 'volid' | 'excluded'>,
   task: TaskContext,
 ): Promise<void> {
   if (volume === undefined) return;
   const sameDisk = await isOnDiskOf(services, vmid, storage).catch(() => false);
-  await note(services, vmid, { backup: { time: now(), volume }, sameDisk }, task);
+  await note(
+    services,
+    vmid,
+    {
+      backup: { time: now(), volume },
+      sameDisk,
+      excluded: excluded.length > 0 ? { volume, keys: excluded } : undefined,
+    },
+    task,
+  );
 }
 
 /**

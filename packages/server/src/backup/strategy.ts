@@ -71,6 +71,8 @@ export interface WriteRequest {
   readonly begin: Date;
   /** True if the guest was shut down for this backup. The writer may restart it before the backup is complete. */
   readonly restart: boolean;
+  /** Called with the config key of each volume whose files are all excluded. */
+  readonly onVolumeExcluded?: (key: string) => void;
 }
 
 export interface BackupRestorer {

@@ -3,7 +3,7 @@
  * container's files.
  */
 
-import { chown, mkdir, readdir, rm, statfs, utimes, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readdir, realpath, rm, statfs, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -23,6 +23,7 @@ import { stagePath } from '../../guests/lxc/host-input.ts';
 import { idRanges } from '../../guests/lxc/ids.ts';
 import { thawContainerUndo } from '../../guests/lxc/lifecycle/freeze.ts';
 import { isRunning, monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
+import { ContainerTree } from '../../guests/lxc/setup/tree.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import {
@@ -47,7 +48,8 @@ import type { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupMode } from '../options.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
-import { excludeOptions, excludesEverything, lostAndFoundPatterns } from './excludes.ts';
+import { findExcludedVolumes } from './excluded-volumes.ts';
+import { excludeOptions, lostAndFoundPatterns } from './excludes.ts';
 
 /** Name of the temporary volume snapshots that the backup reads from. */
 const snapshotName = 'vzdump';
@@ -67,6 +69,8 @@ export interface ArchiveContainerOptions {
   readonly limit: RateLimit;
   /** Patterns of files to exclude from the backup. */
   readonly exclude: readonly string[];
+  /** Called with the config key of each volume whose files are all excluded. */
+  readonly onVolumeExcluded?: ((key: string) => void) | undefined;
   /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
   readonly scratch?: string | undefined;
   /** Archives only the files, without the config. */
@@ -141,6 +145,7 @@ export async function archiveContainer(
   try {
     await readVolumes(owner, included, options, task, {
       choose: async (root) => {
+        await reportExcludedVolumes(owner, root, included, options, task);
         if (!options.choose) return;
         await options.choose(root, chosen);
         await chownToContainerRoot(chosen, owner.ids);
@@ -149,6 +154,26 @@ export async function archiveContainer(
     });
   } finally {
     await rm(chosen, { recursive: true, force: true });
+  }
+}
+
+async function reportExcludedVolumes(
+  { vmid, ids }: VolumeOwner,
+  mountPoint: string,
+  included: readonly ContainerVolume[],
+  { exclude, asTree = false, onVolumeExcluded }: ArchiveContainerOptions,
+  task: TaskContext,
+): Promise<void> {
+  const root = await realpath(mountPoint);
+  const tree = new ContainerTree(root, ids);
+  const volumes = new Map(included.map(({ key, value: { mp } }) => [key, mp ? tree.folderOnNode(mp) : root]));
+  for (const key of await findExcludedVolumes(vmid, { root, volumes }, exclude, asTree)) {
+    task.warn(
+      msg(
+        'backup.volumeAllExcluded',
+      )`${key}: all files of this volume are excluded from the backup. Check 'exclude-path' and the .pxarexclude files, or remove backup=1 from the mount point`,
+    );
+    onVolumeExcluded?.(key);
   }
 }
 
@@ -312,12 +337,6 @@ async function writeTrees(
   { root, copy, chosen }: ReadableTree & { readonly chosen: string },
 ): Promise<void> {
   const { vmid, ids } = owner;
-  if (await excludesEverything(root, exclude))
-    task.warn(
-      msg(
-        'backup.allExcluded',
-      )`CT ${vmid}: the backup has no files, because 'exclude-path' matches all of them. Check the patterns`,
-    );
   const config = await writeConfig(owner, task);
   try {
     const { blocks, bfree, bsize } = await statfs(root);

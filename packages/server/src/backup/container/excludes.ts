@@ -2,9 +2,8 @@
  * Decides which files a container backup excludes. As in Proxmox VE, the wildcards are those of tar for an archive,
  * where `*` also matches `/`, and those of proxmox-backup-client for a deduplicated backup.
  */
-import { readdir } from 'node:fs/promises';
 import { mountedVolumes } from '../../guests/lxc/volumes/task-mount.ts';
-import { type ExcludeRule, isExcluded, parseRule } from './changes/pxar-exclude.ts';
+import { type ExcludeRule, parseRule } from './changes/pxar-exclude.ts';
 
 /** Temporary files and PID files, which are not needed after a restore. */
 export const standardExcludes: readonly string[] = ['/tmp/?*', '/var/tmp/?*', '/var/run/?*.pid'];
@@ -33,12 +32,15 @@ export function excludeOptions(patterns: readonly string[]): string[] {
 export const excludeRules = (patterns: readonly string[]): ExcludeRule[] =>
   normalize(patterns).map((pattern) => parseRule(Buffer.from(pattern).toString('latin1'), ''));
 
-/** Returns true if `root` has entries and the patterns match all of them. */
-export async function excludesEverything(root: string, patterns: readonly string[]): Promise<boolean> {
-  const names = (await readdir(root, 'latin1')).filter((name) => name !== 'lost+found');
-  const rules = excludeRules(patterns);
-  return names.length > 0 && names.every((name) => isExcluded(rules, name, false));
-}
+/** Approximates the matching of tar. In rare cases, such as a `?` in place of a `/`, tar excludes more. */
+export const tarExcludeRules = (patterns: readonly string[]): ExcludeRule[] =>
+  excludeOptions(patterns)
+    .slice(1)
+    .map((option) => parseRule(Buffer.from(option.slice('--exclude=.'.length)).toString('latin1'), ''))
+    .map((rule) => ({
+      ...rule,
+      tokens: rule.tokens.flatMap((token) => (token === '**/' ? ['**', '/'] : token === '*' ? '**' : token)),
+    }));
 
 /**
  * Returns anchored patterns for the `lost+found` of each volume that is mounted at or below `root`. It belongs to the

@@ -1,5 +1,7 @@
 /** Tests which mount points of a container count as missing from its backups. */
 import { expect, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { coverageGaps } from '../coverage.ts';
 import { containerWriter } from './writer.ts';
 
 test('a directory or device of the node with backup=1 is reported as excluded', () => {
@@ -14,4 +16,22 @@ test('a directory or device of the node with backup=1 is reported as excluded', 
     { key: 'mp0', volid: '/tank/photos' },
     { key: 'mp1', volid: '/dev/sdb1' },
   ]);
+});
+
+test('a mount point whose files are all excluded from the last backup is a coverage gap', async () => {
+  const store = new MemoryStore();
+  const config = 'rootfs: local:100/vm-100-disk-0.raw\nmp0: local:100/vm-100-disk-1.raw,mp=/srv,backup=1\n';
+  await store.commit(
+    [],
+    [
+      { path: 'nodes/pve1/lxc/100.conf', text: config },
+      { path: 'jobs.cfg', text: 'vzdump: daily\n\tschedule daily\n\tall 1\n' },
+    ],
+  );
+  const gapsAfter = (volume: string) => {
+    const state = { backup: { time: 1, volume }, excluded: { volume: 'first', keys: ['mp0'] } };
+    return coverageGaps(store, [{ vmid: 100, type: 'lxc', node: 'pve1' }], new Map([[100, state]]));
+  };
+  expect(gapsAfter('first')).toMatchObject([{ reason: 'disks-excluded', disks: ['mp0'] }]);
+  expect(gapsAfter('second')).toEqual([]);
 });

@@ -2,8 +2,7 @@
 
 import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import type { BackupSettings } from '../options.ts';
-import type { BackupWriter } from '../strategy.ts';
+import type { BackupWriter, WriteRequest } from '../strategy.ts';
 import {
   type ArchiveContainerOptions,
   archiveContainer,
@@ -25,14 +24,14 @@ export const containerWriter: BackupWriter = {
     return { included: included.map(asDisk), excluded: [...excluded, ...skipped].map(asDisk) };
   },
 
-  writeArchive: (services, { guest, settings }, output, task) =>
-    archiveContainer(services, guest.vmid, output, archiveOptions(settings), task),
+  writeArchive: (services, request, output, task) =>
+    archiveContainer(services, request.guest.vmid, output, archiveOptions(request), task),
 
-  async writeDeduplicated(services, { settings }, { datastore, backup }, task) {
-    const options = archiveOptions(settings);
+  async writeDeduplicated(services, request, { datastore, backup }, task) {
+    const options = archiveOptions(request);
     const { lastName } = backup;
     const last =
-      settings.findsChanges && lastName !== undefined
+      request.settings.findsChanges && lastName !== undefined
         ? await datastore.open(lastName).catch(() => undefined)
         : undefined;
     try {
@@ -44,12 +43,13 @@ export const containerWriter: BackupWriter = {
   },
 };
 
-function archiveOptions(settings: BackupSettings): ArchiveContainerOptions {
+function archiveOptions({ settings, onVolumeExcluded }: WriteRequest): ArchiveContainerOptions {
   const { mode, rate, exclude, usesStandardExcludes, tmpdir } = settings;
   return {
     mode,
     limit: new RateLimit(rate),
     exclude: usesStandardExcludes ? [...standardExcludes, ...exclude] : exclude,
     scratch: tmpdir,
+    onVolumeExcluded,
   };
 }

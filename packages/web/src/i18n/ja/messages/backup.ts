@@ -2,8 +2,6 @@
 export const backup = {
   'backup.archiveSize': 'アーカイブのサイズ: {0}',
   'backup.archiveStarts': 'vzdump アーカイブ「{0}/{1}」を作成しています',
-  'backup.allExcluded':
-    'CT {0}: 「exclude-path」がすべてのファイルに一致するため、バックアップにファイルが含まれていません。パターンを確認してください',
   'backup.attributesLost':
     '{0} 個の拡張属性をリストアできませんでした。一部の属性には、特権コンテナまたは別のストレージが必要です。最初のエラー: {1}',
   'backup.badCluster': 'ディスクの一部が重複しているか、どのディスクにも属していません',
@@ -66,6 +64,7 @@ export const backup = {
   'backup.encrypted':
     'バックアップは、ストレージにない鍵で暗号化されています。「pvesm set STORAGE --encryption-key」で鍵を設定してから、再試行してください。',
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました',
+  'backup.everythingExcluded': 'すべてのファイルが除外されているため、CT {0} はバックアップされませんでした。「exclude-path」と .pxarexclude ファイルを確認してください',
   'backup.fileIncomplete':
     '「{0}」は {1} バイトありますが、バックアップから読み取れたのは {2} バイトです。フォルダごとダウンロードするか、ディスク全体をリストアしてください。',
   'backup.fileNeedsGuest':
@@ -277,6 +276,7 @@ export const backup = {
   'backup.verifyFailed':
     'バックアップ「{0}」が破損しています ({1})。別のバックアップを使用し、ゲストをもう一度バックアップしてください。',
   'backup.vmaVersion': '形式のバージョン {0} には対応していません',
+  'backup.volumeAllExcluded': '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントから backup=1 を削除してください',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',
