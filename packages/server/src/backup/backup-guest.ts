@@ -168,7 +168,7 @@ async function assertBelowRetentionLimit(
   const owners = new BackupOwners({ storage, store }, signal);
   let count = 0;
   for (const { volid, ctime, mark } of present)
-    if (mark === 'keep' && !(await owners.isOfEarlierGuest({ volid, vmid, ctime }))) count++;
+    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime }))) count++;
   if (count < maxBackups) return;
   throw new RyokanError(
     'state',

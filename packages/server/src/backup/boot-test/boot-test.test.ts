@@ -9,6 +9,7 @@ import { backupJobHandlers } from '../../api/handlers/backup/backup-jobs.ts';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { guestOwner, registerGuest } from '../../guests/core/guest-store.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { backupGuest } from '../backup-guest.ts';
 import { backupState, updateBackupState } from '../guest-state.ts';
 import { withBackup } from '../restore/source.ts';
 import { screenshotPath } from '../vm/boot-tester.ts';
@@ -100,4 +101,26 @@ test('a failed boot test keeps its VMID while it has undo steps for it', async (
     ),
   ).rejects.toThrow();
   expect(claimed.map((vmid) => guestOwner(bed.services.store, vmid)?.type)).toEqual(['lxc']);
+});
+
+test('boot tests and the limit of remove=0 ignore the backups of a guest that a restore replaced', async () => {
+  const { services } = bed;
+  const { store } = services;
+  await register(`hostname: new\nmeta: rtime=${Date.now()},uid=aaa\n`);
+  // The VMID was claimed well before the backup.
+  const history = store.history.bind(store);
+  store.history = async (...args) => (await history(...args)).map((change) => ({ ...change, time: 1 }));
+  const guest = { type: 'lxc', vmid: 100 } as const;
+  expect(await testNewest(services, 'all', 'local', [guest], task)).toMatchObject([{ test: 'no backup' }]);
+
+  const markers = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { volume, vmid: 100, storage: undefined, timeout: 1, ...markers };
+  await expect(
+    withBackup(services.storage, volume, (source) => bootTest(services, { ...options, source }, task)),
+  ).rejects.toThrow();
+  expect(backupState(store, 100).test).toBeUndefined();
+
+  const settings = { storage: 'local', remove: false, retention: { 'keep-last': 1 } };
+  const hook = () => Promise.reject(new Error('the backup has started'));
+  await expect(backupGuest(services, guest, settings as never, hook, task)).rejects.toThrow('has started');
 });

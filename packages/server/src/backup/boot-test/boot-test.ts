@@ -30,7 +30,7 @@ export async function bootTest(
   const fact = { time: Math.floor(Date.now() / 1000), volume };
   const hasGuest =
     guestOwner(store, vmid) !== undefined &&
-    !(await new BackupOwners(services, task.signal).isOfEarlierGuest(await services.storage.info(volume)));
+    !(await new BackupOwners(services, task.signal).isOfOtherGuest(await services.storage.info(volume)));
   const record = async (test: BootTestRecord) => {
     if (hasGuest) await updateBackupState(store, vmid, { test, testEnd: Math.ceil(Date.now() / 1000) });
   };

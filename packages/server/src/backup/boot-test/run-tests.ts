@@ -105,7 +105,7 @@ async function isOfOtherGuest(
   const current = currentIdentity(store, vmid);
   if (!saved || !current) return false;
   if (saved.uid !== undefined && current.uid !== undefined) return saved.uid !== current.uid;
-  return new BackupOwners({ storage, store }, task.signal).isOfEarlierGuest(backup);
+  return new BackupOwners({ storage, store }, task.signal).isOfOtherGuest(backup);
 }
 
 export function assertTestsPassed(results: readonly GuestResult[]): void {

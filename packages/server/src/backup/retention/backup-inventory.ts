@@ -7,7 +7,6 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { usedVmids } from '../../guests/core/guest-store.ts';
-import { uidTime } from '../../guests/core/identity.ts';
 import { readStorageConfig } from '../../storage/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 import { type BackupState, backupState } from '../guest-state.ts';
@@ -81,8 +80,7 @@ export class BackupInventory {
       const lack = isUnreadable ? 'backup-unreadable' : recorded && 'backup-missing';
       states.set(vmid, lack ? { ...rest, lack } : rest);
       for (const backup of usable) {
-        // A forced restore can put another guest in place without releasing the VMID.
-        if (await owners.isOfEarlierGuest(backup, backup.isRemote, uidTime(store, vmid))) continue;
+        if (await owners.isOfOtherGuest(backup, backup.isRemote)) continue;
         const isOnSameDisk = sameDisk === true && parseVolumeId(backup.volid).storage === recordedStorage;
         states.set(vmid, {
           ...rest,

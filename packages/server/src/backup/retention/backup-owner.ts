@@ -2,7 +2,7 @@
 import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { claimedSince, guestOwner } from '../../guests/core/guest-store.ts';
-import { currentIdentity, type GuestIdentity, isSameGuest } from '../../guests/core/identity.ts';
+import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/manager.ts';
 import { readBackupIdentity } from './backup-identity.ts';
 
@@ -46,6 +46,12 @@ export class BackupOwners {
       this.signal.throwIfAborted();
       return sinceClaimMs < 0;
     }
+  }
+
+  /** Like `isOfEarlierGuest`, but also detects a guest that a forced restore replaced without releasing the VMID. */
+  isOfOtherGuest(backup: OwnedBackup, isRemote = false): Promise<boolean> {
+    const sinceMs = backup.vmid === undefined ? 0 : uidTime(this.services.store, backup.vmid);
+    return this.isOfEarlierGuest(backup, isRemote, sinceMs);
   }
 
   private async identityOf({ volid, ctime, size }: OwnedBackup): Promise<GuestIdentity | undefined> {
