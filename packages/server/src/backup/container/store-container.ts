@@ -2,6 +2,7 @@
  * Backs up a container to a datastore. The backup contains the config, the files as a chunked pxar archive,
  * and the catalog that Proxmox Backup Server uses to browse them.
  */
+import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
@@ -32,6 +33,14 @@ export async function storeContainer(
   const { vmid } = backup;
   for (const { name, text } of containerDocuments(services, vmid))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
+  const onUnreadable = (error: unknown) =>
+    task.warn(
+      msg(
+        'backup.journalUnreadable',
+      )`all files are read, because the change journal of the last backup is unusable. Verify that backup. The cause: ${textOf(error)}`,
+    );
+  // This may move chunks to quarantine, so it must come before the chunks of the last backup are taken as present.
+  const usable = last && (await lastArchiveIn(last, rootArchive, options.exclude, onUnreadable));
   // Fetching the previous indexes lets the server reuse the chunks of the last backup.
   const all = [rootArchive, 'catalog.pcat1', journalName];
   const present = await Promise.all(
@@ -50,8 +59,7 @@ export async function storeContainer(
   const catalog = new Catalog(names);
   await catalog.begin(`${rootArchive}.didx`);
   // Change detection reads the previous archive and its journal, so both must be intact.
-  const known =
-    last && present[0] && present[2] ? await lastArchiveIn(last, rootArchive, options.exclude) : undefined;
+  const known = present[0] && present[2] ? usable : undefined;
   const changes = new ContainerChanges(known, options.exclude, files, journal);
   const choose = (root: string, folder: string) => changes.find(root, folder, task.signal);
   const tar = new TarPipe((bytes) => writePxar(bytes, files, catalog, changes));

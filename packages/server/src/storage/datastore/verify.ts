@@ -49,10 +49,14 @@ export async function verifyBackup(
   }
   // The quarantine comes first: it is what stops new backups from reusing the chunks.
   // A verification can take hours, so each chunk is read once more. A backup may have replaced it since.
-  for (const digest of damagedChunks)
-    if (!(await isChunkIntact(backup, digest))) await backup.condemn?.(digest);
+  for (const digest of damagedChunks) await quarantineIfDamaged(backup, digest);
   await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
   return damagedFiles;
+}
+
+/** Reads a chunk that was found damaged once more, and moves it to quarantine if it still is. */
+export async function quarantineIfDamaged(backup: StoredBackup, digest: string): Promise<void> {
+  if (!(await isChunkIntact(backup, digest))) await backup.condemn?.(digest);
 }
 
 function readFailure(filename: string, cause: unknown): RyokanError {

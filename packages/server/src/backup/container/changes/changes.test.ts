@@ -21,7 +21,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
+import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
 import { FolderDatastore } from '../../../storage/datastore/folder-datastore.ts';
+import { DynamicIndex } from '../../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
@@ -226,6 +228,21 @@ test('rereads the files of directories that were swapped while the backup read i
   const [second, whole] = [await backUp(first.name), await backUp()];
   expect(second.read).toEqual(['.', './live', './live/app', './old', './old/app']);
   expect([second.bytes.equals(whole.bytes), second.listed.equals(whole.listed)]).toEqual([true, true]);
+}, 30_000);
+
+test('reads all files if the last journal is corrupt, and writes an intact one', async () => {
+  await writeFile(join(tree, 'a'), 'data');
+  const first = await backUp();
+  const datastore = new FolderDatastore(join(folder, 'store'));
+  const index = await (await datastore.open(first.name)).index(`${journalName}.didx`);
+  for (const { digest } of DynamicIndex.decode(index)) {
+    const path = new ChunkStore(datastore.place).path(digest.toString('hex'));
+    await writeFile(path, (await readFile(path)).fill(7, 12));
+  }
+  const second = await backUp(first.name);
+  expect(second.read).toEqual(['.', './a']);
+  expect(second.bytes.equals(first.bytes)).toBe(true);
+  expect(await lastArchiveIn(await datastore.open(second.name), 'root.pxar', [])).toBeDefined();
 }, 30_000);
 
 test('ignores a journal without a version, whose archive may have mangled names', async () => {

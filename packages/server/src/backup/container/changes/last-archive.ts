@@ -5,10 +5,12 @@
  */
 import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DamageError } from '../../../storage/datastore/damage.ts';
 import type { StoredBackup } from '../../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { StreamWriter } from '../../../storage/datastore/stream.ts';
+import { quarantineIfDamaged } from '../../../storage/datastore/verify.ts';
 import { excludeRules, lostAndFoundPatterns } from '../excludes.ts';
 import type { LastArchive } from '../pxar/writer.ts';
 import { type JournalItemWithOffset, JournalWriter, journalName, readJournal } from './journal.ts';
@@ -27,20 +29,42 @@ export interface PreviousArchiveStreams {
 
 /**
  * Opens the archive and journal of a backup. Returns undefined if the backup lacks the archive or a journal
- * that is usable with these exclude patterns.
+ * that is usable with these exclude patterns. The whole journal is read in advance, because a backup that has begun to
+ * skip files cannot do without it.
  */
 export async function lastArchiveIn(
   backup: StoredBackup,
   name: string,
   exclude: readonly string[],
+  onUnreadable: (error: unknown) => void = () => {},
 ): Promise<PreviousArchiveStreams | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
+  const damaged = new Set<string>();
+  const chunk = (digest: string) =>
+    backup.chunk(digest).catch((error: unknown) => {
+      if (error instanceof DamageError) damaged.add(digest);
+      throw error;
+    });
   const stream = async (file: string) =>
-    new StoredStream(backup, DynamicIndex.decode(await backup.index(`${file}.didx`)));
-  const journal = await stream(journalName);
-  const { done } = await readJournal(journal.pieces(0, journal.size), exclude).next();
-  return done ? undefined : { archive: await stream(name), journal };
+    new StoredStream(
+      { chunk, zeros: (length) => backup.zeros(length) },
+      DynamicIndex.decode(await backup.index(`${file}.didx`)),
+    );
+  try {
+    const [archive, journal] = [await stream(name), await stream(journalName)];
+    let end: number | undefined;
+    for await (const item of readJournal(journal.pieces(0, journal.size), exclude))
+      end = item.start + item.length;
+    if (end === undefined) return undefined;
+    if (end !== archive.size) throw new Error('the journal does not match the archive');
+    return { archive, journal };
+  } catch (error) {
+    onUnreadable(error);
+    // The new journal may have the same content, and must not reuse the damaged chunk.
+    for (const digest of damaged) await quarantineIfDamaged(backup, digest);
+    return undefined;
+  }
 }
 
 export class ContainerChanges implements LastArchive {

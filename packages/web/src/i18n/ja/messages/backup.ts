@@ -111,6 +111,7 @@ export const backup = {
   'backup.jobDone': 'バックアップジョブが正常に完了しました',
   'backup.jobStarts': 'バックアップジョブを開始します: ストレージ {0}、モード {1}',
   'backup.jobWithoutGuests': 'ゲストを ID、プール、タグ、またはすべてで選択してください',
+  'backup.journalUnreadable': '前回のバックアップの変更ジャーナルを使用できないため、すべてのファイルを読み取ります。前回のバックアップを検証してください。原因: {0}',
   'backup.keepAllAlone': 'prune-backups: keep-all はほかのオプションと同時に指定できません。',
   'backup.keyPassphrase':
     '鍵にパスフレーズがあります。先に「proxmox-backup-client key change-passphrase --kdf none」で外してください。',
