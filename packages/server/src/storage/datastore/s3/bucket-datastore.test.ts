@@ -118,7 +118,7 @@ test('garbage collection removes only unreferenced chunks, and none while a back
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
 });
 
-test('only the undo of an interrupted backup removes its leftovers', async () => {
+test('only the undo of an interrupted backup removes its leftovers and frees its chunks', async () => {
   const store = datastore();
   const lost = await backUp(store, ['lost']);
   await (await backUp(store, ['kept'])).finish();
@@ -127,6 +127,7 @@ test('only the undo of an interrupted backup removes its leftovers', async () =>
   expect(hasLeftovers()).toBe(true);
   await store.dropUnfinished(lost.name);
   expect(hasLeftovers()).toBe(false);
+  expect(await store.collect()).toMatchObject({ chunks: 1 });
   expect((await store.list()).length).toBe(1);
   await store.keepFile('ryokan-node-pve1.sealed', Buffer.from('sealed'));
   expect(String(objects.get('a & b/ryokan-node-pve1.sealed'))).toBe('sealed');

@@ -161,7 +161,15 @@ export class BucketDatastore implements Datastore {
 
   async dropUnfinished(name: string): Promise<void> {
     const files = (await this.listBackupFiles(`${name}/`)).get(name);
-    if (files && isUnfinished(files)) await this.removeAll(name, files.keys());
+    if (!files || !isUnfinished(files)) return;
+    // Request garbage collection first, because a repeated undo finds no files. A full bucket may refuse the write.
+    const request = () => this.put(gcNeededMarkerFile, Buffer.from('1'));
+    const isRequested = await request().then(
+      () => true,
+      () => false,
+    );
+    await this.removeAll(name, files.keys());
+    if (!isRequested) await request();
   }
 
   async writeLog(name: string, text: string): Promise<void> {
