@@ -98,3 +98,13 @@ test.each([
   expect(sizes).toEqual([gib * 1024 ** 3]);
   expect(lines.join().includes('8 GiB')).toBe(gib > 0);
 });
+
+test('reports that the files in /dev are skipped, and warns about a volume that is mounted there', async () => {
+  const lines: string[] = [];
+  const config =
+    'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/dev/x,backup=1,size=1G\n';
+  // Only the log matters here. The later steps need an image.
+  await restore(config, 'raw', [], lines).catch(() => {});
+  expect(lines.join()).toContain('files in /dev are not restored');
+  expect(lines.join()).toContain('mp0: the new volume is empty');
+});

@@ -86,8 +86,20 @@ async function restoreVolumes(
   if (hookscript !== undefined && task.user === 'root@pam' && (await scriptDigest(services, hookscript)))
     await approveScript(services, hookscript);
   const { paths: mountPaths, withoutFiles } = await findMounts(source, wanted, task.signal);
+  task.log(
+    msg(
+      'backup.devSkipped',
+    )`files in /dev are not restored, because the container gets a new /dev at every start`,
+  );
+  const inDev = Object.keys(restored).filter((key) => `${mountPaths[key]}/`.startsWith('/dev/'));
+  for (const key of inDev)
+    task.warn(
+      msg(
+        'backup.mountInDev',
+      )`${key}: the new volume is empty, because it is mounted in /dev. Use file restore to get its files`,
+    );
   const backedUp = Object.fromEntries(
-    Object.entries(restored).filter(([key]) => !withoutFiles.includes(key)),
+    Object.entries(restored).filter(([key]) => !withoutFiles.includes(key) && !inDev.includes(key)),
   );
   let isComplete = true;
   const change = { set: wanted, delete: [], revert: [], force: false };

@@ -48,6 +48,7 @@ export const backup = {
     'このゲストの以前のバックアップの日付が未来のため、「{0}」の日付も未来になりました。保持ポリシーは、これらをすべて同じ日のバックアップとして扱います。時計を確認し、日付が誤っているバックアップを削除してください',
   'backup.decompressorFailed':
     '{0} が最後まで実行されなかったため、バックアップを展開できませんでした: {1}。プログラムがインストールされていることと、ノードに空きメモリがあることを確認してください。',
+  'backup.devSkipped': 'コンテナの /dev は起動のたびに作成されるため、/dev 内のファイルはリストアされません',
   'backup.diskExcluded': '対象外のディスク: 「{0}」「{1}」 (backup=no)',
   'backup.diskIncluded': '対象のディスク: 「{0}」「{1}」',
   'backup.deviceNotMapped':
@@ -64,7 +65,8 @@ export const backup = {
   'backup.encrypted':
     'バックアップは、ストレージにない鍵で暗号化されています。「pvesm set STORAGE --encryption-key」で鍵を設定してから、再試行してください。',
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました',
-  'backup.everythingExcluded': 'すべてのファイルが除外されているため、CT {0} はバックアップされませんでした。「exclude-path」と .pxarexclude ファイルを確認してください',
+  'backup.everythingExcluded':
+    'すべてのファイルが除外されているため、CT {0} はバックアップされませんでした。「exclude-path」と .pxarexclude ファイルを確認してください',
   'backup.fileIncomplete':
     '「{0}」は {1} バイトありますが、バックアップから読み取れたのは {2} バイトです。フォルダごとダウンロードするか、ディスク全体をリストアしてください。',
   'backup.fileNeedsGuest':
@@ -111,7 +113,8 @@ export const backup = {
   'backup.jobDone': 'バックアップジョブが正常に完了しました',
   'backup.jobStarts': 'バックアップジョブを開始します: ストレージ {0}、モード {1}',
   'backup.jobWithoutGuests': 'ゲストを ID、プール、タグ、またはすべてで選択してください',
-  'backup.journalUnreadable': '前回のバックアップの変更ジャーナルを使用できないため、すべてのファイルを読み取ります。前回のバックアップを検証してください。原因: {0}',
+  'backup.journalUnreadable':
+    '前回のバックアップの変更ジャーナルを使用できないため、すべてのファイルを読み取ります。前回のバックアップを検証してください。原因: {0}',
   'backup.keepAllAlone': 'prune-backups: keep-all はほかのオプションと同時に指定できません。',
   'backup.keyPassphrase':
     '鍵にパスフレーズがあります。先に「proxmox-backup-client key change-passphrase --kdf none」で外してください。',
@@ -132,6 +135,8 @@ export const backup = {
   'backup.mountExcluded': '対象外のマウントポイント: {0} (「{1}」)',
   'backup.mountHidesFiles':
     'ノードのディレクトリまたはデバイスをマウントすると、リストアした「{0}」のファイルが見えなくなります。ボリューム (ストレージ:サイズ) にリストアしてから、マウントポイントを変更してください。',
+  'backup.mountInDev':
+    '{0}: /dev 内にマウントされているため、新しいボリュームは空です。ファイルを取り出すには、ファイルリストアを使用してください',
   'backup.mountIncluded': '対象のマウントポイント: {0} (「{1}」)',
   'backup.mountRetained':
     '{0}: このボリュームはバックアップに含まれていないため、現在のボリュームを引き続き使用します',
@@ -277,7 +282,8 @@ export const backup = {
   'backup.verifyFailed':
     'バックアップ「{0}」が破損しています ({1})。別のバックアップを使用し、ゲストをもう一度バックアップしてください。',
   'backup.vmaVersion': '形式のバージョン {0} には対応していません',
-  'backup.volumeAllExcluded': '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントから backup=1 を削除してください',
+  'backup.volumeAllExcluded':
+    '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントから backup=1 を削除してください',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',
