@@ -12,6 +12,11 @@ it.each([
   ['b', 'scsi0: san:0.0.1.scsi-36001', 'sdb', true],
   ['b', 'scsi0: san:0.0.1.dm-uuid-mpath-36001', 'sdb', true],
   ['b', 'scsi0: direct:lun1', 'sdb', true],
+  ['a', 'scsi0 /dev/sdb', 'sdb', true],
+  ['a', 'scsi0: /dev/cycle', 'sdb', true],
+  ['a', '[PENDING]\nscsi0: /dev/sdb', 'sdb', true],
+  ['a', '[old]\nscsi0: /dev/sdb', 'sdb', false],
+  ['a', 'scsi0: /dev/missing', 'sdb', false],
   ['a', 'scsi0: /dev/sdb1', 'sdb2', false],
   ['b', 'scsi0: /dev/sdb', 'sdb', false],
   ['a', 'unused0: san:0.0.1.scsi-36001', 'sdb', false],
@@ -22,6 +27,7 @@ it.each([
   for (const name of ['sdb', 'sdb1', 'sdb2']) await writeFile(join(root, 'dev', name), '');
   for (const link of ['by-id/scsi-36001', 'by-path/ip-san:3260-iscsi-iqn.2003-01.example:disks-lun-1'])
     await symlink('../../sdb', join(root, 'dev/disk', link));
+  await symlink('cycle', join(root, 'dev/cycle'));
   const store = new MemoryStore();
   const storages = 'iscsidirect: direct\n\tportal san\n\ttarget iqn.2003-01.example:disks\n';
   await store.commit(

@@ -1,14 +1,13 @@
 /** Protects the node's disks that are attached to guests. QEMU opens them without any mark that lsblk would show. */
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readDirOrEmpty } from '../../../host/files.ts';
+import { errorCode, readDirOrEmpty } from '../../../host/files.ts';
+import { configLines } from '../../../storage/deletion/volume-users.ts';
 import { isOnDevice } from '../../../storage/disks/disk.ts';
 import { readStorageConfig } from '../../../storage/relative-paths.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { parseGuestPath } from '../guest-store.ts';
-import { salvageConfigFile } from './config-file.ts';
 
 type Services = Pick<GuestServices, 'store' | 'paths' | 'settings'>;
 
@@ -20,13 +19,10 @@ const worldwideLink = /^\/dev\/disk\/by-id\/(?:wwn-|scsi-3|dm-uuid-mpath-)/;
  * `root` replaces the directory that contains `dev` in tests.
  */
 export async function assertDeviceNotAttached(services: Services, device: string, root = '/'): Promise<void> {
-  for (const { path, text } of services.store.list('nodes/')) {
-    const guest = parseGuestPath(path);
-    if (!guest) continue;
-    const { properties, pending } = salvageConfigFile(text).file;
-    const words = [...Object.entries(properties), ...Object.entries(pending.properties)]
-      .filter(([key]) => key !== 'description' && !key.startsWith('unused'))
-      .flatMap(([, value]) => value.split(/[,=\s]/));
+  for (const { line, key, section, ...guest } of configLines(services.store)) {
+    const isCurrent = section === undefined || /^(?:pve:)?pending$/i.test(section);
+    if (!isCurrent || key?.startsWith('unused')) continue;
+    const words = line.slice(key === undefined ? 0 : key.length + 1).split(/[\s,="']+/);
     const isLocal = guest.node === services.settings.node;
     const links = words.flatMap((word) =>
       word.startsWith('/dev/') && (isLocal || worldwideLink.test(word))
@@ -34,7 +30,16 @@ export async function assertDeviceNotAttached(services: Services, device: string
         : lunLinks(services, word, root),
     );
     for (const link of links) {
-      const attached = await realpath(join(root, link)).catch(() => undefined);
+      const attached = await realpath(join(root, link)).catch((cause: unknown) => {
+        if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'].includes(errorCode(cause))) return undefined;
+        throw new RyokanError(
+          'state',
+          msg(
+            'disk.attachedUnknown',
+          )`${device} may be attached to guest ${guest.vmid}, whose path '${link}' cannot be resolved. Correct that path first. The cause: ${textOf(cause)}`,
+          { cause },
+        );
+      });
       if (attached === undefined || !(isOnDevice(attached, device) || isOnDevice(device, attached))) continue;
       throw new RyokanError(
         'state',

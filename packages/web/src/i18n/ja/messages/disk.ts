@@ -1,6 +1,8 @@
 /** Japanese messages about node disks. */
 export const disk = {
   'disk.attached': '{0} はゲスト {1} に接続されています。先にゲストから切り離してください。',
+  'disk.attachedUnknown':
+    'ゲスト {1} のパス「{2}」を解決できないため、{0} がこのゲストに接続されている可能性があります。先にパスを修正してください。原因: {3}',
   'disk.busy': '{0} ({1}) は使用中です: {2}',
   'disk.evenNumber': 'raid10 には偶数台のディスクが必要です。',
   'disk.fileSystemCreated': '{1} ({2}) に {0} ファイルシステムを作成しました',
