@@ -143,15 +143,17 @@ export async function commitRestore(
     kept.properties,
     allowsIdentityMismatch,
   );
+  const { backup, test } = backupState(store, vmid);
+  // The last backup and boot test of the replaced guest say nothing about another guest. They are cleared first,
+  // because the coverage report finds a backup without its record, but trusts a record that is stale.
+  if ((backup || test) && !isSameGuest(identityOf(present.file.properties), identityOf(properties)))
+    await updateBackupState(store, vmid, { backup: undefined, test: undefined });
   await writeGuest(store, present, { ...kept, properties }, task.user);
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.
   task.keep();
-  const { liveRestore, backup, test } = backupState(store, vmid);
-  // The last backup and boot test of the replaced guest say nothing about another guest.
-  if ((backup || test) && !isSameGuest(identityOf(present.file.properties), identityOf(properties)))
-    await updateBackupState(store, vmid, { backup: undefined, test: undefined });
+  const { liveRestore } = backupState(store, vmid);
   if (liveRestore) {
     // The disks of an unfinished live restore that are kept as unused disks still depend on their backup.
     const volumes = liveRestore.volumes.filter((volid) =>

@@ -44,7 +44,13 @@ test.each([
   const properties = { hostname: uid, meta: `uid=${uid}` };
   const restored = { config: newConfigFile(properties), backedUp: {}, readFirewall: async () => undefined };
   const options = { identity: identityOf(properties), allowsIdentityMismatch: keepsUid };
-  await commitRestore(services, backupStrategies.lxc, 100, restored, options, task);
+  // The task dies as soon as the config is stored.
+  const keep = () => {
+    throw new Error('power failure');
+  };
+  await expect(
+    commitRestore(services, backupStrategies.lxc, 100, restored, options, { ...task, keep }),
+  ).rejects.toThrow('power failure');
 
   const state = (await new BackupInventory(services).statesOf([100], signal)).get(100) ?? {};
   expect(findingsOf(state, undefined)).toEqual(findings);
