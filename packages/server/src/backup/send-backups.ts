@@ -45,7 +45,7 @@ export async function sendBackups(
     const path = `/nodes/${node}/storage/${to}/fetch-backups`;
     const upid = await callNode<string>(services, node, { method: 'POST', path, params }, task.signal);
     task.log(msg('backup.nodeFetches')`node '${node}' fetches the backups: ${upid}`);
-    await waitForRemoteTask(services, node, upid, task.signal);
+    await waitForRemoteTask(services, node, upid, task);
   } finally {
     served.close();
   }

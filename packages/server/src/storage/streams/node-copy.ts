@@ -55,7 +55,7 @@ export async function copyToNode(
     const path = `/nodes/${node}/storage/${targetStorage}/fetch-volume`;
     const upid = await callNode<string>(services, node, { method: 'POST', path, params }, task.signal);
     task.log(msg('storage.nodeFetches')`node '${node}' fetches '${source}': ${upid}`);
-    const ended = waitForRemoteTask(services, node, upid, task.signal).catch((error: unknown) => {
+    const ended = waitForRemoteTask(services, node, upid, task).catch((error: unknown) => {
       refused.abort(error);
       throw error;
     });
@@ -84,8 +84,9 @@ export async function waitForRemoteTask(
   services: Pick<NodeCopyServices, 'store' | 'paths' | 'settings'>,
   node: string,
   upid: string,
-  signal: AbortSignal,
+  task: Pick<TaskContext, 'signal' | 'warn'>,
 ): Promise<void> {
+  const { signal } = task;
   const path = `/nodes/${node}/tasks/${upid}/status`;
   for (;;) {
     const state = await callNode<{ status: string; exitstatus?: string }>(
@@ -94,15 +95,29 @@ export async function waitForRemoteTask(
       { method: 'GET', path },
       signal,
     );
-    if (state.status === 'stopped') {
-      if (state.exitstatus === 'OK') return;
-      throw new RyokanError(
-        'failed',
-        msg('storage.nodeCopyFailed')`Node '${node}' could not create the copy: ${String(state.exitstatus)}`,
-      );
-    }
+    if (state.status === 'stopped') return reportRemoteResult(node, upid, String(state.exitstatus), task);
     await sleep(250, undefined, { signal });
   }
+}
+
+/** Throws if the task on the other node failed, and warns if it ended with warnings. */
+export function reportRemoteResult(
+  node: string,
+  upid: string,
+  exitStatus: string,
+  task: Pick<TaskContext, 'warn'>,
+): void {
+  if (/^WARNINGS: \d+$/.test(exitStatus))
+    task.warn(
+      msg(
+        'storage.nodeCopyWarned',
+      )`the copy on node '${node}' ended with warnings. See the log of its task ${upid}`,
+    );
+  else if (exitStatus !== 'OK')
+    throw new RyokanError(
+      'failed',
+      msg('storage.nodeCopyFailed')`Node '${node}' could not create the copy: ${exitStatus}`,
+    );
 }
 
 /** Throws unless the source volume and the target node exist and that node has the target storage. */

@@ -101,6 +101,8 @@ export const storage = {
     'このノードに ZFS データセット「{0}」がありません。先にプールをインポートしてください。',
   'storage.noDeletionGround':
     'ボリューム「{0}」は残しました。理由: {1}。削除するには pvesm free {2} を実行してください。',
+  'storage.nodeCopyWarned':
+    'ノード「{0}」でのコピーは警告付きで終了しました。タスク {1} のログを確認してください',
   'storage.oldBaseSnapshot':
     '「{0}」には以前のテンプレートのスナップショット「__base__」が残っているため、クローンが古いデータになります。先にストレージのツールでそのスナップショットを削除してください。',
   'storage.poolImport':
