@@ -18,6 +18,8 @@ export const guest = {
   'guest.diskReassigned': '{1} の「{0}」を {3} の「{2}」に割り当てました',
   'guest.diskToContainer': '{0} はコンテナなので、仮想マシンのディスクは接続できません。',
   'guest.exists': '{0} {1} を作成できません。この VMID はノード「{4}」ですでに使用されています。',
+  'guest.reassignIncomplete':
+    'ライブリストアが完了していないため、「{0}」は不完全です。VM {1} に接続した状態で、次のコマンドで再開してください: qmrestore {2} {3} --live-restore 1',
   'guest.waitsForRestore': '{0} {1} はまだ起動できません。{2}。',
   'guest.keptByHa':
     "{0} {1} は HA が再び起動するため、シャットダウンしませんでした。'{2}' を使用してください",

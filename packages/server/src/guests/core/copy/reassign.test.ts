@@ -1,0 +1,38 @@
+/** @module-tag safety */
+import { expect, onTestFinished, test } from 'vitest';
+import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { updateBackupState } from '../../../backup/guest-state.ts';
+import { run } from '../../../host/process/exec.ts';
+import { qemuDriver } from '../../qemu/driver.ts';
+import { registerGuest } from '../guest-store.ts';
+import { planReassign } from './reassign.ts';
+
+test('refuses to reassign a disk only while it depends on the backup of a live restore', async () => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const { store, storage } = bed.services;
+  const volid = await storage.allocate('local', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+  await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${volid}\n`, 'test');
+  await registerGuest(store, 'qemu', 'pve1', 200, 'cores: 1\n', 'test');
+  await updateBackupState(store, 100, {
+    liveRestore: { archive: 'local:backup/a', digest: '', volumes: [volid] },
+  });
+  const plan = () => planReassign(bed.services, qemuDriver, { vmid: 100, disk: 'scsi0', targetVmid: 200 });
+  expect(await plan()).toMatchObject({ volid });
+
+  const backing =
+    'json:{"driver":"raw","file":{"driver":"nbd","server":{"type":"unix","path":"100.restore"}}}';
+  await run('qemu-img', [
+    'create',
+    '-f',
+    'qcow2',
+    '-u',
+    '-F',
+    'raw',
+    '-b',
+    backing,
+    await storage.path(volid),
+    '1M',
+  ]);
+  await expect(plan()).rejects.toThrow('qmrestore local:backup/a 100 --live-restore 1');
+}, 120_000);
