@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
@@ -8,6 +8,7 @@ import { defaultStorageConfig } from '../storage-config.ts';
 import { withImageFile } from './image-header.ts';
 import { fillImage, imageSizeOf } from './qemu-img.ts';
 import { assertSnapshotFits } from './snapshot-size.ts';
+import { withSnapshotView } from './snapshot-view.ts';
 
 const mib = 1024 ** 2;
 let bed: Testbed;
@@ -45,6 +46,14 @@ it('copies the whole of an internal snapshot that is larger than the disk', asyn
   await fillImage({ from, to: await storage.imageSource(copy), zeroed: true });
   const expected = Buffer.concat([Buffer.alloc(mib), Buffer.alloc(mib, 7)]);
   expect((await readFile(await storage.path(copy))).equals(expected)).toBe(true);
+}, 120_000);
+
+it('opens a snapshot through an overlay without a name, which a killed task cannot leave behind', async () => {
+  const from = await bed.services.storage.imageSource(await rolledBackDisk(), 'large');
+  const overlay = await withSnapshotView(from, (view) =>
+    stat(/file\.file\.filename=([^,]+)/.exec(view ?? '')?.[1] ?? ''),
+  );
+  expect(overlay.nlink).toBe(0);
 }, 120_000);
 
 it('gives the copy of a snapshot in a volume chain the size of that snapshot', async () => {

@@ -3,7 +3,8 @@
  * the current size of the image, so it cuts a snapshot off after a rollback to a smaller disk. For the offsets, see
  * docs/interop/qcow2 in QEMU.
  */
-import { type FileHandle, mkdtemp, open, rm, writeFile } from 'node:fs/promises';
+import { constants } from 'node:fs';
+import { type FileHandle, open, realpath, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { run } from '../../host/process/exec.ts';
@@ -14,13 +15,19 @@ import { resizedSnapshotOf } from './snapshot-size.ts';
 const header = { backingOffset: 8, backingLength: 16, size: 24, l1Size: 36, l1Offset: 40, autoclear: 88 };
 /** Size of the largest qcow2 cluster. The header and the backing file name are in the first cluster. */
 const headBytes = 2 * 1024 ** 2;
+/** `O_TMPFILE`, which Node.js does not define. */
+const unnamedFile = 0o20000000 | constants.O_DIRECTORY;
 
 /**
  * Returns the `--image-opts` that present the snapshot as the current state of a read-only image, or undefined if
  * `--load-snapshot` gives the right size. The image file is not changed: QEMU reads it through an overlay in `folder`
  * that replaces only its header.
  */
-export async function snapshotViewOptions(image: ImageSource, folder: string): Promise<string | undefined> {
+export function snapshotViewOptions(image: ImageSource, folder: string): Promise<string | undefined> {
+  return createView(image, join(folder, 'head.raw'), join(folder, 'head.qcow2'));
+}
+
+async function createView(image: ImageSource, raw: string, overlay: string): Promise<string | undefined> {
   const entry = await resizedSnapshotOf(image);
   if (!entry) return undefined;
   const path = String(image.source.filename);
@@ -41,7 +48,7 @@ export async function snapshotViewOptions(image: ImageSource, folder: string): P
         header.backingLength,
       );
     }
-    const overlay = await createOverlay(folder, head, (await file.stat()).size);
+    await createOverlay(raw, overlay, head, (await file.stat()).size);
     const layers = Object.entries({ file: overlay, backing: path }).map(
       ([role, name]) => `file.${role}.driver=file,file.${role}.filename=${name.replaceAll(',', ',,')}`,
     );
@@ -57,17 +64,23 @@ export async function withSnapshotView<T>(
   work: (view: string | undefined) => Promise<T>,
 ): Promise<T> {
   if (!(await resizedSnapshotOf(image))) return work(undefined);
-  const folder = await mkdtemp(join(tmpdir(), 'ryokan-snapshot-'));
+  return withUnnamedFile((raw) =>
+    withUnnamedFile(async (overlay) => work(await createView(image, raw, overlay))),
+  );
+}
+
+/** Provides a file that child processes can open, and that leaves nothing behind if this process is killed. */
+async function withUnnamedFile<T>(work: (path: string) => Promise<T>): Promise<T> {
+  const file = await open(tmpdir(), unnamedFile | constants.O_RDWR, 0o600);
   try {
-    return await work(await snapshotViewOptions(image, folder));
+    return await work(join(await realpath('/proc/self'), 'fd', String(file.fd)));
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await file.close();
   }
 }
 
 /** Creates an image of at least `size` bytes in which exactly the range of `head` is allocated. */
-async function createOverlay(folder: string, head: Buffer, size: number): Promise<string> {
-  const [raw, overlay] = [join(folder, 'head.raw'), join(folder, 'head.qcow2')];
+async function createOverlay(raw: string, overlay: string, head: Buffer, size: number): Promise<void> {
   await writeFile(raw, head, { mode: 0o600 });
   await run('qemu-img', ['convert', '-q', '-S', '0', '-f', 'raw', '-O', 'qcow2', raw, overlay]);
   await run('qemu-img', [
@@ -78,7 +91,6 @@ async function createOverlay(folder: string, head: Buffer, size: number): Promis
     overlay,
     `+${Math.ceil(size / headBytes) * headBytes}`,
   ]);
-  return overlay;
 }
 
 /** Bytes beyond the end of the file read as zeros. */
