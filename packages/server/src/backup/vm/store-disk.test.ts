@@ -1,8 +1,10 @@
 /** Tests reading a disk image directly, bypassing QEMU, while the guest keeps writing. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { run } from '../../host/process/exec.ts';
 import { chunkSize, sha256 } from '../../storage/datastore/index-file.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { archiveDisk } from './archive-disk.ts';
@@ -76,3 +78,26 @@ test('stores the point-in-time content and rereads only the chunks that the gues
     await rm(folder, { recursive: true });
   }
 });
+
+test.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))(
+  'stores the data on a block device even if its page cache is stale',
+  async ({ onTestFinished }) => {
+    const folder = await mkdtemp('/tmp/ryokan-store-disk-');
+    onTestFinished(() => rm(folder, { recursive: true }));
+    const image = join(folder, 'image');
+    await writeFile(image, filled(1, 1, 1, 1));
+    const path = (await run('losetup', ['--find', '--show', image])).stdout.trim();
+    onTestFinished(async () => void (await run('losetup', ['--detach', path])));
+    // The kernel keeps the cache as long as a process, such as QEMU, has the device open.
+    const holder = await open(path, 'r');
+    onTestFinished(() => holder.close());
+    const disk = { size, extents: extentsOf(0, 1, 2, 3), read: () => Promise.reject(new Error('unused')) };
+    const direct = { path, later: async () => ({ extents: extentsOf(), close() {} }) };
+    const backUp = () => storeDisk(disk, sink, { limit, workers: 1, signal, onBytes() {}, direct });
+    await backUp();
+    // A write to the backing file bypasses the device's cache, like an asynchronous O_DIRECT write during a read.
+    await writeFile(image, filled(2, 2, 2, 2), { flag: 'r+' });
+    const { index } = await backUp();
+    expect(index.digest(1).toString('hex')).toBe(sha256(Buffer.alloc(chunkSize, 2)).toString('hex'));
+  },
+);

@@ -1,6 +1,7 @@
 /** Stores a disk in a datastore. It reads only chunks that may have changed and writes only new chunks. */
 import { open } from 'node:fs/promises';
 import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
+import { dropPageCache } from '../../host/native/page-cache.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { chunkSize, FixedIndex } from '../../storage/datastore/index-file.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
@@ -94,6 +95,9 @@ async function withFile(
 ): Promise<void> {
   const file = await open(path, 'r');
   try {
+    // An earlier backup may have cached old data while an asynchronous O_DIRECT write of QEMU was in flight. When such
+    // a write completes, the kernel invalidates the cache of a regular file, but not that of a block device.
+    if ((await file.stat()).isBlockDevice()) await dropPageCache(file);
     await work({
       async read(offset, target) {
         const { bytesRead } = await file.read(target, 0, target.length, offset);
