@@ -25,7 +25,7 @@ export interface GuardMessages {
   /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
   sent(at: bigint): void;
   /**
-   * Reports that this node was fenced, so other nodes may already be running these guests. The guard replies
+   * Reports that this node was fenced or is about to be, so other nodes may run these guests. The guard replies
    * with `gone` once none of the guests is running on this node.
    */
   fenced(guests: readonly number[]): void;
@@ -59,7 +59,9 @@ export class Heartbeat {
   readonly #parts: HeartbeatOptions;
   /** Space-separated VMIDs that the guard protects. Undefined until the guard has reported them. */
   #guests: string | undefined;
-  #storing: Promise<unknown> | undefined;
+  /** VMIDs that `guarded/NODE` may list. The key follows the guard's list only with the next heartbeat. */
+  #published: readonly number[] = [];
+  #storing: Promise<TransactionResponse | undefined> | undefined;
   /** The latest acknowledged heartbeat. `sent` is in ms since boot. */
   #answered: { readonly sent: number; readonly revision: number } | undefined;
   /** When heartbeats began to succeed again after a long outage, in ms since boot. */
@@ -80,6 +82,7 @@ export class Heartbeat {
     const up = this.#parts.uptime();
     const before = this.#answered;
     const last = before && { revision: before.revision, ago: Math.ceil(up - before.sent) };
+    if (last && last.ago >= beat.deadline * 1000) this.#killDroppedGuests();
     const deducted = deduction(last?.ago ?? 0);
     const value = { ...beat, ...(deducted === 0 ? {} : { deducted }), ...(last ? { last } : {}) };
     const guarded = read(keys.guarded(node));
@@ -100,6 +103,7 @@ export class Heartbeat {
       if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
       this.#answered = { sent: up, revision: toNumber(response.header?.revision) };
       liveness.seeResponses(response.responses);
+      if (!this.#storing) this.#published = vmidsOf(decode(stored?.value));
       // Compare with etcd and not with the last write, because a config restore replaces the whole database.
       if (this.#guests !== undefined && this.#guests !== decode(stored?.value)) await this.#storeGuests();
     } else if (isLatest) {
@@ -172,6 +176,20 @@ export class Heartbeat {
     return this.#isOver;
   }
 
+  /**
+   * Kills the guests that left HA just before the heartbeats began to fail. The guard has dropped them, but the
+   * other nodes still take them for guarded, and would start them as soon as they are under HA again.
+   */
+  #killDroppedGuests(): void {
+    // The list is empty only on a node that has left its cluster and keeps its guests.
+    if (!this.#guests) return;
+    const listed = new Set(vmidsOf(this.#guests));
+    const dropped = this.#published.filter((vmid) => !listed.has(vmid));
+    if (dropped.length === 0) return;
+    this.#published = this.#published.filter((vmid) => listed.has(vmid));
+    this.#parts.guard.fenced(dropped);
+  }
+
   /** Stores the guest list, one write at a time, so that an older list cannot overwrite a newer one. */
   async #storeGuests(): Promise<void> {
     if (this.#storing) return;
@@ -182,8 +200,9 @@ export class Heartbeat {
       success: [put(keys.guarded(node), guests)],
       failure: [],
     });
-    await this.#storing;
+    const response = await this.#storing;
     this.#storing = undefined;
+    this.#published = [...new Set([...(response?.succeeded ? [] : this.#published), ...vmidsOf(guests)])];
   }
 
   /**
