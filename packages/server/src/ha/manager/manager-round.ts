@@ -7,7 +7,7 @@ import { Placement } from '../placement/placement.ts';
 import { Rebalancer } from '../placement/rebalance.ts';
 import { Usage } from '../placement/usage.ts';
 import type { NodeFailure } from '../runtime/failure-report.ts';
-import type { Disarm, ManagerStatus } from '../status.ts';
+import type { Disarm, ManagerStatus, ServiceStatus } from '../status.ts';
 import { type CrmCommand, parseCrmCommand } from './crm-commands.ts';
 import type { ManagerMemory, ManagerOptions } from './manager.ts';
 import { NodeTable } from './node-table.ts';
@@ -158,8 +158,11 @@ export class ManagerRound {
    */
   private proceedDisarming({ mode, state }: Disarm): void {
     if (state === 'disarmed') return;
-    const { services, nodes } = this.view;
-    if (services.all.some((service) => transitionalStates.has(service.state))) return;
+    const { services, nodes, options } = this.view;
+    // A guest that no node can take over would block the disarm until its own node returns.
+    const isStranded = ({ state, node }: ServiceStatus) =>
+      (state === 'fence' || state === 'recovery') && nodes.isLost(node, options.disarmWaitTime);
+    if (services.all.some((service) => transitionalStates.has(service.state) && !isStranded(service))) return;
     for (const [sid, status] of services.entries()) {
       const { maintenance_node } = status;
       if (mode === 'ignore' && maintenance_node) this.maintenanceNodes[sid] = maintenance_node;

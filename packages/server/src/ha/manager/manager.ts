@@ -25,6 +25,8 @@ export interface ManagerOptions {
   readonly stallTime: number;
   /** Time for which the services of a node wait for it after a shutdown of the whole cluster. */
   readonly coldStartTime: number;
+  /** Time after a node's failure for which a disarm waits until the node's services have been recovered. */
+  readonly disarmWaitTime: number;
   /**
    * Length of one balancing round. The option `ha-auto-rebalance-hold-duration` is counted in these rounds.
    */
@@ -36,6 +38,7 @@ export const defaultManagerOptions: ManagerOptions = {
   moveRetry: 60,
   stallTime: 10,
   coldStartTime: 60,
+  disarmWaitTime: 30,
   balanceRound: 10,
 };
 
@@ -43,6 +46,8 @@ export const defaultManagerOptions: ManagerOptions = {
 export interface ManagerMemory {
   /** Time at which each node was first seen offline. */
   readonly offlineSince: Map<string, number>;
+  /** Time since which each fenced node with frozen services no longer announces a restart. */
+  readonly unannouncedSince: Map<string, number>;
   /** Time at which the move or stop of each service failed. */
   readonly failedMoves: Map<string, number>;
   /** Time since which each service could start on another node, but not on its own. */
@@ -106,6 +111,7 @@ export class Manager {
 
 const newMemory = (): ManagerMemory => ({
   offlineSince: new Map(),
+  unannouncedSince: new Map(),
   failedMoves: new Map(),
   stalledSince: new Map(),
   waiting: new Map(),

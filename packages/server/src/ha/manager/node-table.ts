@@ -28,7 +28,10 @@ export class NodeTable {
     this.maintenance = new Set(
       requests.filter(([, request]) => request.maintenance === 1).map(([name]) => name),
     );
-    for (const name of this.online) memory.offlineSince.delete(name);
+    for (const name of this.online) {
+      memory.offlineSince.delete(name);
+      memory.unannouncedSince.delete(name);
+    }
     const offline = [...this.members, ...Object.keys(this.before)].filter(
       (name) => !this.online.includes(name),
     );

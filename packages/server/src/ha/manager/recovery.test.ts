@@ -1,5 +1,7 @@
 /** Tests recoveries whose first target does not start the guest, and the cold start of a cluster. */
 import { expect, it } from 'vitest';
+import { keys } from '../../cluster/fencing/keys.ts';
+import { decode } from '../../config-store/etcd/wire.ts';
 import { execute } from '../simulator/commands.ts';
 import { outcomes } from '../simulator/play.ts';
 import { readScenario } from '../simulator/scenario.ts';
@@ -39,24 +41,24 @@ it('ends a recovery without a target when the service is disabled', async () => 
   expect(await run(5, 'service vm:100 disabled')).toBe('stopped node3 []');
 });
 
-async function shutDownCluster() {
-  const { simulation, nodes, run } = await cluster();
+async function shutDownCluster(realFencing = false) {
+  const { simulation, nodes, run } = await cluster('', realFencing);
   simulation.end('node3', 'cluster');
   expect(await run(5)).toBe('freeze node3 [node3]');
   simulation.world.running.get('vm:100')?.clear();
   await run(5);
   await run(100, ...nodes.map((node) => `power ${node} off`));
-  return run;
+  return { simulation, run };
 }
 
 it('restarts a guest on its own node after a cluster shutdown, even if that node boots last', async () => {
-  const run = await shutDownCluster();
+  const { run } = await shutDownCluster();
   expect(await run(50, 'power node1 on', 'power node2 on')).toBe('freeze node3 []');
   expect(await run(40, 'power node3 on')).toBe('started node3 [node3]');
 });
 
 it('recovers the guest of a node that does not return after a cluster shutdown', async () => {
-  const run = await shutDownCluster();
+  const { run } = await shutDownCluster();
   expect(await run(100, 'power node1 on', 'power node2 on')).toBe('started node1 [node1]');
 });
 
@@ -130,4 +132,43 @@ it.each([
     managerStatus: { value: { ...value, service_status }, revision: revision + 1 },
   };
   expect(await run(10)).toBe(expected);
+});
+
+it('never runs a guest twice that left HA just before a partition and was added again', async () => {
+  const { simulation, run } = await cluster('', true);
+  await run(10, 'service vm:101 add node1 started');
+  await run(1, 'service vm:100 ignored');
+  expect(decode(simulation.etcd?.keys.data.get(keys.guarded('node3'))?.value)).toContain('100');
+  await run(30, 'network node3 off');
+  expect(await run(20, 'service vm:100 started')).toBe('started node2 [node2]');
+});
+
+it.each(['freeze', 'ignore'])(
+  'disarms (%s) while a recovery has no target, and resumes it later',
+  async (mode) => {
+    const rule = 'node-affinity: pinned\n\tresources vm:100\n\tnodes node3\n\tstrict 1\n';
+    const { simulation, run } = await cluster(rule, true);
+    expect(await run(60, 'power node3 off')).toBe('recovery node3 []');
+    await run(5, `crm node1 disarm-ha ${mode}`);
+    expect(simulation.world.documents.managerStatus?.value.disarm?.state).toBe('disarmed');
+    expect(await run(30, 'crm node1 arm-ha')).toBe('recovery node3 []');
+    expect(await run(40, 'power node3 on')).toBe('started node3 [node3]');
+  },
+);
+
+it('leaves a guest on a node whose agent reports before its guard has removed the fence', async () => {
+  const { simulation, run } = await shutDownCluster(true);
+  await run(30, 'power node1 on', 'power node2 on');
+  if (simulation.etcd) simulation.etcd.latency = 2;
+  expect(await run(50, 'power node3 on')).toBe('started node3 [node3]');
+});
+
+it('does not start a stopped guest whose move fails while HA is being disarmed', async () => {
+  const { simulation, run } = await cluster();
+  await run(10, 'service vm:100 stopped');
+  const starts: string[] = [];
+  simulation.world.onRun = (sid) => starts.push(sid);
+  await run(2, 'service vm:100 fail migrate 1', 'service vm:100 relocate node1');
+  await run(20, 'crm node1 disarm-ha freeze');
+  expect(starts).toEqual([]);
 });

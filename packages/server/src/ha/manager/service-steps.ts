@@ -81,7 +81,7 @@ export class ServiceSteps {
       case 'migrate':
       case 'relocate':
       case 'request_start_balance':
-        return this.move(sid, status);
+        return this.move(sid, status, config);
       case 'fence':
         return this.fence(sid, status, config);
       case 'freeze':
@@ -135,10 +135,14 @@ export class ServiceSteps {
    * and has not come back with the others. Services wait for a node that has announced a restart.
    */
   private hasFailedWhileFrozen(node: string): boolean {
-    const { env, nodes, options } = this.view;
+    const { env, nodes, options, memory } = this.view;
     if (!env.isFenced(node) || nodes.available.length === 0) return false;
     if (env.agentStatus(node)?.cluster_shutdown) return nodes.isLost(node, options.coldStartTime);
-    return nodes.isLost(node) && nodes.agentMode(node) !== 'restart';
+    if (!nodes.isLost(node) || nodes.agentMode(node) === 'restart') return false;
+    // After a boot, the agent reports a moment before the guard has removed the node's fence.
+    const since = memory.unannouncedSince.get(node) ?? env.now();
+    memory.unannouncedSince.set(node, since);
+    return env.now() - since >= options.stallTime;
   }
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
@@ -279,13 +283,15 @@ export class ServiceSteps {
     this.view.services.note(sid, { cmd: undefined });
   }
 
-  private move(sid: string, status: ServiceStatus): void {
+  private move(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const result = this.resultOf(sid, status);
     // On success, the new owner appears in the config and `step` handles it.
     if (!result || result.exit_code === 0) return;
     this.log('error', `service '${sid}' could not be moved to node '${status.target}'`);
     this.view.memory.failedMoves.set(sid, this.view.env.now());
     const { maintenance_node, failed_nodes } = status;
+    // While HA is being disarmed, no further step follows that would stop the guest again.
+    if (config.state !== 'started') return this.change(sid, 'request_stop');
     const state = status.state === 'request_start_balance' ? 'request_start' : 'started';
     this.change(sid, state, { maintenance_node, failed_nodes });
   }
