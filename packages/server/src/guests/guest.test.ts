@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { membersPath } from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
@@ -125,4 +126,22 @@ test('starts no more guests once the node has begun to shut down', async () => {
     { ...task, progress: ignore, rollBack: async () => {} },
   );
   expect(attempts).toBe(1);
+});
+
+test.each([
+  [true, 1],
+  [false, 0],
+])('warns about a skipped HA guest only if the start is forced (%s)', async (force, count) => {
+  await registerGuest(services.store, 'qemu', 'test1', 100, 'onboot: 1\n', 'test');
+  await services.store.commit(
+    [],
+    [
+      { path: membersPath, text: '{"nodes":{}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n\tstate stopped\n' },
+    ],
+  );
+  const warnings: string[] = [];
+  const warn = (text: unknown) => void warnings.push(String(text));
+  await startInOrder(services, { only: undefined, force }, { ...task, progress: ignore, warn });
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining("Use 'qm start 100'")));
 });

@@ -58,8 +58,7 @@ export async function startInOrder(
     options.only,
     task,
     (properties) => options.force || properties.onboot === '1',
-    // Skip HA guests. HA starts them itself once it has confirmed that no other node runs them.
-  ).filter(({ vmid }) => !haGuests(services.store).has(vmid));
+  );
   for (const [done, guest] of wanted.entries()) {
     task.signal.throwIfAborted();
     if (options.hasShutdownBegun?.())
@@ -67,6 +66,17 @@ export async function startInOrder(
     const { label, lifecycle } = guestDrivers[guest.type];
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
     if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
+    // HA starts its guests itself once it has confirmed that no other node runs them.
+    if (haGuests(services.store).has(guest.vmid)) {
+      const command = `${guest.type === 'lxc' ? 'pct' : 'qm'} start ${guest.vmid}`;
+      if (options.force)
+        task.warn(
+          msg(
+            'guest.leftToHa',
+          )`${label} ${guest.vmid} was not started, because it is under HA. Use '${command}'`,
+        );
+      continue;
+    }
     try {
       await withLockedGuest(services, guest, task, (locked) => locked.start());
       task.keep();

@@ -1,6 +1,8 @@
 /** Tells worker processes which guests HA would start again if they were shut down without it. */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { DataPaths } from '../host/paths.ts';
@@ -33,4 +35,19 @@ export function guestsKeptRunning({
     ({ sid, state }) => state === 'started' && service_status[sid]?.state !== 'error',
   );
   return new Set(kept.map(({ sid }) => vmidOf(sid)));
+}
+
+/** Throws if HA would wake the VM as soon as it has been hibernated. */
+export function assertHibernationLasts(
+  services: Parameters<typeof guestsKeptRunning>[0],
+  vmid: number,
+): void {
+  if (!guestsKeptRunning(services).has(vmid)) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'ha.wouldWake',
+    )`VM ${vmid} cannot be hibernated, because HA would start it again. Run 'ha-manager set vm:${vmid} --state ignored' first`,
+    { context: { vmid } },
+  );
 }

@@ -35,6 +35,7 @@ import { stateStorage } from '../../../guests/qemu/saved-state/volume.ts';
 import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { manageNewGuest } from '../../../ha/documents.ts';
+import { assertHibernationLasts } from '../../../ha/kept-running.ts';
 import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -149,6 +150,7 @@ function resetAndSuspendHandlers(table: HandlerTable, services: Services): void 
       const { properties } = readGuest(store, 'qemu', settings.node, params.vmid).file;
       const storage = await stateStorage(services, properties, params.statestorage);
       call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      assertHibernationLasts(services, params.vmid);
     },
     run: ({ vmid, todisk, statestorage, skiplock }, task) =>
       todisk

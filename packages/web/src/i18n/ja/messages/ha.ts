@@ -91,6 +91,8 @@ export const ha = {
   'ha.isQueued': 'HA マネージャがまだ登録していません',
   'ha.noQuorum': 'このノードにはクォーラムがありません',
   'ha.requestRefused': 'HA は「{0}」に対する要求を実行できません: {1}',
+  'ha.wouldWake':
+    "VM {0} は HA が再び起動するため、休止状態にできません。先に 'ha-manager set vm:{1} --state ignored' を実行してください",
   'ha.alreadyOnNode': 'すでにノード「{0}」にあります',
   'ha.nodeOffline': 'ノード「{0}」はオフラインです',
   'ha.armFirst': '高可用性 (HA) が無効化されています。ha-manager crm-command arm-ha で有効にしてください。',
