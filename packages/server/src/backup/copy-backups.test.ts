@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 /** Copies to 'far' and returns the warnings. */
-async function copy(from = 'near', lines: string[] = []): Promise<string[]> {
+async function copy(from = 'near', lines: string[] = [], vmids?: Set<number>): Promise<string[]> {
   const warnings: string[] = [];
   const task = {
     ...Object.fromEntries(['progress', 'undo', 'keep', 'rollBack'].map((name) => [name, () => {}])),
@@ -36,7 +36,7 @@ async function copy(from = 'near', lines: string[] = []): Promise<string[]> {
     warn: (line: unknown) => warnings.push(String(line)),
     signal: new AbortController().signal,
   } as unknown as TaskContext;
-  await copyBackups(bed.services, { from, to: 'far' }, task);
+  await copyBackups(bed.services, { from, to: 'far', vmids }, task);
   return warnings;
 }
 
@@ -52,6 +52,11 @@ async function backUp(storage: string, time: number, uid = 'aaa'): Promise<strin
 
 test('warns that the archives of a storage without deduplication are not copied', async () => {
   expect(await copy('local')).toEqual([expect.stringContaining('archives')]);
+});
+
+test('warns if the selected guest has no backup', async () => {
+  await backUp('near', 1000);
+  expect(await copy('near', [], new Set([101]))).toEqual([expect.stringContaining('no deduplicated backup')]);
 });
 
 test('copies a backup once more if its copy has failed verification', async () => {

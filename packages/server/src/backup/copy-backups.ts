@@ -129,6 +129,10 @@ async function copyFrom(
   const copies = existing.filter(({ unreadable, verified }) => !unreadable && verified !== 'failed');
   const newest = newestPerGuest(copies);
   const offered = (await source.list()).filter(isSelected);
+  if (vmids && offered.length === 0)
+    task.warn(
+      msg('backup.nothingToCopy')`storage '${from}' has no deduplicated backup of the selected guests`,
+    );
   // The time 0 stands for a directory that cannot be listed. Its copy fails, which reports it.
   const missing = offered
     .filter((backup) => backup.time === 0 || backup.time > (newest.get(guestOf(backup))?.time ?? 0))

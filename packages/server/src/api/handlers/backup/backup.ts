@@ -133,6 +133,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       const { volid, vmid } = parseBackupVolume(volume);
       await storage.info(volid);
       const bootCheck = { marker, screenMarker: params['screen-marker'], script };
+      if (guestTypeOf(volid) === 'lxc' && (marker ?? bootCheck.screenMarker) !== undefined)
+        task.warn(msg('backup.markerIgnored')`markers apply only to VMs. To check a container, use a script`);
       await withBackup(storage, volume, (source) =>
         bootTest(services, { volume, source, vmid, storage: targetStorage, ...bootCheck, timeout }, task),
       );
