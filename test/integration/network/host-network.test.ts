@@ -150,8 +150,8 @@ test('reverts on the next daemon start if the trial process was killed too', asy
 }, 60_000);
 
 test('rejects an invalid config before changing anything', async () => {
-  await setBridge({ gateway: '192.0.2.1' });
-  await expect(apply()).rejects.toThrow(/gateway 192\.0\.2\.1 is not in the network/);
+  await setBridge({ cidr: '192.0.2.1/24', gateway: '192.0.2.1' });
+  await expect(apply()).rejects.toThrow(/gateway 192\.0\.2\.1 is the address of the interface itself/);
   await admin.call('DELETE', path);
   await expect(apply()).rejects.toThrow('no pending network changes');
 });

@@ -195,7 +195,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'administrators of high availability, who hold a right on the whole datacenter': 'sid resources rule',
   'administrators of the node': [
     'address bond-primary bridge_ports bridge_vids comments confirmation-code data dns gateway netmask nf_conntrack_helpers ovs_bonds ovs_bridge ovs_options',
-    'ovs_ports search slaves vlan-raw-device',
+    'ovs_ports search slaves vlan-raw-device vrf',
   ].join(' '),
   'administrators of storages; folders are judged in node-folders.test.ts':
     'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +

@@ -246,6 +246,20 @@ export class InterfacesFile {
     return added;
   }
 
+  /** Replaces a `source` or `source-directory` stanza with one `source` line per pattern. */
+  replaceSource(stanza: ListStanza, patterns: readonly string[]): void {
+    const entry = this.entryOf(stanza);
+    const entries = patterns.map(
+      (pattern, at): Entry => ({
+        stanza: { kind: 'list', keyword: 'source', words: [pattern] },
+        lead: at === 0 ? entry.lead : [],
+        head: { text: `source ${pattern}` },
+        body: [],
+      }),
+    );
+    this.entries.splice(this.entries.indexOf(entry), 1, ...entries);
+  }
+
   /** Removes a stanza and the comments directly above it. */
   removeIface(stanza: IfaceStanza): void {
     this.removeEntry(this.entryOf(stanza));

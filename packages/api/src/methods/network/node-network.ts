@@ -124,6 +124,14 @@ const common = {
   ),
   'vlan-id': Optional(Type.Integer({ minimum: 1, maximum: 4094, description: 'VLAN ID.' })),
   'vlan-raw-device': Optional(Format('pve-iface', { description: 'Interface that carries the VLAN.' })),
+  vrf: Optional(
+    Format('pve-iface', { description: 'VRF that the interface belongs to. It must be defined.' }),
+  ),
+  'ip-forward': Optional(
+    Enum(['on', 'off', 'yes', 'no', '1', '0'] as const, {
+      description: 'Forward IPv4 packets that arrive on the interface.',
+    }),
+  ),
   ovs_bridge: Optional(Format('pve-iface', { description: 'Open vSwitch bridge of the port.' })),
   ovs_ports: ports('Ports of the Open vSwitch bridge.'),
   ovs_bonds: ports('Ports of the Open vSwitch bond.'),

@@ -24,6 +24,8 @@ export const optionKeys = {
   bond_xmit_hash_policy: 'bond-xmit-hash-policy',
   'bond-primary': 'bond-primary',
   'vlan-raw-device': 'vlan-raw-device',
+  vrf: 'vrf',
+  'ip-forward': 'ip-forward',
   ovs_bridge: 'ovs_bridge',
   ovs_ports: 'ovs_ports',
   ovs_bonds: 'ovs_bonds',
@@ -40,6 +42,8 @@ export interface InterfaceDefinition extends Partial<Record<OptionField, string>
   /** First IPv4 address with its prefix length. `cidr6` is the first IPv6 address. */
   readonly cidr?: string;
   readonly cidr6?: string;
+  /** Addresses after the first one of each family. */
+  readonly moreAddresses?: readonly string[];
   readonly gateway?: string;
   readonly gateway6?: string;
   readonly mtu?: number;
@@ -96,6 +100,11 @@ function definitionOf(file: InterfacesFile, iface: string): InterfaceDefinition 
   const otherOvsOptions = ovsOptions?.replace(/(?:^|\s)tag=\d+/, '').trim();
   const vlan = vlanOf(iface, firstOf('vlan-id'), fields['vlan-raw-device']);
   const aware = /^(yes|true|on|1)$/i.test(firstOf('bridge-vlan-aware') ?? '');
+  const moreAddresses = (['inet', 'inet6'] as const).flatMap((which) =>
+    stanzasOf(file, iface, which)
+      .flatMap((stanza) => file.values(stanza, 'address'))
+      .slice(1),
+  );
   return {
     iface,
     type: typeOf(iface, fields, firstOf('ovs-type'), vlan),
@@ -106,6 +115,7 @@ function definitionOf(file: InterfacesFile, iface: string): InterfaceDefinition 
     families: (['inet', 'inet6'] as const).filter(
       (addressFamily) => stanzasOf(file, iface, addressFamily).length > 0,
     ),
+    ...(moreAddresses.length > 0 ? { moreAddresses } : {}),
     ...(mtu > 0 ? { mtu } : {}),
     ...(aware ? { bridge_vlan_aware: true as const } : {}),
     ...(vlan ? { 'vlan-id': vlan.id, 'vlan-raw-device': vlan.device } : {}),
@@ -200,3 +210,18 @@ function typeOf(
 /** Splits an option that lists interfaces. `none` and the empty string yield an empty list. */
 export const portsOf = (value: string | undefined): string[] =>
   (value ?? '').split(/[\s,;]+/).filter((word) => word !== '' && word !== 'none');
+
+/** Returns all static addresses of an interface as they are written, usually with a prefix length. */
+export const addressesOf = ({ cidr, cidr6, moreAddresses = [] }: InterfaceDefinition): string[] =>
+  [cidr, cidr6, ...moreAddresses].filter((address) => address !== undefined);
+
+/** Returns true if one of the interfaces has this static address, which is given without a prefix length. */
+export const hasAddress = (all: readonly InterfaceDefinition[], address: string | undefined): boolean =>
+  all.flatMap(addressesOf).some((cidr) => cidr.split('/')[0] === address);
+
+/** Returns the value of an option that has no field, such as `metric`. */
+export const extraOption = (lines: readonly string[] | undefined, key: string): string | undefined =>
+  lines?.find((line) => line.startsWith(`${key} `))?.slice(key.length + 1);
+
+export const dhcpOf = (definition: InterfaceDefinition): string | undefined =>
+  [definition.method, definition.method6].find((method) => method === 'dhcp');

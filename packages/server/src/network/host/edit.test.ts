@@ -264,3 +264,10 @@ test('rejects incomplete VLANs and overlong interface names', () => {
 test('treats an address option without a value as no address', () => {
   expect(findDefinition(sample.replace('address 192.0.2.10\n', 'address\n'), 'vmbr0')?.cidr).toBeUndefined();
 });
+
+test('sets and removes vrf and ip-forward', () => {
+  const fields = { vrf: 'mgmt', 'ip-forward': 'off' } as const;
+  const text = edited(sample, (file) => changeInterface(file, 'vmbr0', fields, undefined, false));
+  expect(findDefinition(text, 'vmbr0')).toMatchObject(fields);
+  expect(edited(text, (file) => changeInterface(file, 'vmbr0', {}, 'vrf,ip-forward', false))).toBe(sample);
+});

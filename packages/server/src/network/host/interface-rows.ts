@@ -53,7 +53,15 @@ export function networkRows(
 }
 
 function definedRow(definition: Definition): NetworkRow {
-  const { autostart, families, options, options6, bridge_vlan_aware: aware, ...fields } = definition;
+  const {
+    autostart,
+    families,
+    options,
+    options6,
+    bridge_vlan_aware: aware,
+    moreAddresses: _more,
+    ...fields
+  } = definition;
   return {
     ...fields,
     ...splitCidr(definition.cidr, ''),

@@ -2,12 +2,16 @@
  * Loads the node's network config (the draft if there is one, otherwise the active config) and validates it
  * against the node.
  */
+
 import { readFileSync } from 'node:fs';
+import { msg } from '@ryokan/api/text.ts';
 import { interfaces, type NetworkInterface } from '../bridge.ts';
 import { InterfacesFile } from '../interfaces-file.ts';
-import { definitionsIn, type InterfaceDefinition } from './definition.ts';
-import { draftPath, interfacesPath, readNetworkFiles, sourcedDefinitions } from './draft.ts';
+import { convertedText, isIpv6Auto } from './conversion.ts';
+import { definitionsIn, hasAddress, type InterfaceDefinition } from './definition.ts';
+import { draftPath, interfacesPath, readNetworkFiles } from './draft.ts';
 import { connectedGuests } from './guest-ports.ts';
+import { includedFiles } from './included-files.ts';
 import { hasProgram, ifupdown2Setting } from './manager.ts';
 import { pendingManagerChange } from './migration/migration.ts';
 import { isError, type NetworkProblem, networkProblems } from './problems.ts';
@@ -29,8 +33,26 @@ export async function hostNetwork(): Promise<HostNetwork> {
 
 function allDefinitions(text: string): HostNetwork['definitions'] {
   const file = InterfacesFile.parse(text);
-  return [...definitionsIn(file), ...sourcedDefinitions(file)];
+  const included = [...includedFiles(file)].flatMap(([path, content]) =>
+    definitionsIn(content).map((definition) => ({ ...definition, file: path })),
+  );
+  return [...definitionsIn(file), ...included];
 }
+
+/** Warns about `inet6 auto` in included files, which are not converted because other programs write them. */
+const unconvertedStanzas = (text: string): NetworkProblem[] =>
+  [...includedFiles(InterfacesFile.parse(text))].flatMap(([path, file]) =>
+    file
+      .ifaces()
+      .filter(isIpv6Auto)
+      .map(({ name }) => ({
+        severity: 'warning' as const,
+        iface: name,
+        text: msg(
+          'network.includedAuto',
+        )`${name}: ifupdown2 skips the method 'inet6 auto' in ${path}. Move the interface to /etc/network/interfaces, where it is converted.`,
+      })),
+  );
 
 /**
  * Validates the draft, or the active config if there is no draft. `clusterAddress` is the address at which
@@ -40,17 +62,18 @@ export async function problemsOf(
   network: HostNetwork,
   clusterAddress: string | undefined,
 ): Promise<NetworkProblem[]> {
-  const { links, definitions, current, draft } = network;
+  const { links, current, draft } = network;
   // Skip validation when migrating back. The draft is the original file, and the rest of the config is in the
   // manager's own files.
   if (pendingManagerChange()?.to === 'manager') return [];
-  const before = allDefinitions(current);
+  const before = allDefinitions(convertedText(current));
   const bridges = before.filter(({ type }) => /^(OVSB|b)ridge$/.test(type)).map(({ iface }) => iface);
   const file = draft === undefined ? interfacesPath() : draftPath();
   const unknownLines = InterfacesFile.parse(draft ?? current).problems;
   const syntaxError =
     unknownLines.length > 0 ? undefined : await checkInterfacesSyntax(file, draft ?? current);
-  const found = networkProblems(definitions, {
+  const found = networkProblems(allDefinitions(convertedText(draft ?? current)), {
+    active: draft === undefined ? undefined : before,
     file,
     unknownLines,
     // Exclude the virtual interfaces that the active config defines. They disappear when their definition is
@@ -59,7 +82,7 @@ export async function problemsOf(
       .filter(({ name }) => isPhysical(name) || !before.some(({ iface }) => iface === name))
       .map(({ name }) => name),
     guestBridges: bridges.filter((name) => connectedGuests(name).length > 0),
-    clusterAddress: addressesOf(before).includes(clusterAddress ?? '') ? clusterAddress : undefined,
+    clusterAddress: hasAddress(before, clusterAddress) ? clusterAddress : undefined,
     hadGateway: before.some(
       (definition) =>
         (definition.gateway ?? definition.gateway6) !== undefined || definition.method === 'dhcp',
@@ -73,11 +96,8 @@ export async function problemsOf(
   // change.
   return draft === undefined
     ? all.filter((problem) => isError(problem) || problem.text.id === 'network.unknownOption')
-    : all;
+    : [...all, ...unconvertedStanzas(draft)];
 }
-
-const addressesOf = (definitions: readonly InterfaceDefinition[]): (string | undefined)[] =>
-  definitions.flatMap(({ cidr, cidr6 }) => [cidr?.split('/')[0], cidr6?.split('/')[0]]);
 
 /**
  * Returns true for an interface that exists without being defined, such as a physical NIC or the node's end

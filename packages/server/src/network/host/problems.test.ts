@@ -22,8 +22,10 @@ const facts: NodeNetworkFacts = {
   file: '/etc/network/interfaces',
 };
 
+const parse = (text: string) => definitionsIn(InterfacesFile.parse(text));
+
 const problems = (text: string, more: Partial<NodeNetworkFacts> = {}): string[] => {
-  const all = definitionsIn(InterfacesFile.parse(text));
+  const all = parse(text);
   return networkProblems(all, { ...facts, ...more }).map(({ severity, text: { id } }) => `${severity} ${id}`);
 };
 
@@ -57,13 +59,69 @@ test.each<[string, string, string[], Partial<NodeNetworkFacts>?]>([
     `${good}auto vmbr1\niface vmbr1 inet manual\n bridge-ports eno1\n`,
     ['error network.portTwice'],
   ],
-  ['a port that is not there', good.replace('ports eno1', 'ports eno1 eno7'), ['error network.portMissing']],
+  ['no port that exists', good.replace('ports eno1', 'ports eno7'), ['error network.portMissing']],
+  [
+    'one of two ports missing',
+    good.replace('ports eno1', 'ports eno1 eno7'),
+    ['warning network.portMissing'],
+  ],
+  [
+    'a port that a command creates',
+    good.replace('ports eno1', 'ports tap9\n pre-up ip tuntap add tap9 mode tap'),
+    ['warning network.portMissing'],
+  ],
+  ['an undefined VLAN as port', good.replace('ports eno1', 'ports eno1.100'), []],
+  ['ports given by a pattern', good.replace('ports eno1', 'ports glob swp1-6'), []],
+  [
+    'an error in an interface that is not started',
+    `${good}iface vmbr1 inet manual\n bridge-ports eno1\n`,
+    ['warning network.portTwice', 'warning network.notAuto'],
+  ],
+  [
+    'an error that the active config has too',
+    good.replace('ports eno1', 'ports eno7'),
+    ['warning network.portMissing'],
+    { active: parse(good.replace('ports eno1', 'ports eno7')) },
+  ],
+  ['a /32 with a gateway', good.replace('2.10/24', '9.10/32'), []],
+  ['pointopoint', good.replace('2.10/24', '9.10/27\n pointopoint 192.0.2.1'), []],
+  [
+    'an IPv6 gateway outside the /64',
+    `${good}iface vmbr0 inet6 static\n address 2001:db8:1:4512::1/64\n gateway 2001:db8:1:45ff:ff:ff:ff:ff\n`,
+    ['warning network.gatewayOutside'],
+  ],
+  [
+    'a gateway that is not an address',
+    good.replace('gateway 192.0.2.1', 'gateway x'),
+    ['error network.badAddress'],
+  ],
+  [
+    'one /32 on two interfaces',
+    `${good.replace('/24', '/32')}auto eno2\niface eno2 inet static\n address 192.0.2.10/32\n`,
+    [],
+  ],
+  [
+    'one /24 on two interfaces',
+    `${good}auto eno2\niface eno2 inet static\n address 192.0.2.10/24\n`,
+    ['warning network.addressTwice'],
+  ],
+  ...['metric 200', 'vrf mgmt'].map((option): [string, string, string[]] => [
+    `a second gateway with ${option}`,
+    `${good}auto eno2\niface eno2 inet static\n address 198.51.100.2/24\n gateway 198.51.100.1\n ${option}\n`,
+    [],
+  ]),
+  [
+    'the cluster address as second address',
+    `${good} address 192.0.2.9/24\n`,
+    [],
+    { clusterAddress: '192.0.2.9' },
+  ],
   [
     'a port with an address',
     good.replace('iface eno1 inet manual', 'iface eno1 inet static\n address 192.0.2.11/24'),
     ['error network.portAddress'],
   ],
-  ['packets too large for the port', `${good}	mtu 9000\n`, ['error network.mtuMismatch']],
+  ['packets too large for the port', `${good}	mtu 9000\n`, ['warning network.mtuMismatch']],
   [
     'large packets everywhere',
     `${good}	mtu 9000\n`.replace('iface eno1 inet manual', 'iface eno1 inet manual\n mtu 9000'),
@@ -72,7 +130,7 @@ test.each<[string, string, string[], Partial<NodeNetworkFacts>?]>([
   [
     'a gateway elsewhere',
     good.replace('gateway 192.0.2.1', 'gateway 192.0.3.1'),
-    ['error network.gatewayOutside'],
+    ['warning network.gatewayOutside'],
   ],
   [
     'itself as gateway',
@@ -80,7 +138,7 @@ test.each<[string, string, string[], Partial<NodeNetworkFacts>?]>([
     ['error network.gatewaySelf'],
   ],
   ['no gateway', good.replace(/\tgateway.*\n/, ''), ['warning network.noGateway']],
-  ['the network as address', good.replace('2.10/24', '2.0/24'), ['error network.addressOfNetwork']],
+  ['the network as address', good.replace('2.10/24', '2.0/24'), ['warning network.addressOfNetwork']],
   [
     'two gateways',
     `${good}auto eno2\niface eno2 inet static\n address 198.51.100.2/24\n gateway 198.51.100.1\n`,
@@ -90,16 +148,17 @@ test.each<[string, string, string[], Partial<NodeNetworkFacts>?]>([
     'no address at all',
     'auto eno1\niface eno1 inet manual\n',
     ['error network.noAddress', 'warning network.noGateway', 'error network.bridgeInUse'],
+    { active: parse(good) },
   ],
   ['DHCP', 'auto eno1\niface eno1 inet dhcp\n', [], { guestBridges: [] }],
   [
     'a bond without ports',
     `${good}auto bond0\niface bond0 inet manual\n bond-slaves none\n bond-mode 802.3ad\n`,
-    ['error network.emptyBond'],
+    ['warning network.emptyBond'],
   ],
   [
     'a VLAN twice, and one of nothing',
-    `${good}iface eno1.5 inet manual\niface five inet manual\n vlan-raw-device eno1\n vlan-id 5\niface eno9.5 inet manual\n`,
+    `${good}auto eno1.5 five eno9.5\niface eno1.5 inet manual\niface five inet manual\n vlan-raw-device eno1\n vlan-id 5\niface eno9.5 inet manual\n`,
     ['error network.vlanTwice', 'error network.vlanDeviceMissing'],
   ],
   [

@@ -1,12 +1,18 @@
 /**
  * Validates a network config before it is applied. All functions are pure and take facts about the node as
- * input.
+ * input. Only what cannot work is an error. A guess is a warning, because a bad change is reverted anyway.
  */
 
 import { contains, type IpNetwork, isIpv6LinkLocal, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { type InterfaceDefinition, portsOf } from './definition.ts';
+import { dhcpOf, extraOption, type InterfaceDefinition, portsOf } from './definition.ts';
 import { suggestInterfaceOption } from './option-names.ts';
+import {
+  gatewayProblems,
+  type ReachabilityFacts,
+  type Report,
+  reachabilityProblems,
+} from './reachability-problems.ts';
 
 export interface NetworkProblem {
   /** An error prevents the config from being applied. */
@@ -17,26 +23,16 @@ export interface NetworkProblem {
 
 export const isError = ({ severity }: NetworkProblem): boolean => severity === 'error';
 
-export interface NodeNetworkFacts {
+export interface NodeNetworkFacts extends ReachabilityFacts {
   /** Path of the config file. `unknownLines` lists the lines in it that cannot be parsed. */
   readonly file: string;
   readonly unknownLines?: readonly { readonly line: number; readonly text: string }[];
   /** Existing interfaces that need no definition, such as physical ones. */
   readonly present: readonly string[];
-  /** Bridges that running guests are connected to. */
-  readonly guestBridges: readonly string[];
-  /** Address at which the other cluster nodes reach this node. */
-  readonly clusterAddress?: string | undefined;
-  /** True if the active config has a default gateway or uses DHCP, which may provide one. */
-  readonly hadGateway: boolean;
   /** True if ifupdown2 is configured to allow multiple VLAN-aware bridges. */
   readonly manyVlanAware?: boolean;
-  /** Whether the programs that ifupdown2 needs for DHCP and Open vSwitch are installed. */
-  readonly hasDhcpClient?: boolean;
   readonly hasOpenVSwitch?: boolean;
 }
-
-type Report = (severity: NetworkProblem['severity'], text: Text, iface?: string) => void;
 
 /**
  * Returns all problems in a config. `all` must contain every definition, including those from included files.
@@ -46,8 +42,7 @@ export function networkProblems(
   facts: NodeNetworkFacts,
 ): NetworkProblem[] {
   const problems: NetworkProblem[] = [];
-  const report: Report = (severity, text, iface) =>
-    problems.push({ severity, text, ...(iface === undefined ? {} : { iface }) });
+  const report = reportTo(problems);
   for (const { line, text } of facts.unknownLines ?? [])
     report(
       'error',
@@ -55,15 +50,15 @@ export function networkProblems(
         'network.unknownLine',
       )`Line ${line} of ${facts.file} cannot be parsed: '${text}'. Correct the file on the node.`,
     );
-  const byName = new Map(all.map((definition) => [definition.iface, definition]));
-  const known = new Set([...facts.present, ...byName.keys()]);
-  portProblems(all, byName, known, report);
-  for (const definition of all) {
-    mtuProblems(definition, byName, report);
-    addressProblems(definition, report);
-    optionProblems(definition, report);
-  }
-  vlanProblems(all, known, facts, report);
+  // An error blocks only if the interface is brought up, and only if the node does not run with it already.
+  const errorsOf = (definitions: readonly InterfaceDefinition[]) =>
+    interfaceProblems(startedInterfaces(definitions), definitions, facts)
+      .filter(isError)
+      .map(({ text }) => text.text);
+  const tolerated = errorsOf(facts.active ?? []);
+  const blocking = errorsOf(all).filter((text) => !tolerated.includes(text));
+  for (const { text, iface } of interfaceProblems(all, all, facts))
+    report(blocking.includes(text.text) ? 'error' : 'warning', text, iface);
   const ovsInterface = all.find(({ type }) => type.startsWith('OVS'));
   if (ovsInterface && !facts.hasOpenVSwitch)
     report(
@@ -76,6 +71,49 @@ export function networkProblems(
   reachabilityProblems(all, facts, report);
   return problems;
 }
+
+/** Checks the interfaces in `checked`, which may refer to any interface in `all`. */
+function interfaceProblems(
+  checked: readonly InterfaceDefinition[],
+  all: readonly InterfaceDefinition[],
+  facts: NodeNetworkFacts,
+): NetworkProblem[] {
+  const problems: NetworkProblem[] = [];
+  const report = reportTo(problems);
+  const byName = new Map(all.map((definition) => [definition.iface, definition]));
+  // ifupdown2 creates a VLAN such as `eno1.5` without a definition.
+  const exists = (name: string): boolean =>
+    facts.present.includes(name) || byName.has(name) || (/\.\d+$/.test(name) && exists(parentByName(name)));
+  portProblems(checked, byName, exists, report);
+  for (const definition of checked) {
+    mtuProblems(definition, byName, report);
+    addressProblems(definition, report);
+    optionProblems(definition, report);
+  }
+  vlanProblems(checked, exists, facts, report);
+  gatewayProblems(checked, report);
+  return problems;
+}
+
+const reportTo =
+  (problems: NetworkProblem[]): Report =>
+  (severity, text, iface) =>
+    problems.push({ severity, text, ...(iface === undefined ? {} : { iface }) });
+
+const parentByName = (name: string): string => name.replace(/\.\d+$/, '');
+
+/** Returns the interfaces that ifupdown2 brings up: those marked `auto` and the ones below them. */
+function startedInterfaces(all: readonly InterfaceDefinition[]): InterfaceDefinition[] {
+  const names = new Set(all.filter(({ autostart }) => autostart).map(({ iface }) => iface));
+  // The loop also visits the names that it adds.
+  for (const name of names)
+    for (const lower of [parentByName(name), ...all.filter(({ iface }) => iface === name).flatMap(lowerOf)])
+      names.add(lower);
+  return all.filter(({ iface }) => names.has(iface));
+}
+
+/** A `pre-up` command can create the ports or the parent device of an interface. */
+const hasPreUp = ({ options }: InterfaceDefinition): boolean => extraOption(options, 'pre-up') !== undefined;
 
 function optionProblems({ iface, options = [], options6 = [] }: InterfaceDefinition, report: Report): void {
   for (const line of [...options, ...options6]) {
@@ -100,22 +138,32 @@ const partsOf = (definition: InterfaceDefinition): string[] => [
   ...(definition.type === 'OVSBridge' ? portsOf(definition.ovs_ports) : []),
 ];
 
+/** Returns the ports of an interface, or the parent device of a VLAN. */
+const lowerOf = (definition: InterfaceDefinition): string[] => [
+  ...partsOf(definition),
+  ...portsOf(definition['vlan-raw-device']),
+];
+
 function portProblems(
   all: readonly InterfaceDefinition[],
   byName: ReadonlyMap<string, InterfaceDefinition>,
-  known: ReadonlySet<string>,
+  exists: (name: string) => boolean,
   report: Report,
 ): void {
   const users = new Map<string, string>();
-  for (const { iface, ...definition } of all) {
-    for (const part of partsOf({ iface, ...definition })) {
+  for (const definition of all) {
+    const { iface } = definition;
+    const parts = partsOf(definition);
+    // Only ifupdown2 knows which ports a pattern matches.
+    if (parts.some((part) => /^(all|glob|regex)$|[()*[]/.test(part))) continue;
+    for (const part of parts) {
       const user = users.get(part);
-      if (user !== undefined)
+      if (user !== undefined && user !== iface)
         report('error', msg('network.portTwice')`${part} is a port of both ${user} and ${iface}.`, iface);
       users.set(part, iface);
-      if (!known.has(part) && !/^(glob|regex)$|[()*[]/.test(part))
+      if (!exists(part))
         report(
-          'error',
+          parts.some(exists) || hasPreUp(definition) ? 'warning' : 'error',
           msg('network.portMissing')`${iface} has the port ${part}, which does not exist on this node.`,
           iface,
         );
@@ -130,19 +178,16 @@ function portProblems(
         );
     }
     if (definition.type === 'bond' && portsOf(definition.slaves).length === 0)
-      report('error', msg('network.emptyBond')`The bond ${iface} has no ports.`, iface);
+      report('warning', msg('network.emptyBond')`The bond ${iface} has no ports.`, iface);
     const primary = definition['bond-primary'];
     if (primary !== undefined && definition.type === 'bond' && !portsOf(definition.slaves).includes(primary))
       report(
-        'error',
+        'warning',
         msg('network.bondPrimary')`The primary port ${primary} is not a port of the bond ${iface}.`,
         iface,
       );
   }
 }
-
-const dhcpOf = (definition: InterfaceDefinition): string | undefined =>
-  [definition.method, definition.method6].find((method) => method === 'dhcp');
 
 const defaultMtu = 1500;
 
@@ -152,16 +197,12 @@ function mtuProblems(
   byName: ReadonlyMap<string, InterfaceDefinition>,
   report: Report,
 ): void {
-  const below = [
-    ...partsOf(definition),
-    ...(definition['vlan-raw-device'] ? [definition['vlan-raw-device']] : []),
-  ];
-  for (const name of below) {
+  for (const name of lowerOf(definition)) {
     const lower = byName.get(name)?.mtu ?? defaultMtu;
     // A bond sets its own MTU on its ports.
     if (definition.mtu === undefined || definition.mtu <= lower || definition.type === 'bond') continue;
     report(
-      'error',
+      'warning',
       msg(
         'network.mtuMismatch',
       )`${definition.iface} has MTU ${definition.mtu}, but ${name} below it only ${lower}. Set the MTU of ${name} first.`,
@@ -184,9 +225,18 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
       );
     const target = gateway === undefined ? undefined : parseIp(gateway);
     if (gateway === undefined || !network) continue;
-    if (!target || (!contains(network, target) && !isIpv6LinkLocal(target)))
+    if (!target)
       report(
         'error',
+        msg('network.badAddress')`${definition.iface}: '${gateway}' is not an address.`,
+        definition.iface,
+      );
+    // ifupdown2 adds the default route with `onlink`, so any gateway works. Hosting providers rely on that.
+    const isPointToPoint =
+      network.first === network.last || extraOption(definition.options, 'pointopoint') !== undefined;
+    if (target && !isPointToPoint && !contains(network, target) && !isIpv6LinkLocal(target))
+      report(
+        'warning',
         msg(
           'network.gatewayOutside',
         )`${definition.iface}: the gateway ${gateway} is not in the network of ${cidr ?? ''}.`,
@@ -202,7 +252,7 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
       );
     if (cidr !== undefined && isNetworkOrBroadcast(network))
       report(
-        'error',
+        'warning',
         msg(
           'network.addressOfNetwork',
         )`${definition.iface}: ${cidr} is the network or broadcast address, not that of a host.`,
@@ -230,7 +280,7 @@ const isNetworkOrBroadcast = ({ family, prefix, address, first, last }: IpNetwor
 
 function vlanProblems(
   all: readonly InterfaceDefinition[],
-  known: ReadonlySet<string>,
+  exists: (name: string) => boolean,
   facts: NodeNetworkFacts,
   report: Report,
 ): void {
@@ -255,9 +305,9 @@ function vlanProblems(
         msg('network.badVlanId')`${vlan.iface}: ${id} is not a VLAN ID. VLAN IDs are 1 to 4094.`,
         vlan.iface,
       );
-    if (!known.has(device))
+    if (!exists(device))
       report(
-        'error',
+        hasPreUp(vlan) ? 'warning' : 'error',
         msg(
           'network.vlanDeviceMissing',
         )`${vlan.iface} is a VLAN of ${device}, which does not exist on this node.`,
@@ -272,77 +322,5 @@ function vlanProblems(
         'network.secondVlanAware',
       )`ifupdown2 supports only one VLAN-aware bridge, but there are ${aware.length}. Set multiple_vlan_aware_bridge_support=1 in /etc/network/ifupdown2/ifupdown2.conf on the node.`,
       aware[1]?.iface,
-    );
-}
-
-/**
- * Reports changes that would make the node unreachable for users or cluster peers, or would disconnect
- * guests.
- */
-function reachabilityProblems(
-  all: readonly InterfaceDefinition[],
-  facts: NodeNetworkFacts,
-  report: Report,
-): void {
-  const addresses = all
-    .flatMap(({ cidr, cidr6 }) => [cidr, cidr6])
-    .filter((address) => address !== undefined);
-  const automatic = all.some(
-    (definition) => dhcpOf(definition) !== undefined || definition.method6 === 'auto',
-  );
-  if (addresses.length === 0 && !automatic)
-    report('error', msg('network.noAddress')`No interface has an address. The node would not be reachable.`);
-  const byDhcp = all.find((definition) => dhcpOf(definition) !== undefined);
-  if (byDhcp && !facts.hasDhcpClient)
-    report(
-      'error',
-      msg(
-        'network.noDhcpClient',
-      )`${byDhcp.iface} would not get an address from DHCP, because the package isc-dhcp-client is not installed. Run 'apt install isc-dhcp-client' on the node.`,
-      byDhcp.iface,
-    );
-  const duplicate = addresses.find((address, at) => addresses.indexOf(address) !== at);
-  if (duplicate !== undefined)
-    report('error', msg('network.addressTwice')`The address ${duplicate} is used by two interfaces.`);
-  for (const field of ['gateway', 'gateway6'] as const) {
-    const withGateway = all.filter((definition) => definition[field] !== undefined);
-    if (withGateway.length > 1)
-      report(
-        'error',
-        msg(
-          'network.gatewayTwice',
-        )`Default gateway already exists on interface '${withGateway[0]?.iface ?? ''}'. ${withGateway[1]?.iface ?? ''} cannot have one as well.`,
-        withGateway[1]?.iface,
-      );
-  }
-  if (
-    facts.hadGateway &&
-    !automatic &&
-    all.every((definition) => (definition.gateway ?? definition.gateway6) === undefined)
-  )
-    report(
-      'warning',
-      msg(
-        'network.noGateway',
-      )`No interface has a gateway. The node would be reachable from its own networks only.`,
-    );
-  const { clusterAddress } = facts;
-  if (
-    clusterAddress !== undefined &&
-    !automatic &&
-    !addresses.some((address) => address.split('/')[0] === clusterAddress)
-  )
-    report(
-      'error',
-      msg(
-        'network.clusterAddress',
-      )`The other cluster nodes connect to this node at ${clusterAddress}, but no interface would have this address anymore.`,
-    );
-  const bridges = new Set(all.map(({ iface }) => iface));
-  for (const bridge of facts.guestBridges.filter((name) => !bridges.has(name)))
-    report(
-      'error',
-      msg('network.bridgeInUse')`Running guests are connected to ${bridge}, which would be removed.`,
-      bridge,
     );
 }

@@ -1,6 +1,8 @@
 /** Runs ifupdown2's own syntax check on a config without loading it. */
+
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
+import { convertedText } from './conversion.ts';
 
 /** Exit code of ifupdown2 when another instance is running. */
 export const ifupdownBusyExitCode = 89;
@@ -10,17 +12,22 @@ let last: { readonly text: string; readonly complaint: Text | undefined } | unde
 /**
  * Returns ifupdown2's error message, or undefined if it accepts the file. The check takes half a second, so
  * the result for the last `text` is cached. Warnings are ignored, because even the common `bridge-ports none`
- * causes one.
+ * causes one. `text` is the content of the file at `path`, and is checked as it would be after its conversion.
  */
 export async function checkInterfacesSyntax(path: string, text: string): Promise<Text | undefined> {
   if (last?.text === text) return last.complaint;
-  const command = ['--all', '--syntax-check', '--interfaces', path];
+  const input = convertedText(text);
+  const command = ['--all', '--syntax-check', '--interfaces', input === text ? path : '-'];
   const { stderr, code } = await run('ifup', command, {
+    ...(input === text ? {} : { input }),
     timeout: 60_000,
     okCodes: [0, 1, ifupdownBusyExitCode],
   });
   if (code === ifupdownBusyExitCode) return undefined;
-  const errors = [...stderr.matchAll(/^error: *(.+)/gm)].map(([, line = '']) => line);
+  const errors = [...stderr.matchAll(/^error: *(.+)/gm)]
+    .map(([, line = '']) => line)
+    // Only an included file can still have this method. ifupdown2 continues, and `problemsOf` warns about it.
+    .filter((line) => !line.endsWith("unsupported address method 'auto'"));
   const complaint =
     errors.length === 0
       ? undefined

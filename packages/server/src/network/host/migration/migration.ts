@@ -13,6 +13,7 @@ import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { interfaceExists } from '../../bridge.ts';
+import { convertedText } from '../conversion.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
 import { hasProgram, type NetworkManager, otherManager } from '../manager.ts';
 import { configurationOf, type KernelLink, type KernelRoute } from './configuration.ts';
@@ -74,7 +75,7 @@ export async function draftMigration(): Promise<void> {
   });
   // The file must exist, because the trial bind-mounts the draft over it.
   if (before === undefined) await writeSystemFile(interfacesPath(), configurationOf('', [], []));
-  await writeSystemFile(draftPath(), configurationOf(before ?? '', links, routes));
+  await writeSystemFile(draftPath(), configurationOf(convertedText(before ?? ''), links, routes));
 }
 
 /** Drafts the migration back to the original manager. */

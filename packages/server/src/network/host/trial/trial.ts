@@ -1,4 +1,5 @@
 /** Starts network trials, and lets the daemon and workers confirm, revert and follow them. */
+
 import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,10 +7,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import { installedPath } from '../../../host/install-layout.ts';
+import { writeSystemFile } from '../../../host/system-files.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { assertNewConnection } from '../../new-connection.ts';
-import { readNetworkFiles } from '../draft.ts';
+import { convertedText, convertFromIfupdown } from '../conversion.ts';
+import { draftPath, readNetworkFiles } from '../draft.ts';
 import { keepGuestPorts } from '../edit.ts';
 import { assertNetworkEditable } from '../manager.ts';
 import { pendingManagerChange } from '../migration/migration.ts';
@@ -77,8 +80,12 @@ export async function startTrial(
   emptyTrialFolder(folder);
   const files = trialFiles(folder);
   const old = InterfacesFile.parse(current);
+  convertFromIfupdown(old);
   keepGuestPorts(old);
-  await writeFileAtomic(files.next, draft);
+  // A draft that was written by hand is not converted yet. The return to another manager restores its file as it was.
+  const next = pendingManagerChange()?.to === 'manager' ? draft : convertedText(draft);
+  if (next !== draft) await writeSystemFile(draftPath(), next);
+  await writeFileAtomic(files.next, next);
   await writeFileAtomic(files.old, old.toString());
   await writeTrial(folder, {
     phase: 'applying',

@@ -60,6 +60,8 @@ export const network = {
   'network.unknownLine': '{1} の {0} 行目を解釈できません: 「{2}」。ノードでファイルを修正してください。',
   'network.unknownOption':
     '{0}: ifupdown2 は不明なオプション「{1}」を無視します。「{2}」の間違いではありませんか?',
+  'network.includedAuto':
+    '{0}: ifupdown2 は {1} の「inet6 auto」を無視します。このインターフェースを /etc/network/interfaces に移すと、自動的に変換されます。',
   'network.portTwice': '{0} は {1} と {2} の両方のポートになっています。',
   'network.portMissing': '{0} のポート {1} はこのノードに存在しません。',
   'network.portAddress':
