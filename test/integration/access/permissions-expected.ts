@@ -19,6 +19,8 @@ const backup = { volume: 'local:backup/vzdump-qemu-100-2026_01_31-23_59_59.vma.z
 export const methodSamples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'access.sessionEnd': { id: '0123456789abcdef01234567' },
   'access.sessionRenew': { id: 'current' },
+  'plugins.storage.read': { type: 'dir' },
+  'nodes.maintenance': { 'maintenance-mode': 'disable' },
   'storage.volumePath': { volume: 'local:iso/x.iso' },
   'backup.extractConfig': backup,
   'backup.bootTest': backup,

@@ -49,6 +49,7 @@ export * from './qemu/spice.ts';
 export * from './storage/set-aside.ts';
 export * from './storage/storage.ts';
 export * from './storage/storage-import.ts';
+export * from './storage/storage-plugins.ts';
 export * from './storage/storage-scan.ts';
 export * from './storage/storage-streams.ts';
 export * from './node/tasks.ts';

@@ -9,6 +9,10 @@ import { plannedMove } from './placement/planned-move.ts';
 
 type RequestServices = HaServices & { readonly guests: Pick<GuestIndex, 'get'> };
 
+const armFirst = msg(
+  'ha.armFirst',
+)`High availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
+
 function refuse(sid: string, reason: AnyText | undefined): void {
   if (reason === undefined) return;
   throw new RyokanError(
@@ -33,6 +37,15 @@ export function assertMovePossible(services: RequestServices, sid: string, targe
     sid,
     inactionReason(services, sid) ?? lockReason(services, sid) ?? moveRefusal(services, sid, target),
   );
+}
+
+/** Throws if the manager would not move the node's services away. Maintenance can always be ended. */
+export function assertMaintenancePossible({ ha }: HaServices, node: string, on: boolean): void {
+  const found = ha.env.nodes().find(({ name }) => name === node);
+  if (!found) refuse(node, msg('cluster.noSuchNode')`no such node '${node}'`);
+  if (!on) return;
+  if (!found?.online) refuse(node, msg('ha.nodeOffline')`node '${node}' is offline`);
+  if (ha.env.managerStatus()?.value.disarm) refuse(node, armFirst);
 }
 
 /** Throws if the requested state would have no effect. Only `disabled` and `ignored` end the error state. */
@@ -63,8 +76,7 @@ function inactionReason({ ha }: HaServices, sid: string): AnyText | undefined {
   const status = manager?.service_status[sid];
   if (ha.env.configuration().services.get(sid)?.state === 'ignored')
     return msg('ha.isIgnored')`Its requested state is ignored`;
-  if (manager?.disarm)
-    return msg('ha.armFirst')`High availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
+  if (manager?.disarm) return armFirst;
   if (status?.state === 'error') return errorStateReason(sid);
   if (status?.state !== 'freeze') return undefined;
   // A node that is back reports an active agent, and the manager thaws its services within a second.

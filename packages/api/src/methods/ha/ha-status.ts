@@ -114,6 +114,20 @@ export const haMaintenance = defineMethod({
   cli: { command: 'ha-manager crm-command node-maintenance', args: ['mode', 'node'] },
 });
 
+export const nodeMaintenance = defineMethod({
+  id: 'nodes.maintenance',
+  verb: 'PUT',
+  dryRun: 'documents',
+  path: '/nodes/{node}/maintenance',
+  description: 'Enables or disables the maintenance mode of a node. It affects only HA resources.',
+  params: Type.Object({
+    node: Format('pve-node', { description: 'The cluster node name.' }),
+    'maintenance-mode': Enum(['enable', 'disable']),
+  }),
+  returns: Null(),
+  permission: { perm: '/', privs: ['Sys.Modify'] },
+});
+
 export const haWhatIf = defineMethod({
   id: 'ha.whatIf',
   verb: 'GET',

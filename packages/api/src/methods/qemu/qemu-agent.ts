@@ -50,6 +50,10 @@ export const agentQueries = {
   'guest-get-users': query('GET', 'get-users', 'Users logged in on the guest.'),
   'guest-get-vcpus': query('GET', 'get-vcpus', 'CPUs of the guest.'),
   'guest-get-fsinfo': query('GET', 'get-fsinfo', 'File systems of the guest.'),
+  'guest-get-cpustats': query('GET', 'get-cpustats', 'CPU times of the guest.'),
+  'guest-get-disks': query('GET', 'get-disks', 'Disks of the guest.'),
+  'guest-get-diskstats': query('GET', 'get-diskstats', 'I/O statistics of the disks of the guest.'),
+  'guest-get-load': query('GET', 'get-load', 'Load averages of the guest.'),
   'guest-get-memory-blocks': query('GET', 'get-memory-blocks', 'Memory blocks of the guest.'),
   'guest-get-memory-block-info': query('GET', 'get-memory-block-info', 'Size of the memory blocks.'),
   'guest-network-get-interfaces': query(

@@ -48,6 +48,7 @@ import { qemuMigrationCheckHandler } from './qemu/qemu-migration.ts';
 import type { QemuDaemonServices } from './qemu/services.ts';
 import { spiceHandlers } from './qemu/spice.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
+import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
 
 export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices & LxcDaemonServices): void {
@@ -79,6 +80,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   hardwareHandlers(table, services);
   storageImportHandlers(table, services);
   scanHandlers(table);
+  storagePluginHandlers(table);
   fileRestoreHandlers(table, services);
   firewallHandlers(table, services);
   notificationHandlers(table, services);

@@ -1,4 +1,5 @@
 /** Handlers for the HA status, cluster-wide HA commands and forecasts. */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   haArm,
@@ -9,6 +10,7 @@ import {
   haStatus,
   haStatusIndex,
   haWhatIf,
+  nodeMaintenance,
 } from '@ryokan/api/methods/ha/ha-status.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
@@ -17,6 +19,7 @@ import { queueCommands } from '../../../ha/documents.ts';
 import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
 import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
+import { assertMaintenancePossible } from '../../../ha/request-checks.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
@@ -52,6 +55,12 @@ export function haStatusHandlers(table: HandlerTable, services: DaemonServices):
   table.on(haMaintenance, async ({ mode, node }, call) => {
     assertHaNodeExists(services, node);
     await queueCommands(store, [{ kind: 'maintenance', node, on: mode === 'enable' }], call.user);
+    return null;
+  });
+  table.on(nodeMaintenance, async ({ node, 'maintenance-mode': mode }, call) => {
+    const on = mode === 'enable';
+    assertMaintenancePossible(services, node, on);
+    await queueCommands(store, [{ kind: 'maintenance', node, on }], call.user);
     return null;
   });
   forecastHandlers(table, services);

@@ -10,7 +10,7 @@ import {
   haRules,
   haStop,
 } from '@ryokan/api/methods/ha/ha.ts';
-import { haDisarm, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
+import { haDisarm, haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { beforeEach, expect, it } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { haPaths, readConfiguration, vmidOf } from '../../../ha/configuration.ts';
@@ -159,4 +159,17 @@ it('reports the status in the format of ha-manager', async () => {
     protected: 0,
     'unprotected-reason': 'High availability is disarmed',
   });
+});
+
+it('queues maintenance mode unless the node is unknown or HA is disarmed', async () => {
+  const set = (node: string, mode: 'enable' | 'disable') =>
+    call(nodeMaintenance, { node, 'maintenance-mode': mode });
+  await set('pve2', 'enable');
+  await expect(set('pve9', 'disable')).rejects.toThrow("no such node 'pve9'");
+  manager = { disarm: { mode: 'freeze' } } as ManagerStatus;
+  await expect(set('pve3', 'enable')).rejects.toThrow('disarmed');
+  await set('pve2', 'disable');
+  expect(store.get(haPaths.commands)?.text).toBe(
+    'enable-node-maintenance pve2\ndisable-node-maintenance pve2\n',
+  );
 });
