@@ -190,7 +190,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'a device that administrators of mappings lend': 'map',
   'administrators of the datacenter': [
     'bwlimit consent-text crs email_from ha http_proxy location mac_prefix migration next-id notify registered-tags',
-    'replication tag-style template-catalogue u2f user-tag-access webauthn',
+    'replication tag-style template-catalogue token-policy u2f user-tag-access webauthn',
   ].join(' '),
   'administrators of high availability, who hold a right on the whole datacenter': 'sid resources rule',
   'administrators of the node': [

@@ -84,6 +84,20 @@ export const guestOptionFields = {
   ),
 };
 
+const rule = (description: string) => Optional(Type.Boolean({ default: false, description }));
+
+/** Rules for creating and changing API tokens. Existing tokens stay valid. */
+export const tokenPolicyFields = Type.Object({
+  'max-lifetime': Optional(
+    Type.Integer({ minimum: 1, description: 'Maximum lifetime in seconds. Implies require-expiry.' }),
+  ),
+  'default-to-max-lifetime': rule('Give a new token without an expiration date the maximum lifetime.'),
+  'require-expiry': rule('Require an expiration date.'),
+  'disallow-expiry-extension': rule('Forbid postponing or removing the expiration date.'),
+  'allow-extension-on-regenerate': rule('Allow a later expiration date together with a new secret.'),
+  'require-privilege-separation': rule('Require privilege separation.'),
+});
+
 /** Settings of security keys (WebAuthn). */
 export const webauthnFields = Type.Object({
   rp: Optional(Type.String({ description: 'Name of this installation, as keys and browsers show it.' })),
@@ -220,6 +234,7 @@ export const clusterOptionFields = {
   'template-catalogue': Optional(
     PropertyString(templateCatalogFields, { description: 'Catalog of container templates.' }),
   ),
+  'token-policy': Optional(PropertyString(tokenPolicyFields, { description: 'Rules for API tokens.' })),
   u2f: Optional(
     PropertyString(Type.Object({ appid: Optional(Type.String()), origin: Optional(Type.String()) }), {
       description: 'U2F settings. Replaced by WebAuthn.',

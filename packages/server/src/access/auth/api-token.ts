@@ -1,4 +1,5 @@
 /** Manages API tokens. A token belongs to a user and has a secret that is shown only once. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -6,6 +7,7 @@ import { editAccess } from '../access-documents.ts';
 import { authorizeManageSubject } from '../delegation.ts';
 import type { Token, UserConfigView, View } from '../user-config.ts';
 import { forgetToken, requireUser } from '../users.ts';
+import { assertTokenPolicy, newTokenExpiry, readTokenPolicy } from './token-policy.ts';
 import { newSecret } from './token-secrets.ts';
 
 export interface TokenFields {
@@ -30,11 +32,13 @@ export async function createToken(
     authorizeManageSubject(before, author, user);
     if (owner.tokens.has(token))
       throw new ParameterError({ tokenid: msg('access.tokenExists')`Token already exists.` });
+    const policy = readTokenPolicy(store);
     const created: Token = {
-      expire: fields.expire ?? owner.expire,
+      expire: newTokenExpiry(policy, fields.expire, owner.expire),
       privsep: fields.privsep ?? true,
       comment: fields.comment ?? '',
     };
+    assertTokenPolicy(policy, created);
     owner.tokens.set(token, created);
     return { secret: newSecret(secrets, `${user}!${token}`), token: created };
   });
@@ -53,9 +57,9 @@ export async function changeToken(
     authorizeManageSubject(before, author, user);
     const found = owner.tokens.get(token);
     if (!found) throw noToken(user, token);
-    if (fields.comment !== undefined) found.comment = fields.comment;
-    if (fields.expire !== undefined) found.expire = fields.expire;
-    if (fields.privsep !== undefined) found.privsep = fields.privsep;
+    const { comment = found.comment, expire = found.expire, privsep = found.privsep } = fields;
+    assertTokenPolicy(readTokenPolicy(store), { expire, privsep }, found, fields.regenerate);
+    Object.assign(found, { comment, expire, privsep });
     const secret = fields.regenerate ? newSecret(secrets, `${user}!${token}`) : undefined;
     return { secret, token: found };
   });

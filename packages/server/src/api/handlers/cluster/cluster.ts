@@ -52,6 +52,7 @@ const publicOptions: ReadonlySet<string> = new Set([
   'language',
   'next-id',
   'tag-style',
+  'token-policy',
   'user-tag-access',
 ]);
 /** Converts numeric options, which are stored as strings, to the numbers that clients expect. */

@@ -100,6 +100,14 @@ export const access = {
     'レルム「{0}」: ユーザーが 1 人も見つからなかったため、何も削除しませんでした。base_dn、filter、user_classes と bind_dn の権限を確認してください。',
   'access.theGroup': 'グループ「{0}」',
   'access.theUser': 'ユーザー「{0}」',
+  'access.policyPrivsep':
+    'データセンターのトークンポリシーにより、権限の分離が必要です。privsep=1 を指定し、トークンに権限を付与してください。',
+  'access.policyExpiry':
+    'データセンターのトークンポリシーにより、有効期限が必要です。「expire」を指定してください。',
+  'access.policyLifetime':
+    '有効期限が、データセンターのトークンポリシーで定められた最大の有効期間 ({0} 秒) を超えています。',
+  'access.policyExtension':
+    'データセンターのトークンポリシーにより、有効期限は延長できません。新しいトークンを作成してください。',
   'access.tokenExists': '同じ名前の API トークンがすでに存在します。',
   'access.tokenMissing': 'API トークン「{0}」は存在しません。',
   'access.tooManyFactors':
