@@ -5,6 +5,7 @@
  * This is the only module that runs handler code for a dry run. It runs a task's `check`, any `plan`, and the
  * handlers of methods declared with `dryRun: 'documents'`, all with the config store in dry-run mode.
  */
+
 import { showValue } from '@ryokan/api/check-value.ts';
 import { type ErrorBody, errorBody } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
@@ -13,6 +14,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
+import { usedGuestIdsPath } from '../config-store/documents/used-guest-ids.ts';
 import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
 import type { Services } from '../node/services.ts';
 import { changedLines } from '../util/line-diff.ts';
@@ -184,6 +186,7 @@ function shownChanges(
 ): ShownChange[] {
   return changes
     .filter(({ path }) => entry.kind === 'call' || !path.startsWith('vmlist/'))
+    .filter(({ path }) => path !== usedGuestIdsPath)
     .map(({ path, before, after }) => {
       const change = before === null ? 'create' : after === null ? 'delete' : 'modify';
       if (isSecret(path)) return { document: path, change };

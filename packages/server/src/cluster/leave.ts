@@ -1,9 +1,11 @@
 /** Detaches this node's config from the cluster, and decides which documents the node keeps. */
+
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { backUp } from '../config-store/backups.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
+import { clusterIdPath } from './cluster-id.ts';
 import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
 import { rememberAddress, wasRemoved } from './former-member.ts';
 import { type Members, votersOf } from './members-document.ts';
@@ -129,7 +131,7 @@ const guestOfDocument = (path: string): number =>
  * cluster, other nodes and their guests.
  */
 function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
-  if (isClusterDocument(path)) return false;
+  if (isClusterDocument(path) || path === clusterIdPath) return false;
   const vmid = /^(?:vmlist\/|firewall\/)(\d+)(?:\.fw)?$/.exec(path)?.[1];
   if (vmid !== undefined) return store.get(`vmlist/${vmid}`)?.text.trim().endsWith(` ${node}`) ?? false;
   return !path.startsWith('nodes/') || path.startsWith(`nodes/${node}/`);

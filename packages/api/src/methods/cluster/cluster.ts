@@ -153,6 +153,9 @@ export const clusterStatus = defineMethod({
       online: Optional(Type.Integer()),
       nodes: Optional(Type.Integer()),
       quorate: Optional(Type.Integer()),
+      'cluster-id': Optional(
+        Type.String({ description: 'Random ID of the cluster, or of a standalone node.' }),
+      ),
       version: Optional(Type.Integer()),
     }),
   ),
@@ -185,7 +188,8 @@ const optionFields = {
   mac_prefix: Optional(Type.String({ pattern: '[0-9A-Fa-f][02468aceACE](:[0-9A-Fa-f]{2}){0,2}:?' })),
   'next-id': Optional(
     Type.String({
-      description: 'Range for automatically selected VMIDs, for example lower=100,upper=1000000.',
+      description:
+        'Range for automatically selected VMIDs, for example lower=100,upper=1000000. unique=1 skips VMIDs that were used before, and enforce=1 also refuses them.',
     }),
   ),
 };

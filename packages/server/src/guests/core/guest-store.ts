@@ -4,6 +4,7 @@ import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
+import { commitWithUsedId, usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import {
@@ -164,10 +165,14 @@ export async function registerGuest(
   author: string,
 ): Promise<void> {
   const path = guestPath(type, node, vmid);
-  const reason = guestOwner(store, vmid) ? undefined : leftoverJobReason(store, vmid);
+  const reason = guestOwner(store, vmid)
+    ? undefined
+    : (leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid));
   if (reason) throw new RyokanError('exists', reason, { context: { vmid } });
   try {
-    await store.commit(
+    await commitWithUsedId(
+      store,
+      vmid,
       [
         { path: claimPath(vmid), revision: 0 },
         { path, revision: 0 },
@@ -200,7 +205,9 @@ export async function removeGuest(
   vmid: number,
   author: string,
 ): Promise<void> {
-  await store.commit(
+  await commitWithUsedId(
+    store,
+    vmid,
     [],
     [
       { path: guestPath(type, node, vmid), text: null },

@@ -2,7 +2,7 @@
  * The permanent identity of a guest: `uid` in the `meta` key of its config. Backups contain the config, so they can be
  * attributed to their guest after its VMID has been reused.
  */
-import { randomInt } from 'node:crypto';
+import { randomId } from '../../util/random-id.ts';
 import { everyNodeHas } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -62,11 +62,7 @@ function supportsUids(store: ConfigStore): boolean {
   return members === undefined || everyNodeHas(members, 'guest-uid');
 }
 
-const base32 = 'abcdefghijklmnopqrstuvwxyz234567';
-
-const randomUid = (): string => Array.from({ length: 20 }, () => base32[randomInt(base32.length)]).join('');
-
-const assignUid = (store: ConfigStore, properties: ConfigProperties, uid = randomUid()): ConfigProperties =>
+const assignUid = (store: ConfigStore, properties: ConfigProperties, uid = randomId()): ConfigProperties =>
   supportsUids(store) ? withMeta(properties, { rtime: String(Date.now()), uid }) : withoutUid(properties);
 
 /** Returns the config for a new guest or a clone. Its creation time keeps it from matching an older fingerprint. */

@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { replicationJobSections } from '../../config-store/documents/replication-config.ts';
+import { type IdRange, retiredVmids } from '../../config-store/documents/used-guest-ids.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { StorageManager } from '../../storage/manager.ts';
 import { usedVmids } from './guest-store.ts';
@@ -12,13 +13,21 @@ import { leftoverVolumes } from './leftover-volumes.ts';
 const firstVmid = 100;
 const lastVmid = 999_999_999;
 
-/** Returns the lowest free VMID in the range of the `next-id` option. */
-export function nextVmid(used: ReadonlySet<number>, range: string | undefined): number {
+/** Returns the lowest free VMID in the range of the `next-id` option. `retired` must be sorted. */
+export function nextVmid(
+  used: ReadonlySet<number>,
+  range: string | undefined,
+  retired: readonly IdRange[] = [],
+): number {
   const bound = (name: string, fallback: number) =>
     Number(new RegExp(`${name}=(\\d+)`).exec(range ?? '')?.[1] ?? fallback);
   const lower = bound('lower', firstVmid);
   const upper = Math.min(bound('upper', lastVmid + 1), lastVmid + 1);
-  for (let vmid = lower; vmid < upper; vmid++) if (!used.has(vmid)) return vmid;
+  let vmid = lower;
+  for (const [first, last] of [...retired, [upper, upper] as const]) {
+    for (; vmid < Math.min(first, upper); vmid++) if (!used.has(vmid)) return vmid;
+    vmid = Math.max(vmid, last + 1);
+  }
   throw new RyokanError(
     'failed',
     msg('guest.noFreeVmid')`unable to get any free VMID in range [${lower},${upper})`,
@@ -32,7 +41,7 @@ export async function unusedVmid(
 ): Promise<number> {
   const taken = new Set([...used, ...replicationJobSections(store).map(({ vmid }) => vmid)]);
   for (;;) {
-    const vmid = nextVmid(taken, datacenterOption(store, 'next-id'));
+    const vmid = nextVmid(taken, datacenterOption(store, 'next-id'), retiredVmids(store));
     if ((await leftoverVolumes(storage, vmid)).length === 0) return vmid;
     taken.add(vmid);
   }

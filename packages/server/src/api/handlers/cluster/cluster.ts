@@ -2,6 +2,7 @@
  * Handlers for the version, cluster resources and tasks, the next free VMID, datacenter options and live
  * events.
  */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   backupInfoIndex,
@@ -20,6 +21,7 @@ import {
   version,
 } from '@ryokan/api/methods/cluster/cluster.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { clusterId } from '../../../cluster/cluster-id.ts';
 import { datacenterOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import {
   changeOptions,
@@ -27,6 +29,7 @@ import {
   readOptions,
 } from '../../../config-store/documents/options-document.ts';
 import { leftoverJobReason } from '../../../config-store/documents/replication-config.ts';
+import { usedBeforeReason } from '../../../config-store/documents/used-guest-ids.ts';
 import { knownTags } from '../../../guests/core/config/tag-rules.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { leftoverVolumes } from '../../../guests/core/leftover-volumes.ts';
@@ -89,7 +92,7 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
         throw new ParameterError({
           vmid: msg('guest.vmidTaken')`${owner.type === 'qemu' ? 'VM' : 'CT'} ${vmid} already exists`,
         });
-      const reason = leftoverJobReason(store, vmid);
+      const reason = leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid);
       if (reason) throw new ParameterError({ vmid: reason });
       if ((await leftoverVolumes(services.storage, vmid)).length > 0)
         throw new ParameterError({
@@ -143,7 +146,7 @@ const maxClusterTasks = 50;
 const byState = (a: TaskRow, b: TaskRow): number =>
   Number(b.endtime === undefined) - Number(a.endtime === undefined) || b.starttime - a.starttime;
 
-async function statusRows({ settings, membership, peers, quorum }: DaemonServices) {
+async function statusRows({ settings, membership, peers, quorum, store }: DaemonServices) {
   const row = (name: string, ip: string, nodeid: number) => ({
     id: `node/${name}`,
     type: 'node' as const,
@@ -155,7 +158,10 @@ async function statusRows({ settings, membership, peers, quorum }: DaemonService
     online: peers.isOnline(name) ? 1 : 0,
   });
   const { members } = membership;
-  if (!members) return [row(settings.node, nodeAddress(settings), 0)];
+  const isQuorate = !members || (await quorum.hasQuorum());
+  const id = await clusterId(store, isQuorate);
+  const identity = id === undefined ? {} : { 'cluster-id': id };
+  if (!members) return [{ ...row(settings.node, nodeAddress(settings), 0), ...identity }];
   const nodes = Object.entries(members.nodes);
   const cluster = {
     id: 'cluster',
@@ -163,7 +169,8 @@ async function statusRows({ settings, membership, peers, quorum }: DaemonService
     name: members.name,
     version: members.version,
     nodes: nodes.length,
-    quorate: (await quorum.hasQuorum()) ? 1 : 0,
+    quorate: isQuorate ? 1 : 0,
+    ...identity,
   };
   return [cluster, ...nodes.map(([name, { address, id }]) => row(name, address, id))];
 }

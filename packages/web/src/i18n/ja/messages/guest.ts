@@ -17,6 +17,8 @@ export const guest = {
   'guest.diskMissing': 'ディスク「{0}」は存在しません。',
   'guest.diskReassigned': '{1} の「{0}」を {3} の「{2}」に割り当てました',
   'guest.diskToContainer': '{0} はコンテナなので、仮想マシンのディスクは接続できません。',
+  'guest.vmidUsedBefore':
+    'VMID {0} は以前に使用されており、データセンターのオプション next-id により再利用できません。別の VMID を選択してください。',
   'guest.exists': '{0} {1} を作成できません。この VMID はノード「{4}」ですでに使用されています。',
   'guest.reassignIncomplete':
     'ライブリストアが完了していないため、「{0}」は不完全です。VM {1} に接続した状態で、次のコマンドで再開してください: qmrestore {2} {3} --live-restore 1',

@@ -1,0 +1,46 @@
+import { beforeEach, expect, test } from 'vitest';
+import { usedGuestIdsPath } from '../../config-store/documents/used-guest-ids.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { claimGuest, removeGuest } from './guest-store.ts';
+import { unusedVmid, type VmidServices } from './next-vmid.ts';
+
+let store: MemoryStore;
+beforeEach(() => {
+  store = new MemoryStore();
+});
+
+const write = (path: string, text: string) => store.commit([], [{ path, text }]);
+const claim = (vmid: number) => claimGuest(store, 'qemu', 'pve1', vmid, 'test');
+const remove = (vmid: number) => removeGuest(store, 'qemu', 'pve1', vmid, 'test');
+const next = () => unusedVmid({ store, storage: { configs: () => [] } } as unknown as VmidServices);
+
+test('records the VMIDs of guests that are created at the same time, and keeps unknown lines', async () => {
+  await write(usedGuestIdsPath, '# old\n103-105\n');
+  await Promise.all([100, 101, 102, 200].map(claim));
+  expect(store.get(usedGuestIdsPath)?.text).toBe('100-105\n200\n# old\n');
+});
+
+test('proposes the VMID of a removed guest again, unless unique is set', async () => {
+  // This guest predates the record.
+  await write('vmlist/100', 'qemu pve1\n');
+  await remove(100);
+  expect(await next()).toBe(100);
+  await write('datacenter.cfg', 'next-id: unique=1\n');
+  expect(await next()).toBe(101);
+  await claim(100);
+});
+
+test('skips whole ranges of used VMIDs and stays below the upper bound', async () => {
+  await write(usedGuestIdsPath, '100-900000000\n900000002\n');
+  await write('datacenter.cfg', 'next-id: lower=500,upper=900000003,unique=1\n');
+  await claim(await next());
+  await expect(next()).rejects.toThrow('unable to get any free VMID');
+});
+
+test('refuses a VMID that was used before if enforce is set', async () => {
+  await write('datacenter.cfg', 'next-id: unique=1,enforce=1\n');
+  await claim(500);
+  await expect(claim(500)).rejects.toThrow('already exists');
+  await remove(500);
+  await expect(claim(500)).rejects.toThrow('guest ID 500 was used before');
+});
