@@ -48,6 +48,13 @@ export function parseProperties<T extends TObject>(
   for (const part of text.split(',')) {
     if (part === '') continue;
     const equals = part.indexOf('=');
+    // With `additionalProperties`, members that a later version has added are skipped.
+    if (
+      equals > 0 &&
+      fields.additionalProperties === true &&
+      !Object.hasOwn(properties, part.slice(0, equals))
+    )
+      continue;
     if (equals > 0) assign(properties, part.slice(0, equals), part.slice(equals + 1), set, errors);
     else {
       const key = Object.keys(properties).find((name) => properties[name]?.defaultKey === true);

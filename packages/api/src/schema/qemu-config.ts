@@ -23,6 +23,7 @@ import {
   rngFields,
   SpiceEnhancements,
   smbiosFields,
+  storedAgentFields,
   usbFields,
   vgaFields,
   virtiofsFields,
@@ -303,14 +304,17 @@ export const qemuInternalFields = {
   ),
   meta: Optional(
     PropertyString(
-      Type.Object({
-        'creation-qemu': text('QEMU version that it was created with.', { pattern: '\\d+(\\.\\d+)+' }),
-        ctime: number('When it was created, in seconds since the epoch.', { minimum: 0 }),
-        uid: text('Permanent ID of the guest. Unlike a VMID, it is never reused.'),
-        rtime: number('When it got its uid in this cluster, in milliseconds since the epoch.', {
-          minimum: 0,
-        }),
-      }),
+      Type.Object(
+        {
+          'creation-qemu': text('QEMU version that it was created with.', { pattern: '\\d+(\\.\\d+)+' }),
+          ctime: number('When it was created, in seconds since the epoch.', { minimum: 0 }),
+          uid: text('Permanent ID of the guest. Unlike a VMID, it is never reused.'),
+          rtime: number('When it got its uid in this cluster, in milliseconds since the epoch.', {
+            minimum: 0,
+          }),
+        },
+        { additionalProperties: true },
+      ),
     ),
   ),
   parent: Optional(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
@@ -328,7 +332,11 @@ export const qemuInternalFields = {
   }),
 };
 
-export const qemuStoredFields = { ...qemuConfigFields, ...qemuInternalFields };
+export const qemuStoredFields = {
+  ...qemuConfigFields,
+  ...qemuInternalFields,
+  agent: Optional(PropertyString(storedAgentFields, { description: 'QEMU guest agent.' })),
+};
 
 /** VM config with typed values. Property strings remain unparsed. */
 export type QemuConfig = Static<TObject<typeof qemuStoredFields>>;

@@ -22,8 +22,15 @@ export const agentFields = Type.Object({
   'freeze-fs-on-backup': Optional(Type.Unsafe<never>({ type: 'string', alias: 'freeze-fs' })),
   'guest-fsfreeze': Optional(Type.Unsafe<never>({ type: 'string', alias: 'freeze-fs' })),
   fstrim_cloned_disks: flag('Free unused blocks after a disk was cloned or moved.', { default: false }),
+  'sync-time-on-resume': flag(
+    'Set the clock of the guest after a resume, a live migration, and a snapshot or rollback with memory.',
+    { default: false },
+  ),
   type: Optional(Enum(['virtio', 'isa'], { default: 'virtio', description: 'Type of the agent channel.' })),
 });
+/** A stored value may have members of a later version. Ignoring them cannot harm the guest. */
+export const storedAgentFields = Type.Object(agentFields.properties, { additionalProperties: true });
+export const syncTimeOnResume = flag('Overrides sync-time-on-resume of the option agent for this call.');
 export type QemuAgent = Static<typeof agentFields>;
 
 export const cpuFields = Type.Object({

@@ -14,6 +14,10 @@ export const Resource = Type.Object({
   template: Optional(Bit()),
   tags: Optional(Type.String()),
   lock: Optional(Type.String()),
+  uid: Optional(Type.String({ description: 'Permanent ID of the guest.' })),
+  rtime: Optional(
+    Type.Integer({ description: 'When the guest got its uid, in milliseconds since the epoch.' }),
+  ),
   pool: Optional(Type.String()),
   ip: Optional(
     Type.String({

@@ -7,6 +7,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
 import { type GuestType, parseGuestPath } from './core/guest-store.ts';
+import { uidFields } from './core/identity.ts';
 import type { GuestSummary } from './core/summary.ts';
 import { guestDrivers } from './drivers.ts';
 
@@ -73,6 +74,7 @@ function summarize(
       ...empty,
       ...config.summarize(at.vmid, properties),
       template: properties.template === '1',
+      ...uidFields(properties),
       tags: properties.tags,
       lock: properties.lock,
       protection: properties.protection === '1',

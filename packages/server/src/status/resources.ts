@@ -373,6 +373,8 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     uptime: running ? uptimeOf(running.process, uptime()) : 0,
     ...(ip === undefined ? {} : { ip }),
     ...(guest.tags === undefined ? {} : { tags: guest.tags }),
+    ...(guest.uid === undefined ? {} : { uid: guest.uid }),
+    ...(guest.rtime === undefined ? {} : { rtime: guest.rtime }),
     ...(guest.lock === undefined ? {} : { lock: guest.lock }),
     ...withTexts({ error: guest.error, warning }),
   };

@@ -38,6 +38,7 @@ const status = {
   status: Enum(['stopped', 'running']),
   lock: Optional(Type.String()),
   tags: Optional(Type.String()),
+  uid: Optional(Type.String({ description: 'Permanent ID of the guest.' })),
   template: Optional(Bit()),
   frozen: Optional(Bit('Present if the container is suspended.')),
   pid: Optional(Type.Integer({ description: 'Process ID of the init process on the node.' })),

@@ -1,5 +1,7 @@
 /** API methods for VM snapshots. */
+
 import { defineMethod } from '../../method.ts';
+import { syncTimeOnResume } from '../../schema/qemu-options.ts';
 import { Bit, Null, Type } from '../../schema/types.ts';
 import {
   deleteSnapshotParams,
@@ -102,6 +104,7 @@ export const qemuSnapshotRollback = defineMethod({
   description: 'Rolls back disks and configuration to a snapshot. Later changes are lost.',
   params: Type.Object({
     ...snapshotParams,
+    'sync-time-on-resume': syncTimeOnResume,
     start: Optional(
       Type.Boolean({
         default: false,

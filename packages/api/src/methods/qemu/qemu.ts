@@ -1,6 +1,8 @@
 /** API methods for VM lifecycle, configuration and consoles. */
+
 import { defineMethod } from '../../method.ts';
 import { qemuConfigFields, qemuCreateFields, qemuUpdateFields } from '../../schema/qemu-config.ts';
+import { syncTimeOnResume } from '../../schema/qemu-options.ts';
 import { ConsoleAccess } from '../../schema/resource.ts';
 import {
   Bit,
@@ -42,6 +44,7 @@ const status = {
   qmpstatus: Optional(Type.String()),
   lock: Optional(Type.String()),
   tags: Optional(Type.String()),
+  uid: Optional(Type.String({ description: 'Permanent ID of the guest.' })),
   template: Optional(Bit()),
   pid: Optional(Type.Integer()),
   uptime: Optional(Type.Integer()),
@@ -314,6 +317,7 @@ export const qemuStart = defineMethod({
     timeout,
     machine: Optional(Type.String({ maxLength: 40, description: 'Start with this machine type.' })),
     'without-quorum': withoutQuorum,
+    'sync-time-on-resume': syncTimeOnResume,
     'force-cpu': Optional(
       Type.String({ description: 'Start with this value of the QEMU option -cpu (root@pam only).' }),
     ),
@@ -384,7 +388,12 @@ export const qemuSuspend = defineMethod({
 
 export const qemuResume = defineMethod({
   ...action('resume', 'qmresume', 'Resumes a paused virtual machine.'),
-  params: Type.Object({ ...guest, skiplock, nocheck: Optional(Type.Boolean()) }),
+  params: Type.Object({
+    ...guest,
+    skiplock,
+    nocheck: Optional(Type.Boolean()),
+    'sync-time-on-resume': syncTimeOnResume,
+  }),
 });
 
 export const qemuSendkey = defineMethod({

@@ -273,6 +273,8 @@ export interface StartOptions {
   readonly timeout?: number | undefined;
   /** Overrides the `machine` option for this run. VMs only. */
   readonly machine?: string | undefined;
+  /** Overrides `sync-time-on-resume` if the guest resumes from saved memory. VMs only. */
+  readonly syncTime?: boolean | undefined;
   /** Enables LXC's debug log for this run. Containers only. */
   readonly debug?: boolean | undefined;
 }

@@ -2,10 +2,11 @@
  * The permanent identity of a guest: `uid` in the `meta` key of its config. Backups contain the config, so they can be
  * attributed to their guest after its VMID has been reused.
  */
-import { randomId } from '../../util/random-id.ts';
+
 import { everyNodeHas } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { randomId } from '../../util/random-id.ts';
 import type { ConfigProperties } from './config/config-file.ts';
 import { guestOwner, salvageGuest, usedVmids } from './guest-store.ts';
 
@@ -23,6 +24,13 @@ const memberOf = (text: string | undefined, name: string): string | undefined =>
     ?.slice(name.length + 1);
 
 const uidOf = ({ meta }: ConfigProperties): string | undefined => memberOf(meta, 'uid');
+
+/** Returns the members of `meta` that guest lists show. */
+export function uidFields(properties: ConfigProperties): { uid?: string; rtime?: number } {
+  const uid = uidOf(properties);
+  const rtime = Number(memberOf(properties.meta, 'rtime'));
+  return uid === undefined ? {} : { uid, ...(Number.isSafeInteger(rtime) ? { rtime } : {}) };
+}
 
 export function identityOf(properties: ConfigProperties): GuestIdentity {
   const { meta, smbios1, net0, hostname, name } = properties;

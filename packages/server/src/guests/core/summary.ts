@@ -20,6 +20,9 @@ export interface GuestSummary {
   readonly agent: boolean;
   readonly tags?: string | undefined;
   readonly lock?: string | undefined;
+  /** Permanent ID of the guest, and the time in ms at which it got it. See identity.ts. */
+  readonly uid?: string | undefined;
+  readonly rtime?: number | undefined;
   readonly protection: boolean;
   /**
    * Minimum memory in bytes under automatic ballooning. 0 disables the balloon device, and undefined excludes

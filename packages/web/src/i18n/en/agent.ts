@@ -33,6 +33,7 @@ export const agent = {
   'agent.thaw': 'Thaw',
   'agent.toOptions': 'Open Options',
   'agent.trim': 'Trim',
+  'agent.syncTimeOption': 'Set the clock after a resume or migration',
   'agent.trimOption': 'Trim after cloning or moving a disk',
   'agent.trimmed': '{{size}} freed',
   'agent.user': 'User name in the guest',

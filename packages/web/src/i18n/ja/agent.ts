@@ -33,6 +33,7 @@ export const agent = {
   'agent.thaw': '凍結を解除',
   'agent.toOptions': 'オプションを開く',
   'agent.trim': 'TRIM を実行',
+  'agent.syncTimeOption': '再開やマイグレーションの後に時刻を合わせる',
   'agent.trimOption': 'ディスクのクローン・移動後に TRIM を実行する',
   'agent.trimmed': '{{size}} を解放しました',
   'agent.user': 'ゲストのユーザー',

@@ -32,6 +32,7 @@ interface PowerParams {
   readonly timeout?: number;
   readonly machine?: string;
   readonly debug?: boolean;
+  readonly 'sync-time-on-resume'?: boolean;
   readonly 'without-quorum'?: boolean;
 }
 
@@ -78,8 +79,15 @@ function handlersOf(table: HandlerTable, services: Services, { type, config, lif
 }
 
 function startOptions(params: PowerParams): StartOptions {
-  const { skiplock, machine, debug, timeout, 'without-quorum': withoutQuorum } = params;
-  return { skiplock, machine, debug, withoutQuorum, timeout: timeout ? timeout * 1000 : undefined };
+  const {
+    skiplock,
+    machine,
+    debug,
+    timeout,
+    'without-quorum': withoutQuorum,
+    'sync-time-on-resume': syncTime,
+  } = params;
+  return { syncTime, skiplock, machine, debug, withoutQuorum, timeout: timeout ? timeout * 1000 : undefined };
 }
 
 const shutdownTaskTypes: Readonly<Record<GuestType, string>> = { qemu: 'qmshutdown', lxc: 'vzshutdown' };

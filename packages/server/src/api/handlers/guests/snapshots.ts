@@ -88,12 +88,16 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
   });
   table.onTask(rollback, {
     check: ({ vmid, snapname }) => assertCanRollBack(services, driver, vmid, snapname),
-    async run({ vmid, snapname, start }, task) {
+    async run(params, task) {
+      const { vmid, snapname, start } = params;
+      const syncTime = 'sync-time-on-resume' in params ? params['sync-time-on-resume'] === true : undefined;
       await rollbackGuest(services, driver, vmid, snapname, task);
       const fromSnapshot = sectionOf(read(vmid).file, snapname);
       // If the snapshot includes memory, always resume the guest from it.
       if (start || (snapshots.supportsMemory && fromSnapshot.vmstate !== undefined))
-        await withLockedGuest(services, { type, vmid }, task, (guest) => guest.start({ fromSnapshot }));
+        await withLockedGuest(services, { type, vmid }, task, (guest) =>
+          guest.start({ fromSnapshot, syncTime }),
+        );
     },
   });
 }

@@ -162,6 +162,7 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
       maxdisk,
       ...(template ? { template } : {}),
       ...(tags === undefined ? {} : { tags }),
+      ...(guest?.uid === undefined ? {} : { uid: guest.uid }),
       ...(lock === undefined ? {} : { lock }),
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),

@@ -23,6 +23,7 @@ import {
   authorizeTagChange,
 } from '../../../guests/core/permissions.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
+import { syncGuestClock } from '../../../guests/qemu/agent/clock.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
 import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
@@ -162,9 +163,14 @@ function resetAndSuspendHandlers(table: HandlerTable, services: Services): void 
       if (suspendedState(services, params.vmid)) authorizeSkiplock(call, params.skiplock);
       else checkUnlockedAndRunning(params, call);
     },
-    run: ({ vmid, skiplock }, task) =>
-      suspendedState(services, vmid)
-        ? withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) => guest.start({ skiplock }))
-        : settleDiskSwitch(services, vmid).then(() => resumeVm(services, vmid, task)),
+    async run({ vmid, skiplock, 'sync-time-on-resume': syncTime }, task) {
+      if (suspendedState(services, vmid))
+        return withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) =>
+          guest.start({ skiplock, syncTime }),
+        );
+      await settleDiskSwitch(services, vmid);
+      await resumeVm(services, vmid, task);
+      await syncGuestClock(services, vmid, task, syncTime);
+    },
   });
 }

@@ -189,6 +189,7 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       uptime,
       ...(template ? { template } : {}),
       ...(tags === undefined ? {} : { tags }),
+      ...(guest?.uid === undefined ? {} : { uid: guest.uid }),
       ...(lock === undefined ? {} : { lock }),
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),

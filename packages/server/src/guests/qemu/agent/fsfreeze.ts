@@ -3,7 +3,7 @@
  */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
+import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -26,7 +26,7 @@ const thawTimeoutMs = 30_000;
 /** Returns true if the guest agent is enabled and allowed to freeze file systems. */
 function mayFreeze(services: GuestServices, vmid: number): boolean {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const agent = optionOf(readQemuConfig(file.properties).config, 'agent', agentFields);
+  const agent = optionOf(readQemuConfig(file.properties).config, 'agent', storedAgentFields);
   return agent?.enabled === true && agent['freeze-fs'] !== false;
 }
 

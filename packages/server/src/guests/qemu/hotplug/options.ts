@@ -1,6 +1,6 @@
 /** Hotplugs options for which only some changes can be applied to a running VM. */
 
-import { agentFields, type QemuAgent } from '@ryokan/api/schema/qemu-options.ts';
+import { type QemuAgent, storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
 import { optionOf } from '../config.ts';
@@ -13,7 +13,7 @@ import type { HotplugChange, HotplugContext } from './live-guest.ts';
 export function changeAgent(live: HotplugContext, { key, before, after }: HotplugChange): HotplugOutcome {
   const channel = (value: string | undefined) => {
     const agent: Partial<QemuAgent> =
-      optionOf(live.describe({ key, value }).config, 'agent', agentFields) ?? {};
+      optionOf(live.describe({ key, value }).config, 'agent', storedAgentFields) ?? {};
     return agent.enabled ? (agent.type ?? 'virtio') : 'none';
   };
   return channel(before) === channel(after)

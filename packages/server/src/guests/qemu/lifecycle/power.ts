@@ -1,7 +1,7 @@
 /** Stops, pauses, resumes and resets a running VM. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
+import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { isAlive } from '../../../host/process/procfs.ts';
@@ -132,7 +132,7 @@ async function askToQuit(
 export function hasAgent(services: GuestServices, vmid: number): boolean {
   const guest = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   const { config } = readQemuConfig(guest.file.properties);
-  return optionOf(config, 'agent', agentFields)?.enabled === true;
+  return optionOf(config, 'agent', storedAgentFields)?.enabled === true;
 }
 
 export async function resetVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {

@@ -3,6 +3,7 @@
  * respond.
  */
 
+import { syncGuestClock } from '../agent/clock.ts';
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -127,10 +128,12 @@ export async function startVm(
   ]);
   try {
     if (incoming) {
-      if (await incoming.receive(qmp)) await qmp.execute('cont');
+      const resumes = await incoming.receive(qmp);
+      if (resumes) await qmp.execute('cont');
       // This QEMU holds the only copy of the memory by now, so a failure must not roll back the start.
       else await activateDisks(qmp).catch((error: unknown) => context.warn(textOf(error)));
       await scheduleStopHook(services, vmRuntime, vmid);
+      if (resumes) await syncGuestClock(services, vmid, context);
       return;
     }
     if (state) await loadState(services, vmid, qmp, state, context);
@@ -140,6 +143,7 @@ export async function startVm(
   } finally {
     qmp.close();
   }
+  if (state) await syncGuestClock(services, vmid, context, options.syncTime);
   await postStart(services, vmid, context);
 }
 

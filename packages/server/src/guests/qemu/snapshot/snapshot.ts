@@ -7,6 +7,7 @@ import type { PendingSnapshot, SnapshotRequest } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
+import { syncGuestClock } from '../agent/clock.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
 import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
@@ -75,6 +76,7 @@ async function withMemory(
   if (!running) await qmp.execute('stop');
   else task.log(msg('qemu.pausedFor')`the guest was paused for ${await pauseDuration} ms`);
   await onDisk;
+  if (running) await syncGuestClock(services, vmid, task);
 }
 
 /** Measures the time in ms from the VM's next pause until it resumes, using QEMU's event timestamps. */

@@ -32,6 +32,8 @@ export const qemu = {
   'qemu.isoAsDisk': '{0}: 「{1}」は ISO イメージです。media=cdrom を追加してください。',
   'qemu.largeMtu': 'mtu={0} はブリッジ「{1}」の MTU ({2}) を超えています。',
   'qemu.legacyIgd': 'Intel グラフィックスのレガシーモードには対応していません。',
+  'qemu.clockSet': 'ゲストの時刻を合わせました',
+  'qemu.clockNotSet': 'ゲストの時刻を合わせられませんでした: {0}',
   'qemu.loadStateFailed': 'VM ステート「{0}」を読み込めませんでした: {1}',
   'qemu.longSerial': 'シリアル番号「{0}」が {1} 文字を超えています。',
   'qemu.memoryOfNode':

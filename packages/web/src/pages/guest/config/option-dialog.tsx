@@ -1,6 +1,6 @@
 import { Button, Checkbox } from '@patternfly/react-core';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
-import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
+import { agentFields, storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { useState } from 'react';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
@@ -193,7 +193,7 @@ function HotplugForm(props: FormProps) {
 function AgentForm(props: FormProps) {
   const before = props.value ?? '';
   const [values, setValues] = useState<FieldValues>(
-    (readPropertyString(agentFields, before || '0').value ?? { enabled: false }) as FieldValues,
+    (readPropertyString(storedAgentFields, before || '0').value ?? { enabled: false }) as FieldValues,
   );
   const agent = formatPropertyString(agentFields, { ...values, enabled: values.enabled === true });
   return (
@@ -201,7 +201,11 @@ function AgentForm(props: FormProps) {
       <SchemaFields
         fields={agentFields}
         words={agentFieldTexts}
-        names={values.enabled ? ['enabled', 'freeze-fs', 'fstrim_cloned_disks', 'type'] : ['enabled']}
+        names={
+          values.enabled
+            ? ['enabled', 'freeze-fs', 'fstrim_cloned_disks', 'sync-time-on-resume', 'type']
+            : ['enabled']
+        }
         values={values}
         onChange={setValues}
       />

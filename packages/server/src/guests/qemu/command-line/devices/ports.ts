@@ -1,7 +1,7 @@
 /** Builds the arguments for serial ports, parallel ports and the guest agent channel. */
 
 import { qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
-import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
+import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import type { Arguments } from '../arguments.ts';
@@ -35,7 +35,7 @@ export function addPorts(guest: CommandLineContext, args: Arguments): void {
 }
 
 export function addAgent(guest: CommandLineContext, args: Arguments): void {
-  const agent = optionOf(guest.config, 'agent', agentFields);
+  const agent = optionOf(guest.config, 'agent', storedAgentFields);
   if (!agent?.enabled) return;
   args.socketChardev('qga0', guest.paths.qga);
   if (agent.type === 'isa') {

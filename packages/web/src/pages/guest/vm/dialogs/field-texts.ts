@@ -163,6 +163,7 @@ export const netFieldTexts: FieldTextsByName = {
 export const agentFieldTexts: FieldTextsByName = {
   enabled: { label: 'options.agent', help: 'wizard.agentHelp' },
   'freeze-fs': { label: 'agent.freezeOption' },
+  'sync-time-on-resume': { label: 'agent.syncTimeOption' },
   fstrim_cloned_disks: { label: 'agent.trimOption' },
   type: { label: 'agent.channel', names: { virtio: 'VirtIO', isa: 'ISA' } },
 };
