@@ -97,7 +97,8 @@ export const backupOptions = {
       maxLength: 1024,
       requires: 'storage',
       confidential: true,
-      description: 'Notes of the backups. Variables: {{cluster}}, {{guestname}}, {{node}}, {{vmid}}.',
+      description:
+        'Notes of the backups. Variables: {{cluster}}, {{guestname}}, {{node}}, {{uid}}, {{vmid}}.',
     }),
   ),
   protected: Optional(
@@ -156,9 +157,9 @@ export const backupOptions = {
     Enum(['always', 'failure'], { default: 'always', description: 'When to send an email to mailto.' }),
   ),
   'notification-mode': Optional(
-    Enum(['auto', 'legacy-sendmail', 'notification-system'], {
+    Enum(['auto', 'legacy-sendmail', 'notification-system', 'none'], {
       default: 'auto',
-      description: 'auto: use mailto if it is set, otherwise the notification targets.',
+      description: 'auto: use mailto if it is set, otherwise the notification targets. none: send nothing.',
     }),
   ),
   quiet: flag('Accepted; has no effect.', false),

@@ -9,6 +9,7 @@ import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { currentIdentity } from '../guests/core/identity.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
@@ -59,7 +60,8 @@ export async function backupGuest(
     if (settings.notes !== undefined) {
       const node = services.settings.node;
       const cluster = services.membership.members?.name ?? hostname();
-      const notes = notesFrom(settings.notes, { cluster, guestname: name, node, vmid: String(vmid) });
+      const uid = currentIdentity(services.store, vmid)?.uid ?? '';
+      const notes = notesFrom(settings.notes, { cluster, guestname: name, node, uid, vmid: String(vmid) });
       await services.storage.setAttributes(volid, { notes });
     }
     if (settings.protected) await services.storage.setAttributes(volid, { protected: true });

@@ -6,10 +6,12 @@ export interface NotesValues {
   readonly cluster: string;
   readonly guestname: string;
   readonly node: string;
+  /** Empty if the guest has no uid. */
+  readonly uid: string;
   readonly vmid: string;
 }
 
-export const noteVariables: readonly (keyof NotesValues)[] = ['cluster', 'guestname', 'node', 'vmid'];
+export const noteVariables: readonly (keyof NotesValues)[] = ['cluster', 'guestname', 'node', 'uid', 'vmid'];
 
 const variable = /\{\{([^}]*)\}\}/g;
 

@@ -64,6 +64,7 @@ async function send(
   event: NotificationEvent,
 ): Promise<void> {
   const { mailto, mailnotification = 'always', 'notification-mode': mode = 'auto' } = options;
+  if (mode === 'none') return;
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
   if (mailto && (event.severity !== 'info' || mailnotification === 'always'))
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
@@ -86,6 +87,7 @@ export async function reportMissed(services: BackupServices, job: Section, due: 
 
 /** Returns a job's notification options without validating the others, which may be why it failed. */
 export function recipientsOf(job: Section): BackupOptions {
+  if (sectionValue(job, 'notification-mode') === 'none') return { 'notification-mode': 'none' };
   const mailto = sectionValue(job, 'mailto');
   return mailto && sectionValue(job, 'notification-mode') !== 'notification-system' ? { mailto } : {};
 }

@@ -84,7 +84,7 @@ export async function updateReplicationJob(
 }
 
 /** The other keys say where the job's replica is, so deleting them would lose track of it. */
-const deletableKeys = ['schedule', 'rate', 'disable', 'comment', 'remove_job'];
+const deletableKeys = ['schedule', 'rate', 'disable', 'skip-freeze-fs', 'comment', 'remove_job'];
 
 function assertValidChange(
   store: ConfigStore,

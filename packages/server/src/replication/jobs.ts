@@ -39,6 +39,7 @@ export interface ReplicationJob {
   /** Rate limit in MB/s. */
   readonly rate: number | undefined;
   readonly isDisabled: boolean;
+  readonly skipsFreeze?: true;
   /** Set if the job is marked for removal. `full` also removes the replica, and `local` keeps it. */
   readonly removal: 'local' | 'full' | undefined;
   readonly comment: string | undefined;
@@ -108,6 +109,7 @@ function jobOf({ section, vmid, target }: JobSection): ReplicationJob {
     schedule: value('schedule') ?? defaultSchedule,
     rate: rate > 0 ? rate : undefined,
     isDisabled: isOn('disable'),
+    ...(isOn('skip-freeze-fs') ? { skipsFreeze: true as const } : {}),
     removal: removal === 'full' || removal === 'local' ? removal : undefined,
   };
 }

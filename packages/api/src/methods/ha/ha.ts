@@ -161,7 +161,19 @@ const move = <const K extends 'migrate' | 'relocate'>(verb: K, description: stri
     dryRun: 'documents',
     path: `/cluster/ha/resources/{sid}/${verb}`,
     description,
-    params: Type.Object({ sid: sid(), node: Format('pve-node', { description: 'Target node.' }) }),
+    params: Type.Object({
+      sid: sid(),
+      node: Format('pve-node', { description: 'Target node.' }),
+      'resource-type': Optional(
+        Enum(['vm', 'ct'], { description: 'Accepted for compatibility; has no effect.' }),
+      ),
+      'skip-config-check': Optional(
+        Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+      ),
+      'with-conntrack-state': Optional(
+        Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+      ),
+    }),
     returns: Moved,
     permission: changes,
     cli: {

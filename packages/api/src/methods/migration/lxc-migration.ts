@@ -62,6 +62,9 @@ export const lxcMigrate = defineMethod({
       }),
     ),
     ...restartOptions,
+    'skip-config-check': Optional(
+      Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+    ),
     'target-storage': Optional(
       Format('storage-pair-list', {
         description:

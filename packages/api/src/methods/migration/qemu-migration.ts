@@ -52,6 +52,9 @@ export const qemuMigrate = defineMethod({
     ...guest,
     target: Format('pve-node', { description: 'Target node.' }),
     online: Optional(Type.Boolean({ description: 'Migrate the virtual machine while it is running.' })),
+    'skip-config-check': Optional(
+      Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+    ),
     'with-local-disks': Optional(Type.Boolean({ description: 'Also migrate disks on local storages.' })),
     targetstorage: Optional(
       Format('storage-pair-list', {

@@ -31,6 +31,9 @@ const common = {
     description:
       'Target bridge: one for all network devices, pairs such as vmbr0:vmbr1, or 1 to keep the current names.',
   }),
+  'allow-new-uid': Optional(
+    Type.Boolean({ description: 'Accepted for compatibility; the guest always gets a new uid.' }),
+  ),
   delete: Optional(
     Type.Boolean({
       default: false,

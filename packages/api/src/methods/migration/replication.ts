@@ -27,6 +27,11 @@ const options = {
   ),
   rate: Optional(Type.Number({ minimum: 1, description: 'Bandwidth limit in MB/s.' })),
   disable: Optional(Type.Boolean({ description: 'Do not run the job.' })),
+  'skip-freeze-fs': Optional(
+    Type.Boolean({
+      description: 'Do not freeze the file systems of a VM. The copy is then only crash-consistent.',
+    }),
+  ),
   comment: Optional(Type.String({ maxLength: 4096, description: 'Comment.' })),
   remove_job: Optional(
     Enum(['local', 'full'], {
@@ -45,6 +50,7 @@ const jobFields = {
   schedule: Optional(Type.String()),
   rate: Optional(Type.Number()),
   disable: Optional(Bit()),
+  'skip-freeze-fs': Optional(Bit()),
   comment: Optional(Type.String()),
   remove_job: Optional(Type.String()),
 };

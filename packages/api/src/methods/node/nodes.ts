@@ -56,6 +56,7 @@ export const nodeVersion = defineMethod({
     release: Type.String(),
     repoid: Type.String(),
     product: Optional(Type.String()),
+    'ui-version': Optional(Type.String({ description: 'Version of the Web UI.' })),
   }),
   permission: { user: 'all' },
   proxyTo: 'node',

@@ -110,6 +110,7 @@ async function sendIncrement(
   };
   const options = {
     ...({ mode: 'snapshot', restart: false, disks } as const),
+    skipsFreeze: job.skipsFreeze,
     scratch: parseVolumeId(volumes[0]?.volid ?? '').storage,
     tracking: { storage: series, uuid: head.moment, since, granularity },
   };

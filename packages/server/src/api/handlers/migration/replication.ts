@@ -149,6 +149,7 @@ function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {
     ...(source === undefined ? {} : { source }),
     ...(rate === undefined ? {} : { rate }),
     ...(isDisabled ? { disable: 1 as const } : {}),
+    ...(job.skipsFreeze ? { 'skip-freeze-fs': 1 as const } : {}),
     ...(removal === undefined ? {} : { remove_job: removal }),
     ...(comment === undefined ? {} : { comment }),
   };

@@ -1,4 +1,5 @@
 /** Query handlers for this node. */
+
 import { existsSync } from 'node:fs';
 import { version as kernelVersion, release } from 'node:os';
 import {
@@ -13,6 +14,7 @@ import {
   nodeWarnings,
 } from '@ryokan/api/methods/node/nodes.ts';
 import { withTexts } from '@ryokan/api/text.ts';
+import { productVersion } from '@ryokan/api/version.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { usesToReview } from '../../../guests/legacy-approvals.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
@@ -55,7 +57,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
     });
   });
   table.on(nodeIndex, () => childrenOf(nodeIndex, 'name'));
-  table.on(nodeVersion, () => apiVersion);
+  table.on(nodeVersion, () => ({ ...apiVersion, 'ui-version': productVersion }));
   table.on(nodeStatus, async () => {
     const sample = sampler.node();
     const { memory, root } = sample;

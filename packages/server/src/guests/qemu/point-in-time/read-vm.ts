@@ -28,6 +28,8 @@ export interface ReadVmOptions {
    * captured, unless it has to stay stopped. The caller then starts it after the backup.
    */
   readonly restart: boolean;
+  /** In the mode `snapshot`, captures the point in time without freezing the file systems. */
+  readonly skipsFreeze?: boolean | undefined;
   /** Storage for the fleecing images, which hold the blocks that the guest overwrites. */
   readonly scratch: string;
   readonly tracking?: Tracking | undefined;
@@ -88,11 +90,16 @@ export async function readVm(
     );
   }
   const hold: Parameters<typeof withFleecing>[3]['hold'] = async (qmp, begin) => {
+    if (mode === 'snapshot') return begin();
     if (!restart) return whilePaused(qmp, () => task.undo(resumeUndo, { vmid }), begin);
     await begin();
     await qmp.execute('cont');
   };
-  const fleecingOptions = { scratch, tracking, ...(mode === 'snapshot' ? {} : { hold }) };
+  const fleecingOptions = {
+    scratch,
+    tracking,
+    ...(mode === 'snapshot' && !options.skipsFreeze ? {} : { hold }),
+  };
   await withFleecing(services, vmid, held, fleecingOptions, task, (open) =>
     write(async (disk, work) => {
       if (disk.key === 'tpmstate0') return fromVolume(disk, work);
