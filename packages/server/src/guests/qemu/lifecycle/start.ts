@@ -3,7 +3,6 @@
  * respond.
  */
 
-import { syncGuestClock } from '../agent/clock.ts';
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -24,6 +23,7 @@ import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts'
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
+import { syncGuestClock } from '../agent/clock.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
@@ -40,7 +40,7 @@ import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { activateDisks } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { loadState, savedStateOf } from '../saved-state/load.ts';
+import { loadState, savedStateOf, withStateAdvice } from '../saved-state/load.ts';
 import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
 import { withAvailableMedia } from './failover-media.ts';
 import { isRunning, logSize, rotateLog } from './process.ts';
@@ -106,7 +106,10 @@ export async function startVm(
     isIncoming: incoming !== undefined,
   });
   const host = { ...gathered, ...hardware };
-  const { args, notes } = commandLine(config, host);
+  const failWithAdvice = (error: unknown): never => {
+    throw state ? withStateAdvice(error, vmid, snapshotState !== undefined) : error;
+  };
+  const { args, notes } = commandLine(config, host, failWithAdvice);
   for (const note of notes) context.log(note);
   const cgroup = guestCgroup(vmid, services.settings.controlGroup);
   for (const warning of cgroup.apply(config)) context.warn(warning);
@@ -136,7 +139,7 @@ export async function startVm(
       if (resumes) await syncGuestClock(services, vmid, context);
       return;
     }
-    if (state) await loadState(services, vmid, qmp, state, context);
+    if (state) await loadState(services, vmid, qmp, state, context).catch(failWithAdvice);
     for (const { execute, arguments: args } of startCommands(config)) await qmp.execute(execute, args);
     if (state && !snapshotState) await wakeUp(services, vmid, qmp, state, context);
     else if (state || (config.freeze !== true && !options.paused)) await qmp.execute('cont');
@@ -217,9 +220,17 @@ function assertEnoughMemory(config: QemuConfig, vmid: number): void {
   }
 }
 
-function commandLine(config: QemuConfig, host: QemuHost): { args: string[]; notes: AnyText[] } {
+function commandLine(
+  config: QemuConfig,
+  host: QemuHost,
+  fail: (error: unknown) => never,
+): { args: string[]; notes: AnyText[] } {
   const notes: AnyText[] = [];
-  return { args: qemuCommandLine(config, host, (line) => notes.push(line)), notes };
+  try {
+    return { args: qemuCommandLine(config, host, (line) => notes.push(line)), notes };
+  } catch (error) {
+    return fail(error);
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Loads a saved state into a QEMU that was started to wait for an incoming migration. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, Text } from '@ryokan/api/text.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { nextEvent, type QmpClient } from '../qmp/client.ts';
@@ -34,6 +34,25 @@ export function savedHardware(properties: Readonly<Record<string, string>>): Par
     ...(cpu === undefined ? {} : { savedCpu: cpu }),
     ...(netDevices.length === 0 ? {} : { savedMtus: Object.fromEntries(netDevices) }),
   };
+}
+
+/**
+ * Adds to an error how to boot without the saved state. The migration stream of Proxmox VE has a section `pbs-state`
+ * that other builds of QEMU reject, and a state also needs the machine version that it was saved with.
+ */
+export function withStateAdvice(error: unknown, vmid: number, isSnapshot: boolean): unknown {
+  const reason = textOf(error);
+  const isIncompatible =
+    reason instanceof Text && ['qemu.loadStateFailed', 'qemu.newerMachine'].includes(reason.id);
+  if (!isIncompatible || !(error instanceof RyokanError)) return error;
+  const commands = isSnapshot ? `qm start ${vmid}` : `qm unlock ${vmid} && qm start ${vmid}`;
+  return new RyokanError(
+    error.code,
+    msg(
+      'qemu.bootWithoutState',
+    )`${reason}. Memory that Proxmox VE or a newer QEMU has saved cannot be loaded here. To boot from the disks instead, as after a power loss, run '${commands}'`,
+    { cause: error, context: { vmid } },
+  );
 }
 
 /** Maximum interval between migration status queries. */

@@ -34,6 +34,8 @@ export const qemu = {
   'qemu.legacyIgd': 'Intel グラフィックスのレガシーモードには対応していません。',
   'qemu.clockSet': 'ゲストの時刻を合わせました',
   'qemu.clockNotSet': 'ゲストの時刻を合わせられませんでした: {0}',
+  'qemu.bootWithoutState':
+    '{0} Proxmox VE や新しい QEMU で保存されたメモリは、ここでは読み込めません。電源断の後と同じ状態でディスクから起動するには、「{1}」を実行してください。',
   'qemu.loadStateFailed': 'VM ステート「{0}」を読み込めませんでした: {1}',
   'qemu.longSerial': 'シリアル番号「{0}」が {1} 文字を超えています。',
   'qemu.memoryOfNode':
@@ -49,7 +51,7 @@ export const qemu = {
   'qemu.nativeIo':
     'aio=native には cache=none か cache=directsync と、ダイレクト I/O に対応したストレージが必要です。',
   'qemu.newerMachine':
-    'machine: 「{0}」には QEMU {1}.{2} が必要ですが、このノードは {3} です。QEMU を更新するか、machine を「{4}-{5}」にしてください。',
+    'machine: 「{0}」には QEMU {1}.{2} が必要ですが、このノードは {3} です。Debian の backports などから新しい QEMU をインストールするか、machine を「{4}-{5}」にしてください。後者の場合、Windows が新しいハードウェアとして認識することがあります。',
   'qemu.noAgentChannel': 'ゲストエージェントの通信路なしで起動しています。仮想マシンを起動し直してください。',
   'qemu.noCdromYet':
     '実行中の仮想マシンには、まだ CD-ROM ドライブ「{0}」がありません。仮想マシンを起動し直すと追加されます。',

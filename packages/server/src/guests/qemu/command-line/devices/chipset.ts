@@ -41,7 +41,7 @@ export function checkMachineVersion(type: string, installed: readonly [number, n
     'unsupported',
     msg(
       'qemu.newerMachine',
-    )`machine: '${type}' requires QEMU ${major}.${minor}, but this node has ${present}; update QEMU or set machine to '${type.replace(/-[\d.]+$/, '')}-${present}'`,
+    )`machine: '${type}' requires QEMU ${major}.${minor}, but this node has ${present}; install a newer QEMU, such as that of Debian's backports, or set machine to '${type.replace(/-[\d.]+$/, '')}-${present}', which Windows may treat as new hardware`,
     { context: { key: 'machine' } },
   );
 }

@@ -1,0 +1,22 @@
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { expect, test } from 'vitest';
+import { checkMachineVersion } from '../command-line/devices/chipset.ts';
+import { withStateAdvice } from './load.ts';
+
+test.each([
+  [false, "run 'qm unlock 100 && qm start 100'"],
+  [true, "run 'qm start 100'"],
+])('explains how to boot without memory of a newer machine version (snapshot: %s)', (isSnapshot, advice) => {
+  expect(() => {
+    try {
+      checkMachineVersion('pc-q35-11.1', [10, 0]);
+    } catch (error) {
+      throw withStateAdvice(error, 100, isSnapshot);
+    }
+  }).toThrow(new RegExp(`backports, or set machine to 'pc-q35-10.0'.*${advice}`));
+});
+
+test('does not advise discarding the memory after an unrelated error', () => {
+  const error = new RyokanError('failed', 'the storage is offline');
+  expect(withStateAdvice(error, 100, false)).toBe(error);
+});
