@@ -199,7 +199,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   ].join(' '),
   'administrators of storages; folders are judged in node-folders.test.ts':
     'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +
-    'namespace datastore bucket endpoint region prefix proxy encryption-key master-pubkey immutable-days monhost keyring blocksize mountpoint',
+    'namespace datastore bucket endpoint region prefix proxy encryption-key master-pubkey immutable-days monhost keyring blocksize mountpoint on-volume-remove',
   'administrators of the node: its disks, and never one in use':
     'uuid device devices volume-group draid-config',
   'administrators of realms: realms.test.ts':

@@ -69,7 +69,7 @@ const formats = new Map<string, Check>([
     'pve-storage-content',
     patternCheck(
       msg('format.contentType')`content type`,
-      /^(images|rootdir|iso|vztmpl|backup|snippets|import|none)$/,
+      /^(images|rootdir|iso|vztmpl|backup|snippets|import|none|vm-vol|vm-state|ct-vol)$/,
     ),
   ],
   [

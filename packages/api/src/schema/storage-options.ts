@@ -192,6 +192,15 @@ export const storageOptions = {
 const name = (description: string, pattern = '[A-Za-z0-9_][A-Za-z0-9_.:/-]*') =>
   Optional(Type.String({ pattern, maxLength: 255, description }));
 
+export const volumeRemovalFields = Type.Object({
+  discard: Optional(
+    Type.Boolean({
+      default: false,
+      description: 'Discard the blocks, so that a thin-provisioned device frees them.',
+    }),
+  ),
+});
+
 /** Connection, credential and backend settings of remote and pool-based storages. */
 export const storageServerOptions = {
   server: Optional(Format('pve-storage-server', { description: 'Server name or IP address.' })),
@@ -287,6 +296,9 @@ export const storageServerOptions = {
   ),
   saferemove: Optional(
     Type.Boolean({ description: 'Overwrite volumes with zeros when they are removed (LVM).' }),
+  ),
+  'on-volume-remove': Optional(
+    PropertyString(volumeRemovalFields, { description: 'Actions when a volume is removed (LVM).' }),
   ),
   tagged_only: Optional(
     Type.Boolean({ description: 'Only use logical volumes with a tag `pve-vm-<VMID>` (LVM).' }),

@@ -13,6 +13,12 @@ const files = ['iso', 'vztmpl', 'backup', 'snippets', 'import'] as const;
 const disks = ['images', 'rootdir'] as const;
 type Content = (typeof files)[number] | (typeof disks)[number];
 
+/** Maps the narrower content types of Proxmox VE 9.3 to the types that include them. Others are returned unchanged. */
+export function broadContentType(content: string): string {
+  if (content === 'vm-vol' || content === 'vm-state') return 'images';
+  return content === 'ct-vol' ? 'rootdir' : content;
+}
+
 export interface StorageTypeInfo {
   /** Display name. It is not translated. */
   readonly title: string;
@@ -59,7 +65,7 @@ export const storageTypes = {
     content: disks,
     defaultContent: disks,
     required: ['vgname'],
-    options: ['base', 'shared', 'saferemove', 'tagged_only', 'snapshot-as-volume-chain'],
+    options: ['base', 'shared', 'saferemove', 'on-volume-remove', 'tagged_only', 'snapshot-as-volume-chain'],
   },
   zfspool: {
     title: 'ZFS',

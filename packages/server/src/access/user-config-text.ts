@@ -10,7 +10,14 @@ export function formatUserConfig(config: UserConfigView): string {
     sorted(config.groups).map(([id, group]) => line('group', id, list(group.users), encode(group.comment))),
     sorted(config.pools).map(([id, pool]) => {
       const vms = [...pool.vms].sort((a, b) => a - b);
-      return line('pool', id, encode(pool.comment), vms.join(','), list(pool.storages));
+      return line(
+        'pool',
+        id,
+        encode(pool.comment),
+        vms.join(','),
+        list(pool.storages),
+        ...(pool.laterFields ? [pool.laterFields] : []),
+      );
     }),
     sorted(config.roles).map(([id, privs]) => line('role', id, list(privs))),
     sorted(config.acl).flatMap(([path, node]) => aclLines(path, node)),

@@ -177,3 +177,8 @@ it('copyUserConfig returns an equal copy that shares no state with the original'
   copy.unknown.push('more');
   expect(original).toEqual(parseUserConfig(text));
 });
+
+it('keeps the fields that Proxmox VE 9.3 appends to a pool', () => {
+  const line = 'pool:lab::100:local:vnet/zone/lan/5:\n';
+  expect(formatUserConfig(copyUserConfig(parseUserConfig(line)))).toContain(line);
+});

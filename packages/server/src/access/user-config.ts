@@ -48,6 +48,8 @@ export interface Pool {
   comment: string;
   vms: Set<number>;
   storages: Set<string>;
+  /** Fields that later versions of Proxmox VE append, such as networks. They grant nothing and are written back. */
+  laterFields?: string;
 }
 
 /** Maps each role to its propagate flag. */
@@ -175,8 +177,8 @@ export function copyUserConfig(config: UserConfigView): UserConfig {
       tokens: copyOf(user.tokens, (token) => ({ ...token })),
     })),
     groups: copyOf(config.groups, ({ users, comment }) => ({ users: new Set(users), comment })),
-    pools: copyOf(config.pools, ({ comment, vms, storages }) => ({
-      comment,
+    pools: copyOf(config.pools, ({ vms, storages, ...texts }) => ({
+      ...texts,
       vms: new Set(vms),
       storages: new Set(storages),
     })),
@@ -244,7 +246,8 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     return undefined;
   },
 
-  pool(config, [id = '', comment, vms = '', storages = '']) {
+  pool(config, [id = '', comment, vms = '', storages = '', ...later]) {
+    const laterFields = later.slice(0, later.findLastIndex((field) => field !== '') + 1).join(':');
     if (checkFormat('pve-poolid', id) !== undefined || id === '') return 'invalid pool id';
     const vmids = splitList(vms)
       .filter((vmid) => /^[1-9]\d{2,8}$/.test(vmid))
@@ -257,6 +260,7 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
       comment: decode(comment),
       vms: new Set(vmids.filter((vmid) => !taken.has(vmid))),
       storages: new Set(splitList(storages)),
+      ...(laterFields === '' ? {} : { laterFields }),
     });
     return undefined;
   },

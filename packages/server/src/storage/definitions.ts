@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { allStorageOptions, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
+import { allStorageOptions, broadContentType, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../config-store/digest.ts';
@@ -210,11 +210,16 @@ export async function updateDefinition(
   return changed;
 }
 
-export async function removeDefinition(context: DefinitionContext, storage: string): Promise<void> {
+export async function removeDefinition(
+  context: DefinitionContext,
+  storage: string,
+  digest?: string,
+): Promise<void> {
   let removed: StorageConfig | undefined;
   await change(
     context,
-    (configs) => {
+    (configs, text) => {
+      if (digest !== undefined && digest !== configDigest(text)) throw digestMismatch();
       removed = find(configs, storage);
       return configs.filter((config) => config.storage !== storage);
     },
@@ -302,7 +307,7 @@ function assertSupportedOptions(
       throw new ParameterError({
         [key]: msg('storage.foreignOption')`storages of type '${name}' do not have this option`,
       });
-  const wanted = splitList(String(values.content ?? ''));
+  const wanted = splitList(String(values.content ?? '')).map(broadContentType);
   const other = wanted.find(
     (contentType) => contentType !== 'none' && !content.some((known) => known === contentType),
   );

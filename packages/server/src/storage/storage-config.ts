@@ -13,7 +13,7 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
+import { broadContentType, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
   formatSections,
@@ -184,7 +184,9 @@ export function contentOf(
 ): readonly ContentType[] {
   const text = config.properties.content;
   if (text === undefined) return fallback;
-  return splitList(text).filter((type): type is ContentType => contentTypes.includes(type));
+  return [...new Set(splitList(text).map(broadContentType))].filter((type): type is ContentType =>
+    contentTypes.includes(type),
+  );
 }
 
 /**

@@ -64,6 +64,7 @@ export const disksList = defineMethod({
       serial: Optional(Type.String()),
       vendor: Optional(Type.String()),
       wwn: Optional(Type.String()),
+      transport: Optional(Type.String({ description: 'For example sata, nvme or iscsi.' })),
       parent: Optional(Type.String({ description: 'The disk of a partition.' })),
       health: Optional(Type.String({ description: 'PASSED, OK, FAILED or UNKNOWN.' })),
       wearout: Optional(

@@ -110,7 +110,7 @@ export const storageDelete = defineMethod({
   dryRun: 'documents',
   path: '/storage/{storage}',
   description: 'Removes the definition of a storage. Its content is kept.',
-  params: Type.Object({ storage: StorageId() }),
+  params: Type.Object({ storage: StorageId(), digest: Optional(Digest()) }),
   returns: Null(),
   permission: allocatePermission,
   cli: { command: 'pvesm remove', args: ['storage'] },
@@ -225,6 +225,9 @@ export const volumeList = defineMethod({
     Type.Object({
       volid: Type.String(),
       content: Type.String(),
+      vtype: Optional(
+        Type.String({ description: 'Like content, but vm-vol, vm-state or ct-vol for a volume of a guest.' }),
+      ),
       format: Type.String(),
       size: Bytes('Virtual size of an image, or size of the file.'),
       used: Optional(Bytes('Used space.')),

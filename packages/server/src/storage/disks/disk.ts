@@ -62,6 +62,8 @@ export interface Disk {
   readonly serial?: string;
   readonly vendor?: string;
   readonly wwn?: string;
+  /** For example `sata`, `nvme` or `iscsi`. */
+  readonly transport?: string;
   /** For a partition, the path of its disk. */
   readonly parent?: string;
 }
@@ -87,7 +89,13 @@ function describe(device: BlockDevice, owners: DiskOwners, parent?: BlockDevice)
   if (extendedTypes.includes(device.parttype ?? ''))
     usage.push(...(parent?.children ?? []).map(({ path }) => path).filter(isLogicalPartition));
   const used = useOf(device) ?? (owners.poolMembers?.has(device.path) ? 'ZFS' : undefined);
-  const identity = { model: device.model, serial: device.serial, vendor: device.vendor, wwn: device.wwn };
+  const identity = {
+    model: device.model,
+    serial: device.serial,
+    vendor: device.vendor,
+    wwn: device.wwn,
+    transport: device.tran,
+  };
   const given = Object.entries(identity).flatMap(([key, value]) =>
     value?.trim() ? [[key, value.trim()]] : [],
   );

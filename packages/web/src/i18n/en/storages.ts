@@ -52,6 +52,7 @@ export const storages = {
   'storageOption.pool': 'Pool',
   'storageOption.portal': 'Portal',
   'storageOption.preallocation': 'Preallocation',
+  'storageOption.onVolumeRemove': 'When a volume is removed',
   'storageOption.saferemove': 'Overwrite removed volumes with zeros',
   'storageOption.server': 'Server',
   'storageOption.share': 'Share',

@@ -54,6 +54,7 @@ export const storages = {
   'storageOption.pool': 'プール',
   'storageOption.portal': 'ポータル',
   'storageOption.preallocation': '事前割り当て',
+  'storageOption.onVolumeRemove': 'ボリューム削除時の動作',
   'storageOption.saferemove': '削除したボリュームをゼロで上書きする',
   'storageOption.server': 'サーバ',
   'storageOption.share': '共有名',

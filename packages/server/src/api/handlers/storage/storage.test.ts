@@ -317,6 +317,15 @@ describe('volumes', () => {
     expect(await volids({ content: 'images' })).toEqual(['local:100/vm-100-disk-0.qcow2']);
   });
 
+  it('have the narrower content types of Proxmox VE 9.3', async () => {
+    await bed.call('PUT', '/storage/local', { content: 'vm-vol,vm-state' });
+    for (const filename of ['vm-100-disk-0.raw', 'vm-100-state-before.raw'])
+      await bed.call('POST', content, { vmid: 100, filename, size: '1M' });
+    const vtypes = rows((await bed.call('GET', content)).data).map((row) => row.vtype);
+    expect(vtypes.sort()).toEqual(['vm-state', 'vm-vol']);
+    expect(await volids({ content: 'vm-vol' })).toEqual(['local:100/vm-100-disk-0.raw']);
+  });
+
   it('support notes and protection if they are backups', async () => {
     const name = 'vzdump-qemu-100-2026_01_31-10_20_30.vma.zst';
     await adopt('backup', name);
@@ -561,4 +570,10 @@ describe('uploads', () => {
     expect(tasks.filter((task) => /already exists/.test(task.status ?? ''))).toHaveLength(2);
     expect(await leftovers()).toEqual([]);
   });
+});
+
+it('keeps a storage if the request to remove it has a stale digest', async () => {
+  const response = await bed.call('DELETE', '/storage/local', { digest: '0'.repeat(40) });
+  expect(response.reason).toMatch(/modified configuration/);
+  expect((await bed.call('GET', '/storage/local')).data).toMatchObject({ storage: 'local' });
 });

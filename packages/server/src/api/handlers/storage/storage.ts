@@ -13,6 +13,7 @@ import {
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
@@ -78,8 +79,8 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
     return { storage, type, ...shown };
   });
 
-  table.on(storageDelete, async ({ storage }, call) => {
-    await removeDefinition(contextOf(call), storage);
+  table.on(storageDelete, async ({ storage, digest }, call) => {
+    await removeDefinition(contextOf(call), storage, digest);
     return null;
   });
 }
@@ -102,7 +103,7 @@ function stateHandlers(table: HandlerTable, services: Services): void {
 
   table.on(nodeStorageList, async (params, call) => {
     const { storage, content, enabled, format, target } = params;
-    const wanted = content === undefined ? undefined : splitList(content);
+    const wanted = content === undefined ? undefined : splitList(content).map(broadContentType);
     const configs = manager
       .configs()
       .filter((config) => storage === undefined || config.storage === storage)

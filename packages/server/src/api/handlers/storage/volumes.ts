@@ -14,6 +14,7 @@ import {
   volumePath,
   volumeUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
+import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
@@ -60,8 +61,9 @@ function contentHandlers(table: HandlerTable, services: Services): void {
 
   table.on(volumeList, async ({ storage, content, vmid }, call) => {
     if (content === 'none') return [];
-    const filter = { content: content as Volume['content'] | undefined, vmid };
-    const volumes = await manager.list(storage, filter);
+    const filter = { content: (content && broadContentType(content)) as Volume['content'] | undefined, vmid };
+    const all = await manager.list(storage, filter);
+    const volumes = content === filter.content ? all : all.filter((volume) => volumeType(volume) === content);
     const seesAll = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
     // Cache the permission check per content type and owner, because the result is the same for all such
     // volumes.
@@ -75,7 +77,7 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     const isOrphan = createOrphanFilter(services, storage);
     const visible = seesAll ? volumes : await filterOwnBackups(services, call, volumes.filter(isVisible));
     return visible.map((volume) => {
-      const shown = showVolume(volume);
+      const shown = { ...showVolume(volume), vtype: volumeType(volume) };
       if (isOrphan(volume)) shown.orphaned = 1;
       return shown;
     });
@@ -146,6 +148,13 @@ function contentHandlers(table: HandlerTable, services: Services): void {
  * Formats a volume for a listing, which can have thousands of rows. Assigning the properties individually is
  * five times faster than spreading objects.
  */
+/** Returns the narrowest content type of a volume. */
+function volumeType({ content, name }: Volume): string {
+  if (content === 'rootdir') return 'ct-vol';
+  if (content !== 'images') return content;
+  return /(?:^|\/)vm-\d+-state-/.test(name) ? 'vm-state' : 'vm-vol';
+}
+
 function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   const { volid, content, format, size, used, ctime, vmid, parent, notes, encrypted, verified } = volume;
   const shown: ResultOf<typeof volumeList>[number] = { volid, content, format, size, used };

@@ -3,8 +3,11 @@
  * With the option `snapshot-as-volume-chain`, the volumes hold qcow2 images and each snapshot is a separate
  * volume (see lvm-layers.ts).
  */
+
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
+import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { volumeRemovalFields } from '@ryokan/api/schema/storage-options.ts';
 import { run } from '../../../host/process/exec.ts';
 import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
 import type {
@@ -152,12 +155,19 @@ export class VolumeGroup implements FlatBackend {
     const layers = isQcow2(file) ? (await this.chains.companions(image)).map((path) => basename(path)) : [];
     const all = (await this.volumes()).map((row) => row.lv_name);
     let own = [file, ...layers].filter((name) => all.includes(name));
-    // Zero the volumes, or the next guest that gets this space could read the old data.
-    if (isOn(this.properties.saferemove)) {
+    const zeroes = isOn(this.properties.saferemove);
+    const discards = readPropertyString(volumeRemovalFields, this.properties['on-volume-remove'] ?? '').value
+      ?.discard;
+    if (zeroes || discards) {
       await this.assertNotOpen(own);
       own = await this.renameForZeroing(own);
       await this.activateVolumes(own);
-      for (const name of own) await run('blkdiscard', ['--zeroout', this.path(name)]);
+      for (const name of own) {
+        // Zero the volume, or the next guest that gets this space could read the old data.
+        if (zeroes) await run('blkdiscard', ['--zeroout', this.path(name)]);
+        // A device that does not support discarding must not keep the volume from being removed.
+        if (discards) await run('blkdiscard', [this.path(name)], { okCodes: [0, 1, 2] });
+      }
     }
     await this.exclusive(async () => {
       // The image goes first and alone. lvremove would skip an image that is in use, and still remove its snapshots.

@@ -3,8 +3,10 @@
  * File access blocks indefinitely if the server goes down. A helper process (network-storage.ts) therefore
  * accesses the files and is killed on timeout.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { keysOf } from '../../datastore/data-key.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
@@ -23,7 +25,9 @@ import { FolderProcess, type RemoteMethod } from './network-process.ts';
 import { createNfsImagesDriver, kernelHasNfs } from './nfs-images.ts';
 
 export function createNfsDriver(config: StorageConfig, host: DriverHost): StorageDriver {
-  const onlyDisks = splitList(config.properties.content ?? 'images').every((content) => content === 'images');
+  const onlyDisks = splitList(config.properties.content ?? 'images')
+    .map(broadContentType)
+    .every((content) => content === 'images');
   // QEMU has its own NFS client, so VM disks work without kernel NFS support.
   return onlyDisks && !kernelHasNfs()
     ? createNfsImagesDriver(config)

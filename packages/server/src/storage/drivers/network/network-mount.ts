@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
@@ -42,7 +43,9 @@ const portIn = (options: readonly string[], defaultPort: number): number =>
   Number(options.find((option) => option.startsWith('port='))?.slice(5) ?? defaultPort);
 
 const holdsDisks = ({ properties }: StorageConfig): boolean =>
-  splitList(properties.content ?? 'images').some((content) => content === 'images' || content === 'rootdir');
+  splitList(properties.content ?? 'images')
+    .map(broadContentType)
+    .some((content) => content === 'images' || content === 'rootdir');
 
 export function nfsMount(config: StorageConfig): NetworkMount {
   const { server = '', export: folder = '', options = '' } = config.properties;

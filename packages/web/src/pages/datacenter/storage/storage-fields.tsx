@@ -65,6 +65,7 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   mountpoint: { label: 'storageOption.mountpoint', mono },
   'fill-limit': { label: 'storageOption.fillLimit', help: 'storageOption.fillLimitHelp', unit: '%' },
   saferemove: { label: 'storageOption.saferemove' },
+  'on-volume-remove': { label: 'storageOption.onVolumeRemove', placeholder: 'discard=1', mono },
   tagged_only: { label: 'storageOption.taggedOnly' },
   shared: { label: 'storage.shared', help: 'storageOption.sharedHelp' },
   deduplicate: { label: 'storageOption.deduplicate', help: 'storageOption.deduplicateHelp' },
@@ -101,7 +102,7 @@ const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
-  ...(['virtual-hosted', 'proxy', 'prune-backups', 'nodes'] as const),
+  ...(['on-volume-remove', 'virtual-hosted', 'proxy', 'prune-backups', 'nodes'] as const),
 ]);
 
 /** Fetches the possible values of an option from a node. */
