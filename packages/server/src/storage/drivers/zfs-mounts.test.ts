@@ -128,3 +128,14 @@ it('refuses a container volume that is mounted elsewhere or hidden by another mo
   await set(`mountpoint-${volume}`, join(folder, 'elsewhere'));
   await expect(driver.prepare?.(volume)).rejects.toThrow(/has the mount point/);
 });
+
+it('refuses the empty directory of a snapshot that ZFS has failed to mount', async () => {
+  const driver = await activeDriver();
+  const snapshot = join(folder, dataset, '.zfs/snapshot/one');
+  await mkdir(snapshot, { recursive: true });
+  await expect(driver.snapshotSource(volume, 'one')).rejects.toThrow(/did not mount the snapshot/);
+
+  await rm(join(folder, `mounted-${volume}`));
+  await writeFile(join(snapshot, 'data'), '');
+  expect((await driver.snapshotSource(volume, 'one')).source.filename).toBe(snapshot);
+});

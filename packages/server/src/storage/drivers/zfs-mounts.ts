@@ -132,6 +132,23 @@ async function assertNotCovered(dataset: string, path: string): Promise<void> {
   );
 }
 
+/**
+ * ZFS mounts a snapshot at `path`, below `.zfs/snapshot`, when it is first read. If that fails, the directory reads as
+ * empty without an error (https://github.com/openzfs/zfs/issues/9461), and a backup or clone would have no files.
+ */
+export async function assertSnapshotMounted(snapshot: string, path: string): Promise<void> {
+  if (!(await isEmptyOrMissing(path))) return;
+  const [own, parent] = await Promise.all([path, dirname(path)].map((at) => stat(at).catch(() => undefined)));
+  // A missing directory fails visibly when it is used.
+  if (!own || own.dev !== parent?.dev) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.snapshotNotMounted',
+    )`ZFS did not mount the snapshot '${snapshot}' at '${path}'. Stop the container, then unmount its dataset and mount it again. Until then, back it up in mode 'suspend'.`,
+  );
+}
+
 /** Leaves a legacy mount alone, because `mountVolume` could not restore it. */
 export async function unmountVolume(dataset: string): Promise<void> {
   const [state] = await mountStates([dataset]);

@@ -24,7 +24,13 @@ import {
   unlessTaken,
 } from './block-base.ts';
 import { grantDeviceToGuestUser } from './device.ts';
-import { mountVolume, mountWithParents, PoolImport, unmountVolume } from './zfs-mounts.ts';
+import {
+  assertSnapshotMounted,
+  mountVolume,
+  mountWithParents,
+  PoolImport,
+  unmountVolume,
+} from './zfs-mounts.ts';
 
 export const createZfsDriver = (config: StorageConfig, host?: DriverHost): StorageDriver =>
   createFlatDriver(config, new ZfsPool(config, host?.stateFolder));
@@ -260,7 +266,9 @@ class ZfsSnapshots implements FlatSnapshots {
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
     if (isFileSystem(file)) {
       await this.pool.prepare(file);
-      return { driver: 'file', filename: join(this.pool.path(file), '.zfs/snapshot', snapshot) };
+      const folder = join(this.pool.path(file), '.zfs/snapshot', snapshot);
+      await assertSnapshotMounted(this.snapshotOf(file, snapshot), folder);
+      return { driver: 'file', filename: folder };
     }
     await zfs('zfs', ['set', 'snapdev=visible', this.pool.nameOf(file)]);
     const filename = `${this.pool.path(file)}@${snapshot}`;
