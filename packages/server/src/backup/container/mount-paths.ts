@@ -7,6 +7,7 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { BackupSource } from '../restore/source.ts';
+import { excludeFileName } from './changes/pxar-exclude.ts';
 import { scan } from './container-files.ts';
 
 /** Maximum number of symbolic links in one path, as in the kernel. */
@@ -15,11 +16,14 @@ const maxSymlinks = 40;
 export interface MountsInBackup {
   /** The link-free path of each mount point volume, by key. */
   readonly paths: Readonly<Record<string, string>>;
-  /** Keys of the mount points for which no file was found. An exclude pattern may have matched all of their files. */
+  /** Keys of the volumes for which no file was found. An exclude pattern may have matched all of their files. */
   readonly withoutFiles: readonly string[];
 }
 
-/** Reads the backup only until it has seen the directory of each mount point, and the entry after it. */
+/**
+ * Reads the backup only until it has seen a file of the root file system, the directory of each mount point, and the
+ * entry after it. Without mount points, nothing is read: a backup that excludes all files fails.
+ */
 export async function findMounts(
   backup: BackupSource,
   values: ConfigProperties,
@@ -30,20 +34,27 @@ export async function findMounts(
   const unseen = new Set(mounts.map(({ mp }) => posix.resolve('/', mp)));
   const links = new Map<string, string>();
   const foldersWithFiles = new Set<string>();
+  const mountPrefixes = [...unseen].map((path) => `${path}/`);
+  const isRootFile = (path: string) =>
+    posix.basename(path) !== excludeFileName.toString() &&
+    !mountPrefixes.some((prefix) => path.startsWith(prefix));
+  let hasRootFile = false;
   const seenAll = new AbortController();
   await scan({ backup, place: '', signal: AbortSignal.any([signal, seenAll.signal]) }, ({ entry }) => {
     const path = `/${entry.path}`;
     if (entry.type === 'symlink') links.set(path, entry.link);
     if (path.endsWith('/lost+found')) return;
     foldersWithFiles.add(parentOf(path));
-    if (unseen.size === 0) seenAll.abort();
+    hasRootFile ||= entry.type !== 'folder' && isRootFile(path);
+    if (unseen.size === 0 && hasRootFile) seenAll.abort();
     if (entry.type === 'folder') unseen.delete(path);
     // Damage is reported when the backup is unpacked, where the user can choose to ignore it.
   }).catch(() => signal.throwIfAborted());
   const resolved = mounts.map(({ key, mp }) => ({ key, path: followLinks(mp, links) ?? mp }));
+  const emptyMounts = resolved.filter(({ path }) => !foldersWithFiles.has(path)).map(({ key }) => key);
   return {
     paths: Object.fromEntries(resolved.map(({ key, path }) => [key, path])),
-    withoutFiles: resolved.filter(({ path }) => !foldersWithFiles.has(path)).map(({ key }) => key),
+    withoutFiles: hasRootFile ? emptyMounts : ['rootfs', ...emptyMounts],
   };
 }
 

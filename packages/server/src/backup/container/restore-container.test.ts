@@ -87,6 +87,16 @@ test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/usr/lib/x/', '/usr/l
   },
 );
 
+test.skipIf(process.getuid?.() !== 0)(
+  'does not replace a root file system whose files were excluded',
+  async () => {
+    const config =
+      'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/usr/lib/x,backup=1,size=1G\n';
+    const { backedUp } = await restore(config, 'subvol', [], [], ['/lib', '/srv']);
+    expect(Object.keys(backedUp)).toEqual(['mp0']);
+  },
+);
+
 test.each([
   [',size=0', 'subvol', 0],
   ['', 'subvol', 0],
