@@ -13,3 +13,7 @@ export const rsyncAttributeOptions: readonly string[] = [
   ...['--acls', '--xattrs', '--xattrs'],
   ...['system.*', 'btrfs.*', 'trusted.SGI_*'].map((name) => `--filter=-x ${name}`),
 ];
+
+/** Returns whether a message of tar says that it left out an attribute or ACL. tar still exits with 0 then. */
+export const isUnreadAttribute = (line: string): boolean =>
+  /Warning: Cannot (?:[lf]?(?:get|list)xattr|acl_)/.test(line) && !line.endsWith('Operation not supported');

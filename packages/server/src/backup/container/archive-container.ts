@@ -38,7 +38,7 @@ import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
-import { allAttributeOptions } from '../../host/tar-attributes.ts';
+import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { nestedSubvolumeWithFiles } from '../../storage/tools/btrfs.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
@@ -364,6 +364,9 @@ async function writeTrees(
         { cause: error },
       );
     });
+    const unread = stderrLines.find(isUnreadAttribute)?.slice(0, 300);
+    if (unread)
+      task.warn(msg('backup.attributeUnread')`The backup of CT ${vmid} lacks an attribute or ACL: ${unread}`);
   } finally {
     await rm(config, { recursive: true, force: true });
   }
