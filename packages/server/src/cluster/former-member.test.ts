@@ -4,12 +4,14 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { clusterFiles, dataPaths } from '../host/paths.ts';
-import { formerMemberResponds, isFormerMember, wasRemoved } from './former-member.ts';
+import { isFormerMember, wasRemoved } from './former-member.ts';
 import { forgetMembers } from './member-changes.ts';
 import { authorityDigest, makeIdentity } from './pki/cluster-certificates.ts';
+import { assertPoweredOff } from './powered-off.ts';
+import * as nodeRequest from './rpc/node-request.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
 const parts = { paths, settings: { node: 'pve3' } };
@@ -71,6 +73,30 @@ it.each([
     const nodes = { pve1: { ...member, ...change, leaving: 'removed' } };
     await store.commit([], [{ path: 'cluster.json', text: JSON.stringify({ version: 1, nodes }) }]);
     await forgetMembers(store, ['pve1']);
-    expect(await formerMemberResponds(store, 'pve1')).toBe(isOn);
+    for (const isAddressReused of [false, true])
+      expect(await assertPoweredOff(store, 'pve1', isAddressReused).catch(String)).toEqual(
+        isOn ? expect.stringContaining('responds, so it is not powered off') : undefined,
+      );
   },
 );
+
+it.each([
+  ['refuses a member whose host refuses the connection', 'refused', '192.0.2.1', false, true],
+  ['refuses a former member whose host refuses the connection', 'refused', '192.0.2.1', true, true],
+  ['refuses a member whose API accepts the connection but hangs', 'open', '192.0.2.1', false, true],
+  ['accepts a member whose address is silent', 'silent', '192.0.2.1', false, false],
+  ['accepts a refused connection at an address of this machine', 'refused', '127.0.0.2', false, false],
+] as const)('the power check %s', async (_title, state, address, isFormer, isRefused) => {
+  // The request and the probe are both replaced, so nothing is sent.
+  const request = vi.spyOn(nodeRequest, 'requestNode').mockRejectedValue(new Error('no response'));
+  onTestFinished(() => request.mockRestore());
+  const store = new MemoryStore();
+  const nodes = { pve1: { ...member, address, leaving: 'removed' } };
+  await store.commit([], [{ path: 'cluster.json', text: JSON.stringify({ version: 1, nodes }) }]);
+  if (isFormer) await forgetMembers(store, ['pve1']);
+  const check = (isReused: boolean) => assertPoweredOff(store, 'pve1', isReused, async () => state);
+  expect(await check(false).catch(String)).toEqual(
+    isRefused ? expect.stringContaining('--address-reused 1') : undefined,
+  );
+  await check(true);
+});

@@ -51,12 +51,15 @@ export const rememberAddress = (
   text: `${JSON.stringify({ address, address1, port, fingerprint })}\n`,
 });
 
-/** Returns whether a former member still responds. A new machine at its address has another certificate. */
-export async function formerMemberResponds(store: Pick<ConfigStore, 'get'>, node: string): Promise<boolean> {
+export function formerAddress(store: Pick<ConfigStore, 'get'>, node: string): NodeAddress | undefined {
   const text = store.get(addressPath(node))?.text;
-  if (text === undefined) return false;
+  return text === undefined ? undefined : (JSON.parse(text) as NodeAddress);
+}
+
+/** Returns whether the node itself responds. A new machine at its address has another certificate. */
+export function nodeResponds(node: NodeAddress): Promise<boolean> {
   const url = `/api2/json/cluster/config/former?authority=${'0'.repeat(64)}`;
-  return requestNode(JSON.parse(text) as NodeAddress, { method: 'GET', url, timeout }).then(
+  return requestNode(node, { method: 'GET', url, timeout }).then(
     () => true,
     () => false,
   );

@@ -4,11 +4,9 @@
  * corrupt their disks.
  */
 
-import { connect } from 'node:net';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { formerMemberResponds } from '../cluster/former-member.ts';
-import { addressesOf, readMembers } from '../cluster/members-document.ts';
+import { assertPoweredOff } from '../cluster/powered-off.ts';
 import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
@@ -20,17 +18,19 @@ import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 import { withoutStaleLock } from './failover-locks.ts';
 
-/** Timeout for the connection attempt that checks whether the node is still up. */
-const probeTimeoutMs = 2000;
-
 export interface Recovery {
   readonly source: string;
   /** VMIDs to recover. If undefined, all of the node's guests are recovered. */
   readonly only: ReadonlySet<number> | undefined;
+  /** True if the user has confirmed that another machine has the source node's address now. */
+  readonly isAddressReused?: boolean | undefined;
 }
 
 /** Throws if the source node is this node, has no guests or still responds. */
-export async function assertRecoverable(services: GuestServices, { source }: Recovery): Promise<void> {
+export async function assertRecoverable(
+  services: GuestServices,
+  { source, isAddressReused }: Recovery,
+): Promise<void> {
   const { store, settings } = services;
   if (source === settings.node)
     throw new RyokanError(
@@ -39,17 +39,7 @@ export async function assertRecoverable(services: GuestServices, { source }: Rec
     );
   if (guestsOf(services, source).length === 0)
     throw new RyokanError('not-found', msg('cluster.recoverNoGuests')`Node '${source}' has no guests`);
-  const member = readMembers(store)?.nodes[source];
-  const responses = member
-    ? await Promise.all(addressesOf(member).map((address) => acceptsConnection(address, member.port)))
-    : [await formerMemberResponds(store, source)];
-  if (responses.includes(true))
-    throw new RyokanError(
-      'state',
-      msg(
-        'cluster.recoverNodeAnswers',
-      )`Node '${source}' responds, so it is not powered off. Migrate its guests instead, or power it off first`,
-    );
+  await assertPoweredOff(store, source, isAddressReused === true);
 }
 
 /**
@@ -130,17 +120,4 @@ async function assertDisksAvailable(
         )`storage '${name}' with its disk ${key} is not available on this node`,
       );
   }
-}
-
-function acceptsConnection(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: probeTimeoutMs });
-    const end = (reachable: boolean) => {
-      socket.destroy();
-      resolve(reachable);
-    };
-    socket.once('connect', () => end(true));
-    socket.once('error', () => end(false));
-    socket.once('timeout', () => end(false));
-  });
 }

@@ -306,6 +306,13 @@ export const nodeRecoverGuests = defineMethod({
       description:
         'Must be 1 to confirm that the source node is powered off. If its guests are still running there, both copies destroy their disks.',
     }),
+    'address-reused': Optional(
+      Type.Boolean({
+        default: false,
+        description:
+          'Confirms that the machine that responds at the address of the source node is another one.',
+      }),
+    ),
     vms: Optional(Format('pve-vmid-list', { description: 'Only these guests.' })),
     start: Optional(
       Type.Boolean({ default: false, description: 'Start the guests that have the option onboot.' }),

@@ -57,17 +57,18 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
   });
   table.onTask(nodeRecoverGuests, {
-    async check({ source, vms, 'powered-off': isOff }) {
+    async check({ source, vms, 'powered-off': isOff, 'address-reused': isAddressReused }) {
       if (!isOff)
         throw new ParameterError({
           'powered-off': msg(
             'cluster.recoverUnconfirmed',
           )`Make sure that node '${source}' is powered off, then confirm it with this option`,
         });
-      await assertRecoverable(services, { source, only: vmids(vms) });
+      await assertRecoverable(services, { source, only: vmids(vms), isAddressReused });
     },
-    async run({ source, vms, start }, task) {
-      const only = new Set(await recoverGuests(services, { source, only: vmids(vms) }, task.user, task));
+    async run({ source, vms, start, 'address-reused': isAddressReused }, task) {
+      const recovery = { source, only: vmids(vms), isAddressReused };
+      const only = new Set(await recoverGuests(services, recovery, task.user, task));
       if (start && only.size > 0) await startInOrder(services, { only, force: false }, task);
     },
   });

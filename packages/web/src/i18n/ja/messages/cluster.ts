@@ -59,6 +59,8 @@ export const cluster = {
   'cluster.created': 'このノードの設定がクラスタの設定になりました',
   'cluster.recoverSameNode': '「{0}」のゲストは、すでにこのノードにあります。',
   'cluster.recoverNoGuests': 'ノード「{0}」にゲストはありません。',
+  'cluster.recoverHostUp':
+    'ノード「{1}」のアドレス {0} でマシンが動作しています。Ryokan が停止していてもゲストは動き続けるため、先にノードの電源を切ってください。このアドレスを現在は別のマシンが使用している場合は、「pvecm recover-guests」に「--address-reused 1」を付けて実行してください。',
   'cluster.recoverNodeAnswers':
     'ノード「{0}」は応答しているため、電源が切れていません。ゲストをマイグレーションするか、先にノードの電源を切ってください。',
   'cluster.recoverLocalDisk':
