@@ -3,6 +3,7 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { formerAddress } from '../cluster/former-member.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { markForCluster, restoreConfig } from '../config-store/backup-files.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
@@ -55,6 +56,25 @@ test('keeps a node that has joined since the backup, with its guests and storage
   expect(store.get('nodes/pve3/qemu-server/300.conf')?.text).toContain('fast:');
   expect(store.get('storage.cfg')?.text).toContain('dir: fast');
   expect(store.get('storage.cfg')?.text.match(/nodes pve3/g)).toHaveLength(1);
+});
+
+test('records the addresses of the nodes that have gone since the backup', async () => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  const nodes = { pve1: { id: 1 }, left: { address: '127.0.0.2' }, removed: { address: '127.0.0.3' } };
+  await write(backup, { 'cluster.json': JSON.stringify({ version: 1, nodes }) });
+  await write(paths.configDb, {
+    'cluster.json': JSON.stringify({ version: 5, nodes: { pve1: nodes.pve1 } }),
+    'former-nodes/removed': JSON.stringify({ address: '127.0.0.4' }),
+  });
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  const store = open(paths.configDb);
+  expect(Object.keys(nodes).map((node) => formerAddress(store, node)?.address)).toEqual([
+    undefined,
+    '127.0.0.2',
+    '127.0.0.4',
+  ]);
 });
 
 test('restores the changes that a crash has left in the write-ahead log', async () => {

@@ -3,6 +3,7 @@
  * lock out the nodes that have joined or rejoined since, and make the cluster trust removed nodes again.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { formerAddress, rememberAddress } from '../cluster/former-member.ts';
 import { type Members, membersPath, membersText, readMembers } from '../cluster/members-document.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../guests/core/guest-store.ts';
@@ -30,6 +31,10 @@ export async function keepPresentMembers(host: RestoreHost, replaced: ConfigStor
     await keepJoinedNode(host, replaced, node);
     log.info({ node }, 'a node has joined since the backup and keeps its guests');
   }
+  // The backup brings back the guests of the nodes that have gone since. Their recovery must check these nodes.
+  for (const [node, member] of Object.entries(restored.nodes))
+    if (!present.nodes[node])
+      await store.commit([], [rememberAddress(node, formerAddress(replaced, node) ?? member)], options);
   // Written last, so that the next start repeats an interrupted run.
   await store.commit([], [{ path: membersPath, text: membersText(present) }], options);
 }
