@@ -7,7 +7,12 @@
 import { existsSync } from 'node:fs';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
+import {
+  isForCluster,
+  isRestoredOnMember,
+  removeClusterMark,
+  removeMemberMark,
+} from '../config-store/backup-files.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
 import { decode, encode, type RangeResponse } from '../config-store/etcd/wire.ts';
 import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
@@ -33,11 +38,12 @@ import { requestNode } from './rpc/node-request.ts';
 import { confirmNodes } from './unconfirmed-nodes.ts';
 
 /**
- * Detaches a restored store from the cluster. Must run before the store is opened, because replicating from
- * the old cluster would undo the restore. Throws if the backup would turn a cluster member into a standalone node.
+ * Detaches a store that was restored for the whole cluster. Must run before the store is opened, because replicating
+ * from the old cluster would undo the restore. Throws if a restore, with or without --cluster, would turn a cluster
+ * member into a standalone node.
  */
 export async function detachRestored(paths: DataPaths): Promise<void> {
-  if (!isForCluster(paths)) return;
+  if (!isForCluster(paths) && !isRestoredOnMember(paths)) return;
   const store = openSqliteStore(paths.configDb);
   try {
     if (existsSync(clusterFiles(paths).cert) && !readMembers(store)) {
@@ -45,10 +51,11 @@ export async function detachRestored(paths: DataPaths): Promise<void> {
         'state',
         msg(
           'cluster.backupWithoutCluster',
-        )`The restored backup was made while this node was not in a cluster. The node does not start, because it would run alone and the other nodes could start its guests too. Restore a later backup with 'ryokan restore-config FILE --cluster'. To undo the restore, restore the file ${paths.configDb}.replaced-… without --cluster`,
+        )`The restored backup was made while this node was not in a cluster. The node does not start, because it would run alone and the other nodes could start its guests too. Restore a later backup with 'ryokan restore-config FILE', adding --cluster only to take the whole cluster back. To undo the restore, restore the file ${paths.configDb}.replaced-… without --cluster. If no other node exists any more, rename ${clusterFiles(paths).cert} to run this node alone`,
       );
     }
-    await store.exclusively(() => store.replica.detach(() => true));
+    if (isForCluster(paths)) await store.exclusively(() => store.replica.detach(() => true));
+    await removeMemberMark(paths);
   } finally {
     await store.close();
   }

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty, readTextIfPresent, syncFolder, writeFileAtomic } from '../host/files.ts';
-import type { DataPaths } from '../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../host/paths.ts';
 
 export interface ConfigBackup {
   readonly path: string;
@@ -111,6 +111,7 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   // The latest changes of a file that was in use during a crash are only in its write-ahead log.
   const hasLog = existsSync(`${backup}-wal`);
   if (hasLog) await copyFile(`${backup}-wal`, `${fresh}-wal`);
+  if (existsSync(clusterFiles(paths).cert)) await writeFileAtomic(memberMark(paths), '');
   const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
   let replaced: string | undefined;
   // Move the write-ahead log first. SQLite would otherwise replay it into the restored database.
@@ -124,6 +125,12 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   await syncFolder(paths.root);
   return replaced;
 }
+
+/** Exists from a restore on a cluster member until a start has checked that the backup has a cluster. */
+const memberMark = (paths: DataPaths): string => join(paths.root, 'restored-member');
+
+export const isRestoredOnMember = (paths: DataPaths): boolean => existsSync(memberMark(paths));
+export const removeMemberMark = (paths: DataPaths): Promise<void> => rm(memberMark(paths), { force: true });
 
 const clusterMark = (paths: DataPaths): string => join(paths.root, 'restored-cluster');
 
