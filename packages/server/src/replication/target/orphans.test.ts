@@ -193,13 +193,14 @@ test('the VMID of a destroyed guest can be reused at once', async () => {
 });
 
 test.each([
-  ['sets the disk on the former node aside after a failover', false],
-  ['leaves the disk on the former node alone after a migration', true],
-])('%s', async (_title, isMigration) => {
+  ['sets the disk on the former node aside after a failover', false, false],
+  ['sets the disk on the former node aside after a failover that follows a failed migration', true, false],
+  ['leaves the disk on the former node alone during a migration', true, true],
+])('%s', async (_title, isTaken, isMigration) => {
   const { store, paths, log } = services;
-  await registerGuest(store, 'qemu', 'pve2', 100, `scsi0: ${volid}\n`, 'test');
+  await registerGuest(store, 'qemu', 'pve2', 100, `${isMigration ? 'lock: migrate\n' : ''}scsi0: ${volid}\n`, 'test');
   await addJob();
-  if (isMigration) await markReplicaTaken(paths, '100-0');
+  if (isTaken) await markReplicaTaken(paths, '100-0');
   await promoteReplica(services, 100, task);
   const former = createStorageManager({ store, paths, log, node: 'pve1' });
   expect((await former.info(volid)).setAside === undefined).toBe(isMigration);

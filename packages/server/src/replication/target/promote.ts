@@ -62,7 +62,8 @@ async function promote(
       !replica.volumes.some(isUsed);
     await syncConfigWithReplica(services, { ...replica, isOrphaned }, task);
     if (isOrphaned) await setReplicaAside(services, replica, orphanReason(job));
-    else if (!replica.isTaken) await preserveNewerData(services, job, replica);
+    // `isTaken` does not prove a completed migration. The source node may have failed in the middle of one.
+    else await preserveNewerData(services, job, replica);
     // The replica may have been set aside as an orphan, or in an earlier failover to another node.
     for (const { storage, name } of isOrphaned && !replica.isOrphaned
       ? []

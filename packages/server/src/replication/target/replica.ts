@@ -52,7 +52,7 @@ export interface Replica {
    * allow an interrupted run to be rolled back.
    */
   readonly trees?: 'syncing' | 'whole';
-  /** True once a migration has begun to turn the replica into the guest itself. */
+  /** True once a migration has begun to turn the replica into the guest itself. It stays if the migration fails. */
   readonly isTaken?: boolean;
   /**
    * True if the replica's job or guest disappeared without a removal request. Replication neither overwrites
