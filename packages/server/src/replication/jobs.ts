@@ -87,7 +87,7 @@ export const isFirstRun = ({ volumes, formerNode }: ReplicationState): boolean =
 export const noState: ReplicationState = { lastSync: 0, lastTry: 0, duration: 0, failures: 0, volumes: [] };
 
 const defaultSchedule = '*/15';
-const maxClockDifferenceMs = 60_000;
+export const maxClockDifferenceMs = 60_000;
 /** Backoff before retrying a failed run, by number of consecutive failures. */
 const retryDelaysMinutes = [5, 10, 15, 30];
 

@@ -6,7 +6,7 @@
 import { mkdtemp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
@@ -27,6 +27,7 @@ import { prepareReplicaVolumes } from './receive.ts';
 import { endReplica } from './removal.ts';
 import { markReplicaTaken, readReplica, removeReplicaMetadata, writeReplica } from './replica.ts';
 import { reportLostVolumes } from './report.ts';
+import * as snapshots from './snapshots.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
 const guest = { type: 'qemu', uid: 'old' } as const;
@@ -198,7 +199,14 @@ test.each([
   ['leaves the disk on the former node alone during a migration', true, true],
 ])('%s', async (_title, isTaken, isMigration) => {
   const { store, paths, log } = services;
-  await registerGuest(store, 'qemu', 'pve2', 100, `${isMigration ? 'lock: migrate\n' : ''}scsi0: ${volid}\n`, 'test');
+  await registerGuest(
+    store,
+    'qemu',
+    'pve2',
+    100,
+    `${isMigration ? 'lock: migrate\n' : ''}scsi0: ${volid}\n`,
+    'test',
+  );
   await addJob();
   if (isTaken) await markReplicaTaken(paths, '100-0');
   await promoteReplica(services, 100, task);
@@ -258,4 +266,19 @@ test('sets a replicated disk aside that the config of the recovered guest does n
   await promoteReplica(services, 100, task);
   expect(await fateOfData()).toBe('set aside');
   expect((await storage.info(listed)).setAside).toBeUndefined();
+});
+
+test.each([
+  ['keeps an unlisted snapshot if the config was restored after it', 2_000_000, false],
+  ['removes an unlisted snapshot that was taken after the last restore', 500_000, true],
+])('%s', async (_title, time, isRemoved) => {
+  const { store, paths } = services;
+  const remove = vi.spyOn(snapshots, 'removeReplicaSnapshots').mockResolvedValue();
+  onTestFinished(() => remove.mockRestore());
+  await store.commit([], [{ path: 'cluster.json', text: JSON.stringify({ nodes: {}, restored: { time } }) }]);
+  const copied = [{ name: 'later', time: 1000, disks: [{ volid, size: 0 }] }];
+  await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [volid], snapshots: copied });
+  await registerGuest(store, 'qemu', 'pve2', 100, `scsi0: ${volid}\n`, 'test');
+  await promoteReplica(services, 100, task);
+  expect(remove.mock.calls.map(([, , shouldRemove]) => shouldRemove('later'))).toEqual([isRemoved]);
 });

@@ -2,6 +2,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../../cluster/members-document.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
@@ -12,7 +13,7 @@ import { attachedVolumesIn, volumeExists } from '../../guests/core/owned-volumes
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
-import { areDifferentGuests } from '../jobs.ts';
+import { areDifferentGuests, maxClockDifferenceMs } from '../jobs.ts';
 import { preserveNewerData } from './newer-data.ts';
 import { orphanReason, setReplicaAside, warnSetAside } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
@@ -93,10 +94,11 @@ async function syncConfigWithReplica(
       )`The copy of disk ${broken.key} of ${driver.label} ${vmid} is incomplete: its replication was interrupted. Migrate the guest back to the node that it was on, or restore it from a backup`,
     );
   const lost = lostSnapshots(driver, file, replica);
+  const kept = snapshotsToKeep(services, file, replica);
   for (const name of lost) {
     // Disks on shared storage still have the lost snapshot, so remove it from them too.
     for (const { volid } of disksIn(driver, sectionOf(file, name)))
-      await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name);
+      await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name && !kept.includes(name));
     task.warn(
       msg(
         'replication.snapshotLost',
@@ -112,9 +114,32 @@ async function syncConfigWithReplica(
   if (replica.isOrphaned) return updateGuestConfigFile(services, vmid, 'replication', () => described);
   // Remove the snapshots that were deleted on the source after the last replication.
   for (const volid of present)
-    await removeReplicaSnapshots(services, volid, (name) => !(name in pruned.snapshots));
+    await removeReplicaSnapshots(
+      services,
+      volid,
+      (name) => !(name in pruned.snapshots || kept.includes(name)),
+    );
+  for (const name of kept)
+    task.warn(
+      msg(
+        'replication.snapshotUnlisted',
+      )`The disks of ${driver.label} ${vmid} have a snapshot '${name}' that its configuration does not list. It is kept, because the configuration may be from an older backup. Use the tools of the storage to read or remove it`,
+    );
   await updateGuestConfigFile(services, vmid, 'replication', () => described);
   await setUnlistedAside(services, replica, task).catch((error: unknown) => task.warn(textOf(error)));
+}
+
+/**
+ * Returns the replica's snapshots that the config does not list, unless the user must have deleted them. That is
+ * certain only if the config has not been restored since the snapshot. A node that has left its cluster cannot tell.
+ */
+function snapshotsToKeep({ store }: GuestServices, file: GuestConfigFile, replica: Replica): string[] {
+  const members = readMembers(store);
+  const restoreTimeMs = members ? (members.restored?.time ?? 0) : Number.POSITIVE_INFINITY;
+  return (replica.snapshots ?? [])
+    .filter(({ name, time }) => Number(file.snapshots[name]?.snaptime ?? -1) !== time)
+    .filter(({ time }) => time * 1000 < restoreTimeMs + maxClockDifferenceMs)
+    .map(({ name }) => name);
 }
 
 /**
