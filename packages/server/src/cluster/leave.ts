@@ -23,6 +23,8 @@ export interface LeaveOptions {
   readonly force: boolean;
   /** Guests of other nodes whose config this node keeps. */
   readonly recoverable?: ReadonlySet<number>;
+  /** Further guests whose config this node keeps, unless the other nodes turn out to be alive. */
+  readonly recoverableIfLost?: readonly number[];
   /** Called before a leave that the cluster will take for a failure of this node. Rejects to prevent the leave. */
   readonly beforeUnnoticedLeave?: () => Promise<void>;
   /** Called if the cluster may recover this node's guests. The writes are applied atomically with the leave. */
@@ -36,7 +38,13 @@ export interface LeaveOptions {
 export async function detachFromCluster(
   parts: LeaveParts,
   members: Members,
-  { force, recoverable, beforeUnnoticedLeave, writesAfterRemoval }: LeaveOptions,
+  {
+    force,
+    recoverable = new Set(),
+    recoverableIfLost = [],
+    beforeUnnoticedLeave,
+    writesAfterRemoval,
+  }: LeaveOptions,
   hasQuorum: () => Promise<boolean>,
 ): Promise<string> {
   const { store, paths, settings } = parts;
@@ -48,6 +56,7 @@ export async function detachFromCluster(
   const voters = votersOf(members);
   const mayContinue = voters.filter((name) => name !== settings.node).length > voters.length / 2;
   let isUnnoticed = force && mayContinue && !isConfirmed;
+  let areOthersLost = force && !isRemoved;
   const asks = force ? isUnnoticed && (await hasQuorum()) : !isConfirmed;
   if (Object.keys(others).length > 0 && asks) {
     // An outdated replica could lack a guest that has just arrived, or still have one that has moved away.
@@ -58,6 +67,7 @@ export async function detachFromCluster(
     try {
       await askToRemove(parts, others);
       isUnnoticed = false;
+      areOthersLost = false;
     } catch (error) {
       if (!isRemoved) await store.setRemoved(false);
       if (!force) throw error;
@@ -66,13 +76,13 @@ export async function detachFromCluster(
   if (isUnnoticed) await beforeUnnoticedLeave?.();
   // The cluster recovers the guests of a node that it has removed or lost. HA would start them here a second time.
   const mayBeRecovered = isRemoved || isUnnoticed;
+  const keptGuests = new Set([...recoverable, ...(areOthersLost ? recoverableIfLost : [])]);
   const keeps = (path: string) =>
     path.startsWith('ha/')
       ? !mayBeRecovered
-      : isOwn(path, store, settings.node) || recoverable?.has(guestOfDocument(path)) === true;
-  const addresses = recoverable?.size
-    ? Object.entries(others).map(([name, node]) => rememberAddress(name, node))
-    : [];
+      : isOwn(path, store, settings.node) || keptGuests.has(guestOfDocument(path));
+  const addresses =
+    keptGuests.size > 0 ? Object.entries(others).map(([name, node]) => rememberAddress(name, node)) : [];
   await store.leave(keeps, [...addresses, ...(mayBeRecovered ? await writesAfterRemoval() : [])]);
   return backup;
 }

@@ -132,6 +132,8 @@ function planGuests(
     const owner = guestOwner(own as ConfigStore, vmid)?.node ?? node;
     if (owner !== node) {
       omitted.add(vmid);
+      // The node was not lost after all, and the cluster still has the guest.
+      if (inCluster && !isOtherGuest(own, cluster, vmid)) continue;
       conflicts.push(
         msg(
           'join.foreignGuest',

@@ -12,6 +12,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { Services } from '../services.ts';
 import { assertChecksPassed, checkClusterCreation, checkNodeRemoval } from './change-checks.ts';
 import { type Links, selfOf } from './links.ts';
+import { guestsOnSharedStorage, keptGuestNotices } from './lost-node-guests.ts';
 import type { Check } from './preflight.ts';
 import { onbootResets } from './removed-node-guests.ts';
 
@@ -43,6 +44,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   // If the other nodes are lost, the replicas on this node are the last copies of their guests. Keep the
   // configs of those guests, because recovery needs them.
   const recoverable = force ? replicatedGuests(services) : new Set<number>();
+  const onSharedStorage = force ? guestsOnSharedStorage(services) : [];
   const managed = [
     ...readConfiguration(
       { resources: services.store.get(haPaths.resources)?.text },
@@ -52,6 +54,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   const backup = await membership.leave({
     force,
     recoverable,
+    recoverableIfLost: onSharedStorage,
     beforeUnnoticedLeave: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
   });
@@ -64,6 +67,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
     msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
   );
   for (const notice of keptReplicaNotices(services)) task.log(notice);
+  for (const notice of keptGuestNotices(services, onSharedStorage)) task.log(notice);
 }
 
 /** A leave ends the guard, but the other nodes rely on it to stop the guests before they start them. */

@@ -68,3 +68,34 @@ test.each<[string, number | undefined, typeof forcedLeave, string[], object?]>([
     expect(await store.commit([], [{ path: 'later', text: '' }])).toBeGreaterThan(revision);
   },
 );
+
+test.each([
+  ['keeps the guests of lost nodes that are on shared storage', false, ['vmlist/200']],
+  ['drops the guests of a cluster that has removed this node', true, []],
+])('a forced leave %s', async (_title, isRemoved, kept) => {
+  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-removed-')));
+  const store = openConfigStore(paths.configDb);
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await store.close();
+    rmSync(paths.root, { recursive: true });
+  });
+  await store.commit(
+    [],
+    Object.entries({ 200: 'common', 201: 'local' }).flatMap(([vmid, name]) => [
+      { path: `vmlist/${vmid}`, text: 'qemu pve2\n' },
+      { path: `nodes/pve2/qemu-server/${vmid}.conf`, text: `scsi0: ${name}:${vmid}/vm-${vmid}-disk-0.raw\n` },
+    ]),
+  );
+  const configs = () => [{ storage: 'common', type: 'dir', properties: { shared: '1' } }];
+  const parts = { store, paths, settings: { node: 'pve1' }, storage: { configs } };
+  const membership = new Membership(parts as never);
+  vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(isRemoved);
+  vi.spyOn(membership, 'members', 'get').mockReturnValue({ nodes: { pve1: {}, pve2: {} } } as never);
+  vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
+  const log = vi.fn();
+  await forcedLeave({ ...parts, membership } as never, { log, warn() {} } as never);
+  expect(store.list('vmlist/').map(({ path }) => path)).toEqual(kept);
+  expect(store.list('former-nodes/')).toHaveLength(kept.length);
+  expect(log.mock.calls.join().includes('pvecm recover-guests pve2')).toBe(!isRemoved);
+});
