@@ -1,6 +1,8 @@
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import { assertChecksPassed, checkLink } from './change-checks.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { assertChecksPassed, checkJobsThatEnd, checkLink } from './change-checks.ts';
+import { planJoin } from './join-plan.ts';
 
 const textOf = async (...args: Parameters<typeof checkLink>) => {
   const { state, text } = await checkLink(...args);
@@ -23,4 +25,19 @@ test('reports an etcd port that is in use before anything changes', async () => 
   expect(() => assertChecksPassed([found])).toThrow(`Nothing was changed. Address: port ${port}`);
   await new Promise((resolve) => server.close(resolve));
   expect((await checkLink('127.0.0.1', '0.0.0.0', [port])).state).toBe('ok');
+});
+
+test('names the replication jobs that a node loses when it leaves and when it joins again', async () => {
+  const own = new MemoryStore();
+  await own.commit(
+    [],
+    [
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve2\n\nlocal: 200-0\n\ttarget pve3\n' },
+    ],
+  );
+  expect(String(checkJobsThatEnd(own, 'pve1')[0]?.text)).toContain('set aside: 100-0.');
+  expect(checkJobsThatEnd(own, 'pve2')).toEqual([]);
+  const { notes } = planJoin({ node: 'pve1', own, cluster: new MemoryStore(), isRunning: () => false });
+  expect(String(notes)).toContain('Replication jobs are not transferred: 100-0.');
 });

@@ -1,8 +1,10 @@
 /** Preflight checks that run before this node creates or leaves a cluster, or removes another node. */
+
 import { createServer } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { etcdVersion } from '../../cluster/etcd/process.ts';
+import { guestsOfNode } from '../../cluster/member-changes.ts';
 import {
   addressesOf,
   allMembers,
@@ -15,9 +17,11 @@ import type { Self } from '../../cluster/membership.ts';
 import { isOwnAddress } from '../../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { guestPrefix, parseGuestPath } from '../../guests/core/guest-store.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
+import { replicationJobs } from '../../replication/jobs.ts';
 import type { Services } from '../services.ts';
 import { probePort } from './port-probe.ts';
 import {
@@ -130,7 +134,21 @@ export async function checkNodeRemoval(
   for (const results of await Promise.all(memberChecks)) for (const result of results) report(result);
   if (how === 'removed') for (const result of await checkRemoved(parts, members, name)) report(result);
   else for (const result of await checkGuestsThatLeave(parts)) report(result);
+  if (how === 'left') for (const result of checkJobsThatEnd(parts.store, name)) report(result);
   report(checkRemainingVotes(members, name));
+}
+
+/** Warns that the guests of a leaving node lose their replication, which a later join does not restore. */
+export function checkJobsThatEnd(store: ConfigStore, node: string): readonly Check[] {
+  const vmids = guestsOfNode(store, node);
+  const ids = replicationJobs(store).flatMap((job) =>
+    vmids.includes(job.vmid) && !job.removal ? job.id : [],
+  );
+  if (ids.length === 0) return [];
+  const text = msg(
+    'preflight.replicationEnds',
+  )`Replication: these jobs end, and their copies are set aside: ${ids.join(', ')}. If the node joins again, create them again with 'pvesr create-local-job'`;
+  return [check('warning', text)];
 }
 
 /**

@@ -2,6 +2,7 @@
  * Plans the changes needed to merge a joining node's config into the cluster's. This module writes nothing.
  * The plan is shown to the user first, and `merged-documents.ts` then applies it.
  */
+
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
@@ -9,6 +10,7 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
+import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
@@ -92,6 +94,15 @@ export function planJoin(parts: PlanParts): JoinPlan {
         'join.haResources',
       )`HA resources are not transferred. After the join, add the guests again with 'ha-manager add'`,
     );
+  const endedJobs = replicationJobs(own)
+    .filter(({ vmid, removal }) => !removal && guestOwner(own as ConfigStore, vmid)?.node === node)
+    .map(({ id }) => id);
+  if (endedJobs.length > 0)
+    notes.push(
+      msg(
+        'join.replicationJobs',
+      )`Replication jobs are not transferred: ${endedJobs.join(', ')}. After the join, check 'pvesr list' and create the missing ones with 'pvesr create-local-job'`,
+    );
   return { renames, blockers, conflicts, notes };
 }
 
@@ -133,7 +144,11 @@ function planGuests(
     if (owner !== node) {
       omitted.add(vmid);
       // The node was not lost after all, and the cluster still has the guest.
-      if (inCluster && !isOtherGuest(own, cluster, vmid)) continue;
+      if (
+        inCluster &&
+        (!isOtherGuest(own, cluster, vmid) || commonSharedVolumes(own, cluster, vmid).length > 0)
+      )
+        continue;
       conflicts.push(
         msg(
           'join.foreignGuest',

@@ -84,6 +84,8 @@ export const cluster = {
   'join.broadAccess': '「{0}」へのアクセス権は、クラスタ全体で有効になるため引き継がれません。',
   'join.conflicts':
     'このノードとクラスタの設定が競合しています。設定は変更していません。{0}。このとおりに変更して参加するには、--resolve 1 を追加してください。',
+  'join.replicationJobs':
+    'レプリケーションジョブは引き継がれません: {0}。参加後に「pvesr list」を確認し、足りないジョブを「pvesr create-local-job」で作成してください。',
   'join.haResources':
     "HA リソースは引き継がれません。参加後に 'ha-manager add' でゲストを追加し直してください",
   'join.firewall': 'このノードのデータセンターのファイアウォールは、クラスタのものに置き換わります。',
@@ -132,6 +134,8 @@ export const cluster = {
     '票: 変更後は「{0}」の 1 票だけになり、このノードに障害が起きると変更できなくなります。ノードまたはウィットネスを追加してください。ウィットネスの追加方法は pvecm qdevice setup で表示されます。',
   'preflight.portInUse':
     'アドレス: クラスタに必要な {1} のポート {0} が使用中です。使用しているプログラムを停止してください。別の etcd の可能性があります。',
+  'preflight.replicationEnds':
+    'レプリケーション: 次のジョブは終了し、そのコピーは退避されます: {0}。ノードが再び参加した場合は、「pvesr create-local-job」で作成し直してください。',
   'preflight.sharedDisks':
     'ゲスト: {0} のディスクは共有ストレージにあり、クラスタが同じ名前を別のゲストに使用する可能性があります。先にローカルストレージに移動してください。',
   'preflight.stillOn':
