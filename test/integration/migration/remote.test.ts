@@ -53,7 +53,8 @@ describe('migration to another cluster', () => {
     expect(config).not.toContain('lock:');
     const [copy = ''] = readdirSync(join(target.data, 'storage/images/200'));
     await run('qemu-img', ['compare', disk, join(target.data, 'storage/images/200', copy)]);
-    expect(await source.cli('qm', 'config', '100')).not.toContain('lock:');
+    await expect(source.cli('qm', 'start', '100')).rejects.toThrow('locked');
+    await source.cli('qm', 'unlock', '100');
     await expect(source.cli('qm', 'remote-migrate', '100', '200', endpoint, ...options)).rejects.toThrow(
       '200',
     );
@@ -87,7 +88,7 @@ describe('migration to another cluster', () => {
     expect(await target.cli('qm', 'config', '202')).not.toContain('lock:');
     expect(await target.cli('qm', 'config', '202')).toContain('ide2: local:202/vm-202-cloudinit');
     expect(await source.cli('qm', 'status', '102')).toBe('status: stopped\n');
-    expect(await source.cli('qm', 'config', '102')).not.toContain('lock:');
+    expect(await source.cli('qm', 'config', '102')).toContain('lock: migrate');
     const read = ['--command', 'qemu-io -d scsi0 "read -P 9 2M 64k"'];
     const response = await target.cli('pvesh', 'create', '/nodes/pve2/qemu/202/monitor', ...read);
     expect(response).not.toContain('Pattern verification failed');

@@ -8,7 +8,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { type GuestType, readGuest, registerGuest } from '../../guests/core/guest-store.ts';
+import {
+  type GuestType,
+  readGuest,
+  registerGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import * as peerWatch from '../../transfer/peer-watch.ts';
 import { TunnelCommands } from './commands.ts';
@@ -75,11 +81,11 @@ test('restarts a container that the target has failed to start', async () => {
   expect(sent.get('quit')).toEqual({ cleanup: true });
 });
 
-test('succeeds and turns off onboot even if the response to quit is lost', async () => {
+test('leaves the original locked and turns off onboot even if the response to quit is lost', async () => {
   const { migrate, undos, sent, config } = await setUp('lxc', 'onboot: 1\n', { running: true });
   await migrate({ quit: lost });
   expect(undos).toEqual([]);
-  expect(config()).toEqual({ onboot: '0' });
+  expect(config()).toEqual({ lock: 'migrate', onboot: '0' });
   expect(sent.get('config')).toEqual({ conf: 'onboot: 1\n' });
 });
 
@@ -110,10 +116,14 @@ test('refuses an HA guest while HA is disarmed', async () => {
 });
 
 test('requests a cloud-init drive from a target that creates one, and warns otherwise', async () => {
-  const { migrate, sent, task } = await setUp('qemu', 'ide2: local:100/vm-100-cloudinit.qcow2,media=cdrom\n');
+  const { migrate, sent, task, services } = await setUp(
+    'qemu',
+    'ide2: local:100/vm-100-cloudinit.qcow2,media=cdrom\n',
+  );
   await migrate({ version: { features: ['cloudinit'] } });
   expect(sent.get('config')).toEqual({ conf: 'ide2: far:cloudinit,media=cdrom\n' });
   expect(task.warn).not.toHaveBeenCalled();
+  await updateGuestConfigFile(services, 100, 'test', withoutConfigLock);
   await migrate();
   expect(sent.get('config')).toEqual({ conf: 'ide2: none,media=cdrom\n' });
   expect(task.warn).toHaveBeenCalledOnce();

@@ -7,7 +7,7 @@ import type { Text } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
+import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../guests/core/ha-start.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { type Guest, withLockedGuest } from '../../guests/guest.ts';
@@ -114,17 +114,25 @@ export async function migrateToCluster(
   });
 }
 
-/** Unlocks the original. It must not start at the next boot of this node, while its copy runs in the other cluster. */
+/** Leaves the original locked, as Proxmox VE does, because it must not start while its copy runs in the other cluster. */
 async function keepStoppedCopy(
   services: GuestServices,
-  { vmid, config }: Guest,
+  { vmid, config, driver }: Guest,
   task: TaskContext,
 ): Promise<void> {
-  const startsAtBoot = config.properties.onboot === '1';
-  await updateGuestConfigFile(services, vmid, task.user, (file) =>
-    withoutConfigLock(startsAtBoot ? { ...file, properties: { ...file.properties, onboot: '0' } } : file),
+  if (config.properties.onboot === '1') {
+    await updateGuestConfigFile(services, vmid, task.user, (file) => ({
+      ...file,
+      properties: { ...file.properties, onboot: '0' },
+    }));
+    task.log(msg('remote.onbootReset')`the original on this node no longer starts at boot`);
+  }
+  const command = `${driver.type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
+  task.log(
+    msg(
+      'remote.originalLocked',
+    )`the original on this node stays locked, so that the guest does not run twice. To remove or use it, first run '${command}'`,
   );
-  if (startsAtBoot) task.log(msg('remote.onbootReset')`the original on this node no longer starts at boot`);
 }
 
 async function sendThroughTunnel(
