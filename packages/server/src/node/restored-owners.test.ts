@@ -1,9 +1,10 @@
 /** @module-tag safety */
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import * as drivers from '../guests/drivers.ts';
 import { createLogger } from '../host/log.ts';
-import { applyViews, type NodeView } from './restored-owners.ts';
+import { applyViews, claimRunningGuests, type NodeView } from './restored-owners.ts';
 
 const log = createLogger('test', 'silent');
 let store: MemoryStore;
@@ -64,4 +65,26 @@ test.each([
   const guest = { vmid: 100, type: 'qemu' as const, node: 'pve1', ...(lock ? { lock } : {}) };
   await applyViews({ store, log }, [{ node: 'pve2', isCurrent: true, guests: [guest] }]);
   expect(store.get(path)?.text.includes('lock:')).toBe(isKept);
+});
+
+test.each([
+  ['claims a running guest although all revisions are raised meanwhile', '', 'pve2'],
+  ['leaves a running guest to an owner that begins a new epoch meanwhile', 'vmlist/100', 'pve1'],
+])('%s', async (_title, raisedPrefix, owner) => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  await write('cluster.json', JSON.stringify({ nodes: { pve1: {}, pve2: {} } }));
+  await write('cluster-unclaimed/pve2', '1\n');
+  vi.spyOn(drivers, 'isGuestRunning').mockReturnValue(true);
+  const [get, commit] = [store.get.bind(store), store.commit.bind(store)];
+  vi.spyOn(store, 'commit').mockImplementation((_conditions, writes) => commit([], writes));
+  // The request to the owner fails before it is sent, because this node has no cluster key.
+  vi.spyOn(log, 'warn').mockImplementation(() => {
+    vi.spyOn(store, 'get').mockImplementation((path) => {
+      const doc = get(path);
+      return doc && path.startsWith(raisedPrefix) ? { ...doc, revision: doc.revision + 1000 } : doc;
+    });
+  });
+  await claimRunningGuests({ store, log, paths: {} as never, settings: { node: 'pve2' } });
+  expect(log.warn).toHaveBeenCalledOnce();
+  expect(guestOwner(store, 100)?.node).toBe(owner);
 });

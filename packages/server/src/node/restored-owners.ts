@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { type Member, readMembers } from '../cluster/members-document.ts';
+import { type Member, membersPath, readMembers } from '../cluster/members-document.ts';
 import { readServedCertificate } from '../cluster/pki/served-certificate.ts';
 import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { requestNode } from '../cluster/rpc/node-request.ts';
@@ -150,15 +150,28 @@ export async function claimRunningGuests(host: RestoreHost): Promise<void> {
   const { store, settings, log } = host;
   for (const { vmid, type, node: from } of localGuests(host)) {
     if (from === settings.node) continue;
-    const epoch = epochOf(store, vmid);
+    const hasNewEpoch = trackEpoch(host, vmid);
     const member = readMembers(store)?.nodes[from];
     const view = member && (await viewOf(host, from, member));
     const runsThere = view?.guests.some((guest) => guest.vmid === vmid && isActive(guest));
-    if (runsThere || epochOf(store, vmid) !== epoch)
+    if (runsThere || hasNewEpoch())
       log.error({ vmid, owner: from }, 'a guest runs on this node and on its owner; stop one of the two');
     else await handOver(store, { type, vmid, from, to: settings.node }, author);
   }
   await store.commit([], [{ path: unclaimedPath(settings.node), text: null }], { author });
+}
+
+/**
+ * Returns a test for whether the guest has begun a new epoch since this call. Another node that switches to the restored
+ * config raises all revisions by the same amount (config-store/generation.ts), so a second document serves as reference.
+ */
+function trackEpoch({ store, settings }: RestoreHost, vmid: number): () => boolean {
+  const reference = store.get(unclaimedPath(settings.node)) ?? store.get(membersPath);
+  const epoch = epochOf(store, vmid);
+  return () => {
+    const raise = reference ? (store.get(reference.path)?.revision ?? 0) - reference.revision : 0;
+    return ![epoch, epoch + raise].includes(epochOf(store, vmid));
+  };
 }
 
 const isActive = ({ status }: GuestRow): boolean => status === 'running' || status === 'paused';
