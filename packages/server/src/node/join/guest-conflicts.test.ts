@@ -97,3 +97,10 @@ test('a withdrawn join removes only the guests that it has brought', async () =>
   ]);
   expect(cluster.get('ha/resources.cfg')?.text).toContain('100');
 });
+
+test('reports no conflict for a guest that was kept in a forced leave and is still in the cluster', async () => {
+  const config = 'scsi0: nas:100/vm-100-disk-0.raw,size=1G\n';
+  const [own, cluster] = [await storeOf(guest('pve3', config)), await storeOf(guest('pve1', config))];
+  expect((await joinWith(own, cluster)).conflicts).toEqual([]);
+  expect(cluster.list('vmlist/').map(({ text }) => text)).toEqual(['qemu pve1\n']);
+});
