@@ -46,7 +46,7 @@ export function parseProperties<T extends TObject>(
     else raw[key] = value;
   };
   for (const part of text.split(',')) {
-    if (part === '') continue;
+    if (part.trim() === '') continue;
     const equals = part.indexOf('=');
     // With `additionalProperties`, members that a later version has added are skipped.
     if (

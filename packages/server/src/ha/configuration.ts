@@ -3,7 +3,7 @@
  * guest.
  */
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
-import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
+import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { isOn, isSet } from './flags.ts';
 import { groupsAsRules, parseRules, type Rule } from './rules.ts';
@@ -102,7 +102,7 @@ export function readConfiguration(
 
 /** Returns the service ID of a section, or undefined if the section is not a VM or container. */
 export const sidOf = ({ type, id }: Section): string | undefined =>
-  type === 'vm' || type === 'ct' ? `${type}:${id}` : undefined;
+  (type === 'vm' || type === 'ct') && !id.includes(':') ? `${type}:${id}` : undefined;
 
 export const vmidOf = (sid: string): number => Number(sid.slice(sid.indexOf(':') + 1));
 
@@ -138,10 +138,9 @@ export function requestedState(text: string | undefined): RequestedState {
 
 export function readScheduling(text: string | undefined): Scheduling {
   const fields = propertyStringFields(clusterOptionFields.crs);
-  const given = (fields && text ? parsePropertyString(fields, text) : {}) as Readonly<
-    Record<string, unknown>
-  >;
-  return schedulingOf(given);
+  // An invalid item keeps its default, so that a typo does not stop HA. config-files/health.ts reports it.
+  const items = (text ?? '').split(',').map((item) => fields && readPropertyString(fields, item).value);
+  return schedulingOf(Object.assign({}, ...items));
 }
 
 /** Builds the scheduling options from the keys of `crs`. Percentages may also be given as fractions. */

@@ -164,7 +164,7 @@ export async function reverseJob(
       const isSibling = others.some((other) => other.id === section.id && other.target !== target);
       return isSibling ? withValues(section, { source: [target] }) : section;
     };
-    const text = formatSections(sections.map(reversed));
+    const text = formatSections(sections.map(reversed), document?.text);
     const { duration, upid } = replicationState(store, id);
     const former = source === undefined ? {} : { formerNode: source };
     const state = { ...noState, duration, upid, ...former, ...copy };

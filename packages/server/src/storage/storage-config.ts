@@ -32,19 +32,14 @@ export interface StorageDocument {
   readonly problems: readonly string[];
 }
 
-/**
- * The syntax is strict, so that properties after a damaged section header are not added to the previous
- * storage.
- */
-const syntax: SectionSyntax = {
-  header: /^([a-z][a-z0-9]*):\s+([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9])\s*$/,
+export const storageSyntax: SectionSyntax = {
+  header: /^([a-zA-Z][\w-]*):\s*([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9])\s*$/,
   property: /^\s+([a-zA-Z][a-zA-Z0-9_-]*)(?:\s(.*))?$/,
-  isStrict: true,
 };
 
 /** Parses storage.cfg. Never throws, so that one bad section does not make the other storages unavailable. */
 export function parseStorageConfig(text: string): StorageDocument {
-  const { sections, invalidLines } = scanSections(text, syntax);
+  const { sections, invalidLines } = scanSections(text, storageSyntax);
   const storages = new Map<string, StorageConfig>();
   const problems = invalidLines.map((line) => ({
     line,

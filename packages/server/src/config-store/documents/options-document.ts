@@ -1,11 +1,12 @@
 /**
  * Reads and writes option documents (datacenter.cfg and each node's config), which have one `key: value` per
- * line. Long text values are URL-encoded.
+ * line. Long text values are URL-encoded. Proxmox VE stores the description as comment lines instead.
  */
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { configDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
+import { decodeComment, fileLines, normalizeBoolean } from './file-text.ts';
 
 export type Options = Readonly<Record<string, string>>;
 
@@ -42,7 +43,8 @@ export async function changeOptions(
       for (const [key, value] of Object.entries(change.set))
         options[key] = typeof value === 'boolean' ? (value ? '1' : '0') : String(value);
       for (const key of splitList(change.delete ?? '')) delete options[key];
-      return formatOptions(options);
+      const invalid = scanOptions(text).invalidLines.map(({ text: line }) => `${line}\n`);
+      return [formatOptions(options), ...invalid].join('');
     },
     { author },
   );
@@ -50,13 +52,38 @@ export async function changeOptions(
 
 const longTexts: ReadonlySet<string> = new Set(['description', 'consent-text']);
 
-function parseOptions(text: string): Options {
-  const options: Record<string, string> = {};
-  for (const line of text.split('\n')) {
-    const [, key, value] = /^([\w-]+): (.*)$/.exec(line) ?? [];
-    if (key !== undefined && value !== undefined)
-      options[key] = longTexts.has(key) ? decodeURIComponent(value) : value;
+export interface OptionsScan {
+  /** Line numbers start at 1. */
+  readonly entries: readonly { readonly key: string; readonly value: string; readonly line: number }[];
+  readonly comments: readonly string[];
+  readonly invalidLines: readonly { readonly text: string; readonly line: number }[];
+}
+
+/** Parses a document and records line numbers for error messages. Never throws. */
+export function scanOptions(text: string): OptionsScan {
+  const entries: OptionsScan['entries'][number][] = [];
+  const invalidLines: OptionsScan['invalidLines'][number][] = [];
+  const comments: string[] = [];
+  for (const [index, raw] of fileLines(text).entries()) {
+    const line = raw.trim();
+    const [, key, value = ''] = /^([\w-]+):(.*)$/s.exec(line) ?? [];
+    if (key !== undefined) entries.push({ key, value: decodeValue(key, value.trim()), line: index + 1 });
+    else if (line.startsWith('#')) comments.push(decodeComment(line.slice(1)));
+    else if (line !== '') invalidLines.push({ text: raw, line: index + 1 });
   }
+  return { entries, comments, invalidLines };
+}
+
+function decodeValue(key: string, value: string): string {
+  if (longTexts.has(key)) return decodeComment(value);
+  return key === 'migration_unsecure' ? normalizeBoolean(value) : value;
+}
+
+/** If a key is repeated, its last value counts. */
+function parseOptions(text: string): Options {
+  const { entries, comments } = scanOptions(text);
+  const options = Object.fromEntries(entries.map(({ key, value }) => [key, value]));
+  if (comments.length > 0) options.description = `${comments.join('\n')}\n${options.description ?? ''}`;
   return options;
 }
 

@@ -1,11 +1,14 @@
 /**
  * Parses and writes the Proxmox VE section format. Each section has a header `type: id`, or just `id` if the
  * document has only one kind of section, followed by indented `key value` lines. Keys may repeat, and unknown
- * keys are preserved.
+ * keys are preserved. `#` starts a comment line, and an empty line ends a section.
  */
 import { digestMismatch } from '@ryokan/api/errors.ts';
+import { backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { realmFields, syncFields } from '@ryokan/api/schema/realm-options.ts';
 import { configDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
+import { booleanKeysOf, decodeComment, fileLines, normalizeBoolean } from './file-text.ts';
 
 export interface Section {
   /** Undefined if the document's headers have no type. */
@@ -20,69 +23,143 @@ export interface SectionSyntax {
   readonly header: RegExp;
   /** Matches an indented property and captures its key and its value, if any. */
   readonly property: RegExp;
-  /**
-   * If true, `#` starts a comment line, and a blank or invalid line ends the section. Otherwise a section
-   * continues until the next header.
-   */
-  readonly isStrict: boolean;
 }
 
 const defaultSyntax: SectionSyntax = {
-  header: /^(?:([a-z][a-z0-9-]*):\s*(?=\w)|(?=[A-Za-z]))([A-Za-z0-9][A-Za-z0-9_.-]*)\s*$/,
-  property: /^\s+(\S+)(.*)$/,
-  isStrict: false,
+  // An ID may contain colons: a job that was converted from vzdump.cron is called DIGEST:NUMBER.
+  header: /^(?:([A-Za-z][\w-]*):\s*(?=\w)|(?=[A-Za-z][\w.-]*\s*$))(\w[\w.:@+-]*)\s*$/,
+  property: /^\s+(\S+)(.*)$/s,
 };
 
+export interface ScannedSection {
+  readonly section: Section;
+  /** Line number of the header. Line numbers start at 1. */
+  readonly line: number;
+  /** Line number of each item of `section.lines`. */
+  readonly propertyLines: readonly number[];
+}
+
 export interface SectionScan {
-  /** `line` is the line number of the header. Line numbers start at 1. */
-  readonly sections: readonly { readonly section: Section; readonly line: number }[];
+  readonly sections: readonly ScannedSection[];
   /** Numbers of the lines that are neither a header nor a property within a section. */
   readonly invalidLines: readonly number[];
 }
 
-/** Parses a document and records line numbers for error messages. Never throws. */
-export function scanSections(text: string, syntax: SectionSyntax): SectionScan {
-  const sections: { section: Section; line: number }[] = [];
+/**
+ * Parses a document and records line numbers for error messages. Never throws. An invalid line ends the section,
+ * because it may be a damaged header, whose properties must not change the previous section.
+ */
+export function scanSections(text: string, syntax: SectionSyntax = defaultSyntax): SectionScan {
+  const sections: ScannedSection[] = [];
   const invalidLines: number[] = [];
-  let properties: [string, string][] | undefined;
-  for (const [index, line] of text.split('\n').entries()) {
-    if (syntax.isStrict && /^\s*#.*$/.test(line)) continue;
+  const types = new Set<string | undefined>();
+  let current: { properties: [string, string][]; propertyLines: number[] } | undefined;
+  for (const [index, line] of fileLines(text).entries()) {
+    const content = line.trim();
+    if (line === '') current = undefined;
+    if (content === '' || content.startsWith('#')) continue;
     const [, type, id] = syntax.header.exec(line) ?? [];
     const [, key, value = ''] = syntax.property.exec(line.trimEnd()) ?? [];
     if (id !== undefined) {
-      properties = [];
-      const section = { ...(type === undefined ? {} : { type }), id, lines: properties };
-      sections.push({ section, line: index + 1 });
-    } else if (key !== undefined && properties) {
-      properties.push([key, value.trimStart()]);
+      current = { properties: [], propertyLines: [] };
+      const section = {
+        ...(type === undefined ? {} : { type: type.toLowerCase() }),
+        id,
+        lines: current.properties,
+      };
+      types.add(section.type);
+      sections.push({ section, line: index + 1, propertyLines: current.propertyLines });
+    } else if (key !== undefined && current && !isIndentedHeader(key, types)) {
+      current.properties.push([key, value.trimStart()]);
+      current.propertyLines.push(index + 1);
     } else {
-      if (line.trim() !== '') invalidLines.push(index + 1);
-      if (syntax.isStrict) properties = undefined;
+      invalidLines.push(index + 1);
+      current = undefined;
     }
   }
   return { sections, invalidLines };
 }
 
-/** Parses a document. Lines that do not belong to a section are ignored. */
-export function parseSections(text: string): Section[] {
-  return scanSections(text, defaultSyntax).sections.map(({ section }) => section);
+/** Distinguishes an indented header from a property that has a colon after its key by mistake. */
+function isIndentedHeader(key: string, earlierTypes: ReadonlySet<string | undefined>): boolean {
+  const [type = '', rest] = key.toLowerCase().split(':');
+  return rest !== undefined && (earlierTypes.has(type) || mixedTypes.includes(type));
 }
 
-export function formatSections(sections: readonly Section[]): string {
-  return sections
-    .map(({ type, id, lines }) => {
-      const head = type === undefined ? id : `${type}: ${id}`;
-      // Replace line breaks in values, which would otherwise inject new lines into the document.
-      const body = lines.map(
-        ([key, value]) =>
-          `\t${key} ${value
-            .split(/[\r\n]+/)
-            .map((part) => part.trim())
-            .join(' ')}\n`,
-      );
-      return `${head}\n${body.join('')}`;
-    })
-    .join('\n');
+/** Section types of the documents that have more than one. */
+const mixedTypes: readonly string[] = [
+  ...['vm', 'ct', 'node-affinity', 'resource-affinity', 'vzdump', 'realm-sync'],
+  ...['pam', 'pve', 'ldap', 'ad', 'openid', 'sendmail', 'smtp', 'gotify', 'webhook', 'matcher'],
+];
+
+/** Keys that are booleans in every document that has them. config-files/section-formats.test.ts checks the list. */
+const booleanKeys: ReadonlySet<string> = new Set([
+  ...[backupOptions, realmFields, syncFields].flatMap(booleanKeysOf),
+  ...[
+    'enabled',
+    'disable',
+    'repeat-missed',
+    'stop',
+    'invert-match',
+    'hidden',
+    'mdev',
+    'live-migration-capable',
+  ],
+  ...['failback', 'auto-rebalance', 'strict', 'restricted', 'nofailback'],
+]);
+
+/** Returns a value in its canonical form. A boolean key without a value means true. */
+export function decodeSectionValue(key: string, value: string): string {
+  if (booleanKeys.has(key)) return normalizeBoolean(value || '1');
+  return key === 'comment' ? decodeComment(value) : value;
+}
+
+/**
+ * Parses a document, with booleans as `0` or `1` and comments decoded. Lines that do not belong to a section have
+ * no effect; config-files/health.ts reports them.
+ */
+export function parseSections(text: string): Section[] {
+  return scanSections(text).sections.map(({ section }) => ({
+    ...section,
+    lines: section.lines.map(([key, value]) => [key, decodeSectionValue(key, value)]),
+  }));
+}
+
+/**
+ * Formats a document. The invalid lines of `previousText`, the text that the result replaces, are kept at the end,
+ * where they still belong to no section. Refusing the change instead would block a failover because of a typo.
+ */
+export function formatSections(sections: readonly Section[], previousText = ''): string {
+  const blocks = sections.map(({ type, id, lines }) => {
+    const head = type === undefined ? id : `${type}: ${id}`;
+    return `${head}\n${lines.map(([key, value]) => `\t${key} ${encodeValue(key, value)}\n`).join('')}`;
+  });
+  return [...blocks, ...invalidBlocks(previousText)].join('\n');
+}
+
+/** Removes the line breaks from a value, which would otherwise inject new lines into the document. */
+function encodeValue(key: string, value: string): string {
+  // Release cf882228 does not decode comments, so only what would be misread is encoded.
+  const encoded =
+    key === 'comment' ? value.replace(/%(?=[0-9a-fA-F]{2})|[\r\n]/g, encodeURIComponent) : value;
+  return encoded
+    .split(/[\r\n]+/)
+    .map((part) => part.trim())
+    .join(' ');
+}
+
+/** Returns each run of invalid lines. A comment directly above a run is included, since it may be its header. */
+function invalidBlocks(text: string): string[] {
+  const lines = fileLines(text);
+  const numbers = scanSections(text).invalidLines.flatMap((line) =>
+    lines[line - 2]?.trimStart().startsWith('#') ? [line - 1, line] : [line],
+  );
+  const blocks: string[] = [];
+  for (const [index, line] of numbers.entries()) {
+    const start = numbers[index - 1] === line - 1 ? blocks.pop() : '';
+    blocks.push(`${start}${lines[line - 1]}\n`);
+  }
+  return blocks;
 }
 
 /** Returns the first value of a key. */
@@ -132,7 +209,7 @@ export async function changeSections(
       if (digest !== undefined && digest !== configDigest(text)) {
         throw digestMismatch();
       }
-      return formatSections(edit(parseSections(text)));
+      return formatSections(edit(parseSections(text)), text);
     },
     { author },
   );

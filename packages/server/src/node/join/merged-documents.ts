@@ -135,19 +135,23 @@ function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | un
       lines: onNode ? lines : [...lines, ['node', node]],
     };
   });
-  return addSections(sectionsOf(cluster, 'jobs.cfg'), mine);
+  return addSections(sectionsOf(cluster, 'jobs.cfg'), mine, cluster.get('jobs.cfg')?.text);
 }
 
 const sectionsOf = (store: Documents, path: string): Section[] => parseSections(store.get(path)?.text ?? '');
 
 const mergeSections = ({ own, cluster }: Parts, path: string): string | undefined =>
-  addSections(sectionsOf(cluster, path), sectionsOf(own, path));
+  addSections(sectionsOf(cluster, path), sectionsOf(own, path), cluster.get(path)?.text);
 
 /** Appends the node's sections that the cluster lacks. Returns undefined if there is nothing to add. */
-function addSections(theirs: readonly Section[], mine: readonly Section[]): string | undefined {
+function addSections(
+  theirs: readonly Section[],
+  mine: readonly Section[],
+  theirText = '',
+): string | undefined {
   const known = new Set(theirs.map(({ id }) => id));
   const added = mine.filter(({ id }) => !known.has(id));
-  return added.length === 0 ? undefined : formatSections([...theirs, ...added]);
+  return added.length === 0 ? undefined : formatSections([...theirs, ...added], theirText);
 }
 
 /** Merges resource mappings, which have one `map` line per node. */
@@ -161,7 +165,8 @@ function mergeMappings({ node, own, cluster }: Parts, path: string): string | un
     const values = [...others, ...maps].map(([, value]) => value);
     return maps.length === 0 ? section : withValues(section, { map: values });
   });
-  return addSections(theirs, mine) ?? formatSections(theirs);
+  const theirText = cluster.get(path)?.text;
+  return addSections(theirs, mine, theirText) ?? formatSections(theirs, theirText);
 }
 
 function mergeApprovals(own: Documents, cluster: Documents, renames: Renames): string | undefined {

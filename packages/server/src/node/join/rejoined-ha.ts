@@ -49,7 +49,7 @@ export function rejoinedHaDocuments(
   }
   const renamed = added.map((section) => ({ ...section, id: newId(Number(section.id)) }));
   return [
-    [haPaths.resources, formatSections([...resources, ...renamed])],
-    [haPaths.rules, formatSections(rules)],
+    [haPaths.resources, formatSections([...resources, ...renamed], cluster.get(haPaths.resources)?.text)],
+    [haPaths.rules, formatSections(rules, cluster.get(haPaths.rules)?.text)],
   ];
 }

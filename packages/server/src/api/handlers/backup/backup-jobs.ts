@@ -19,7 +19,7 @@ import {
 } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
+import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
@@ -174,8 +174,9 @@ function formatJob(job: Section) {
 const isNumber = (key: string): boolean =>
   ['integer', 'boolean'].includes(String(backupJobCreate.params.properties[key as 'zstd']?.type));
 
+/** Returns an empty object for an invalid value, so that the job can still be listed and corrected. */
 function objectOf(key: keyof typeof objectOptions, text: string): Record<string, unknown> {
-  const values = parsePropertyString(objectOptions[key], text) as Record<string, unknown>;
+  const values = (readPropertyString(objectOptions[key], text).value ?? {}) as Record<string, unknown>;
   return Object.fromEntries(
     Object.entries(values).map(([name, value]) => [name, typeof value === 'boolean' ? Number(value) : value]),
   );
