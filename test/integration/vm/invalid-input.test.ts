@@ -198,7 +198,7 @@ describe('updating a VM', () => {
 describe('corrupt config document', () => {
   const corruptConfigs = [
     '%%% not a configuration\n\u0001\u0002',
-    'cores: 2\ncores: 4\n',
+    'cores: 2\n[first\ncores: 4\n',
     'memory 512\n',
     '[[[\n',
   ];

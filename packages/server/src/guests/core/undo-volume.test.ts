@@ -80,7 +80,7 @@ describe.each(['volume.remove', 'copy.settle', 'qemu.settle-move'])('%s', (name)
     expect(await exists()).toBe(true);
   });
 
-  test.each([`scsi0 ${volid}`, `scsi0: none\nscsi0: ${volid}`, 'garbage vm-100-disk-0.raw'])(
+  test.each([`scsi0 ${volid}`, `scsi0: none\n[first\nscsi0: ${volid}`, 'garbage vm-100-disk-0.raw'])(
     'keeps a volume that the damaged configuration %j may name',
     async (text) => {
       await place('here', 200, text);
@@ -90,7 +90,7 @@ describe.each(['volume.remove', 'copy.settle', 'qemu.settle-move'])('%s', (name)
   );
 
   test('deletes a volume that a damaged configuration does not name', async () => {
-    await place('here', 200, 'memory: 1\nmemory: 2\nscsi0: local:200/vm-200-disk-0.raw');
+    await place('here', 200, 'memory: 1\nmemory 2\nscsi0: local:200/vm-200-disk-0.raw');
     await undo(name);
     expect(await exists()).toBe(false);
   });

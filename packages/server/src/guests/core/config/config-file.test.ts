@@ -65,6 +65,15 @@ describe('parseConfigFile', () => {
     ['empty note lines', '#a\n#\n#b\n#\n', { description: 'a\n\nb\n' }],
     ['notes between keys', 'cores: 2\n#late\nname: x\n', { cores: '2', description: 'late', name: 'x' }],
     ['names of Object.prototype', 'constructor: 1\n', { constructor: '1' }],
+    ['a repeated key', 'cores: 2\ncores: 3\n', { cores: '3' }],
+    [
+      'booleans as words',
+      'protection: Yes\nonboot: off\nname: on\n',
+      { protection: '1', onboot: '0', name: 'on' },
+    ],
+    ['a description key', '#a\ndescription: b%3A%0Ac\n', { description: 'a\nb:\nc' }],
+    ['a quoted choice', 'ostype: "l26"\n', { ostype: 'l26' }],
+    ['a size in GiB', 'scsi0: a:b,size=32GiB,ssd=on\n', { scsi0: 'a:b,size=32G,ssd=on' }],
     ['an empty document', '', {}],
   ])('accepts %s', (_what, text, properties) => {
     expect(plain(parse(text)).properties).toEqual(properties);
@@ -79,7 +88,8 @@ describe('parseConfigFile', () => {
     ],
     ['binary rubbish', '\u0000\u0001\u0002', 1, "'key: value'"],
     ['a key with blanks', 'my key: 1', 1, "'key: value'"],
-    ['a repeated key', 'cores: 2\ncores: 3\n', 2, "duplicate key 'cores'"],
+    ['a snapshot without its header', 'cores: 2\n\ncores: 3\nsnaptime: 1\n', 3, "duplicate key 'cores'"],
+    ['a damaged header', 'cores: 2\n[first\nname: x\n', 2, "does not have the form '[section]'"],
     ['a repeated section', '[a1]\n[b1]\n[a1]\n', 3, 'duplicate section [a1]'],
     ['an odd section', '[no spaces please]\n', 1, 'is not a valid section name'],
   ])('rejects %s and reports the path and line number', (_what, text, line, problem) => {

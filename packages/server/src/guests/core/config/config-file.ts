@@ -20,12 +20,14 @@
  * stored as a line `lxc.environment.runtime: NAME=value`. All other raw `lxc.<key>: <value>` lines are
  * collected in order under the `lxc` key.
  *
- * This module keeps values as strings and leaves their interpretation to the guest type. Unknown keys are
- * preserved.
+ * This module keeps values as strings and leaves their interpretation to the guest type, except that every
+ * spelling of a boolean becomes `0` or `1`. If a key is repeated, its last value counts. Unknown keys are preserved.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { decodeComment, fileLines } from '../../../config-store/documents/file-text.ts';
+import { decodeGuestValue } from './stored-value.ts';
 
 /** Config values by key. Notes are stored under `description` and raw LXC lines under `lxc`. */
 export type ConfigProperties = Readonly<Record<string, string>>;
@@ -95,16 +97,13 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
   const problems: ConfigProblem[] = [];
   let section = main;
   const seen = new Set<string>();
-  // Windows editors prepend a byte order mark.
-  for (const [index, raw] of text
-    .replace(/^\ufeff/, '')
-    .split('\n')
-    .entries()) {
+  const repeats: RepeatedKey[] = [];
+  for (const [index, raw] of fileLines(text).entries()) {
     const line = raw.trimEnd();
     const fail = (problem: Text) => void problems.push({ line: index + 1, problem });
     if (line.trim() === '') continue;
     if (line.startsWith('#')) {
-      addNote(section, decodeNote(line.slice(1)));
+      addNote(section, decodeComment(line.slice(1)));
       continue;
     }
     const header = /^\[(.*)\]$/.exec(line)?.[1];
@@ -113,6 +112,11 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
       // Discard the lines of a duplicate section so that they do not end up in another section.
       section = seen.has(header) ? record<string>() : openSection(header, pending, snapshots, special, fail);
       seen.add(header);
+      continue;
+    }
+    if (/^\s*\[|^[^:=]*\]$/.test(line)) {
+      fail(msg('config.damagedHeader')`'${shorten(line)}' does not have the form '[section]'`);
+      section = record<string>();
       continue;
     }
     const variable = environmentPattern.exec(line)?.[1];
@@ -128,12 +132,32 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
     const key = line.slice(0, colon);
     if (colon < 0 || !keyPattern.test(key))
       fail(msg('config.notKeyValue')`'${shorten(line)}' does not have the form 'key: value'`);
-    else if (key in section) fail(msg('config.duplicateKey')`duplicate key '${key}'`);
-    else section[key] = decodeValue(key, line.slice(colon + 1).trim());
+    else if (key === 'description') addNote(section, decodeComment(line.slice(colon + 1).trim()));
+    else {
+      const value = decodeGuestValue(key, line.slice(colon + 1).trim());
+      if (key in section) repeats.push({ section, key, value, line: index + 1 });
+      else section[key] = value;
+    }
   }
+  // In a damaged config, or if a snapshot has lost its header, a repeated key may belong to another section.
+  const isHeaderLost =
+    'snaptime' in main || 'snaptime' in pending || repeats.some(({ key }) => key === 'snaptime');
+  const isAmbiguous = problems.length > 0 || isHeaderLost;
+  for (const { section: properties, key, value, line } of repeats) {
+    if (isAmbiguous) problems.push({ line, problem: msg('config.duplicateKey')`duplicate key '${key}'` });
+    else properties[key] = value;
+  }
+  problems.sort((a, b) => a.line - b.line);
   const { delete: deletions = '', ...rest } = pending;
   const pendingSection = { properties: rest, delete: parseDelete(deletions) };
   return { file: { properties: main, pending: pendingSection, snapshots, special }, problems };
+}
+
+interface RepeatedKey {
+  readonly section: Record<string, string>;
+  readonly key: string;
+  readonly value: string;
+  readonly line: number;
 }
 
 function openSection(
@@ -144,7 +168,7 @@ function openSection(
   fail: (problem: Text) => void,
 ): Record<string, string> {
   if (/^(pve:)?pending$/i.test(header)) return pending;
-  const [, name] = /^special:(.+)$/.exec(header) ?? [];
+  const [, name] = /^special:(.+)$/i.exec(header) ?? [];
   const section = record<string>();
   if (name !== undefined) special[name] = section;
   else if (snapshotPattern.test(header)) snapshots[header] = section;
@@ -179,19 +203,6 @@ const shorten = (text: string) => (text.length > 60 ? `${text.slice(0, 60)}…` 
 
 function addNote(section: Record<string, string>, line: string): void {
   section.description = section.description === undefined ? line : `${section.description}\n${line}`;
-}
-
-/**
- * Decodes a URL-encoded note. A `%` sequence that is not valid UTF-8 was typed by hand and is kept literally.
- */
-function decodeNote(text: string): string {
-  return text.replace(/(?:%[0-9a-fA-F]{2})+/g, (encoded) => {
-    try {
-      return decodeURIComponent(encoded);
-    } catch {
-      return encoded;
-    }
-  });
 }
 
 /** Parses a key list such as `net0,!unused1`. A `!` prefix means that the key's volume is removed too. */
@@ -269,12 +280,6 @@ function writeProperties(properties: ConfigProperties): string {
   }
   return lines.map((line) => `${line}\n`).join('');
 }
-
-/** Separator in the legacy format, which stores all variables in a single `env` line. */
-const legacyEnvSeparator = '\\0';
-
-const decodeValue = (key: string, text: string): string =>
-  key === 'env' ? text.replaceAll(legacyEnvSeparator, '\0') : text;
 
 /**
  * URL-encodes control characters, `%`, `:` and non-ASCII characters, which would break the line format or be
