@@ -57,6 +57,8 @@ export interface ConfigRules {
   ownedVolumes(vmid: number, file: GuestConfigFile): string[];
   /** Throws 'parameter', listing all invalid values. */
   assertValid(properties: ConfigProperties, vmid: number): void;
+  /** Throws 'parameter' if the raw lines, which have no schema, cannot work. Only containers have such lines. */
+  assertRawLinesValid?(properties: ConfigProperties, vmid: number): void;
   /** Returns the name to show for a guest whose config has none. */
   defaultName(vmid: number): string;
   /** Returns the type-specific fields for guest lists. May throw if a value is invalid. */

@@ -10,6 +10,7 @@ import type { ConfigRules, GuestDisk } from '../core/driver.ts';
 import type { ConfigSummary } from '../core/summary.ts';
 import { defaultHostname, requireLxcConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
+import { assertIdmapValid } from './ids.ts';
 import { ownVolumes } from './volumes/owned-volumes.ts';
 import { formatVolume, parseVolume, volumeKind } from './volumes/volume-value.ts';
 
@@ -27,6 +28,7 @@ export const containerConfigRules: ConfigRules = {
   },
   ownedVolumes: ownVolumes,
   assertValid: requireLxcConfig,
+  assertRawLinesValid: assertIdmapValid,
   defaultName: defaultHostname,
   summarize,
   keepInternalKeys: (_before, after) => after,

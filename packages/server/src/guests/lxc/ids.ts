@@ -1,5 +1,7 @@
 /** Maps a container's user and group IDs to host IDs. */
 import { appendFileSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
@@ -38,6 +40,55 @@ export function idRanges(config: LxcConfig): IdRange[] {
     ...users.map((range) => ({ ...range, kind: 'user' as const })),
     ...groups.map((range) => ({ ...range, kind: 'group' as const })),
   ];
+}
+
+/** The kernel reserves the ID 2^32 - 1. */
+const idLimit = 2 ** 32 - 1;
+
+/**
+ * Throws 'parameter' if a raw `lxc.idmap` line is malformed or two of them overlap. LXC itself only reports that
+ * newuidmap failed. Backups and other operations that need no user namespace must not call this.
+ */
+export function assertIdmapValid({ lxc = '' }: Pick<LxcConfig, 'lxc'>, vmid: number): void {
+  const problem = idmapProblem(lxc.split('\n').filter((line) => /^lxc\.idmap\b/i.test(line)));
+  if (!problem) return;
+  throw new RyokanError(
+    'parameter',
+    msg(
+      'lxc.invalidIdmap',
+    )`The ID mapping of CT ${vmid} is invalid: ${problem}. Correct it with 'pct edit ${vmid}'`,
+    { context: { vmid } },
+  );
+}
+
+function idmapProblem(lines: readonly string[]): Text | undefined {
+  const earlier: (IdRange & { readonly line: string; readonly letter: string })[] = [];
+  for (const line of lines) {
+    const [match] = line.matchAll(idmapLine);
+    const [container = 0, host = 0, count = 0] = match?.slice(2).map(Number) ?? [];
+    if (count === 0 || Math.max(container, host) + count > idLimit)
+      return msg(
+        'lxc.idmapSyntax',
+      )`'${line}' must consist of u or g, the first ID in the container, the first ID on the node, and a number of IDs`;
+    const range = { line, letter: match?.[1]?.toLowerCase() ?? '', container, host, count };
+    for (const other of earlier) {
+      if (other.letter !== range.letter && other.letter !== 'b' && range.letter !== 'b') continue;
+      const [inContainer, onHost] = (['container', 'host'] as const).map((side) => {
+        const first = Math.max(other[side], range[side]);
+        return first < Math.min(other[side] + other.count, range[side] + count) ? first : undefined;
+      });
+      if (inContainer !== undefined)
+        return msg(
+          'lxc.idmapOverlap',
+        )`'${other.line}' and '${line}' overlap: both map ID ${inContainer} of the container`;
+      if (onHost !== undefined)
+        return msg(
+          'lxc.idmapHostOverlap',
+        )`'${other.line}' and '${line}' overlap: both map to ID ${onHost} of the node`;
+    }
+    earlier.push(range);
+  }
+  return undefined;
 }
 
 /**

@@ -50,6 +50,7 @@ function handlersOf(table: HandlerTable, services: DaemonServices, driver: Guest
       const file = readRepaired(text);
       const change = repairChange(call, guest.file, file);
       driver.permissions.authorizeChange(services, call, vmid, change);
+      if (change.set.lxc !== undefined) driver.config.assertRawLinesValid?.(file.properties, vmid);
       await writeGuest(store, guest, driver.config.keepInternalKeys(guest.file.properties, file), call.user);
     });
     return null;

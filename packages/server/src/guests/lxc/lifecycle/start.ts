@@ -23,7 +23,7 @@ import { applyPending, droppedVolumes, referencesVolume } from '../config-change
 import { containerConfigRules } from '../config-rules.ts';
 import { startDhcpClients } from '../dhcp-client.ts';
 import type { LxcHost } from '../host-input.ts';
-import { allowIds, idRanges } from '../ids.ts';
+import { allowIds, assertIdmapValid, idRanges } from '../ids.ts';
 import { logSize, rotateLog } from '../log.ts';
 import { lxcText } from '../lxc-config.ts';
 import { ensureLxcfs } from '../lxcfs.ts';
@@ -52,6 +52,7 @@ export async function startContainer(
   await containerCgroup(vmid, services.settings.controlGroup).remove();
   await preStart(services, vmid, context);
   context.undo('lxc.clean-up', { vmid });
+  assertIdmapValid(config, vmid);
   const ids = idRanges(config);
   allowIds(ids);
   await ensureLxcfs(services);
@@ -91,6 +92,7 @@ export function assertContainerStartable(services: GuestServices, vmid: number, 
     );
   }
   assertNoBaseVolume(containerConfigRules, vmid, file.properties);
+  assertIdmapValid(file.properties, vmid);
   if (!skiplock) assertGuestUnlocked(file.properties, 'lxc');
   if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
     throw new RyokanError('state', msg('lxc.alreadyRunning')`CT ${vmid} already running`);
