@@ -100,6 +100,26 @@ test('rewrites only the lines that change', () => {
   ]);
 });
 
+test('accepts the spellings of Proxmox VE', () => {
+  const document = parseDocument(
+    '\ufeff[options]\r\nPolicy_In: accept\r\nlog_level_in: INFO\r\n[rules]\r\nin ACCEPT -p udp --proto tcp --dport 22\r\n',
+  );
+  expect(entries(document, 'options').map(({ value }) => value)).toEqual(['ACCEPT', 'info']);
+  expect(entries(document, 'rules')).toMatchObject([{ enable: true, proto: 'tcp', dport: '22' }]);
+  expect(documentProblems(document)).toEqual([]);
+});
+
+test.each(['[group web', 'group web]', '[group web] servers'])(
+  'does not add the rules after %j to the previous section',
+  (header) => {
+    const text = `[RULES]\nIN DROP\n${header}\nIN ACCEPT\n`;
+    const document = parseDocument(text);
+    expect(entries(document, 'rules')).toMatchObject([{ action: 'DROP' }]);
+    expect(documentProblems(document).map(({ line }) => line)).toEqual([4]);
+    expect(formatDocument(document)).toBe(text);
+  },
+);
+
 test('builds a document from scratch', () => {
   const document = parseDocument('');
   addEntry(document, 'rules', { type: 'in', action: 'ACCEPT', macro: 'SSH', enable: true });
@@ -134,7 +154,7 @@ test.each([
   ['IN', 'the action is missing'],
   ['IN ACCEPT -x 1', "unknown option '-x'"],
   ['IN ACCEPT -p', "the value of '-p' is missing"],
-  ['IN ACCEPT -p tcp -p udp', "'-p' is specified twice"],
+  ['IN ACCEPT -constructor 1', "unknown option '-constructor'"],
 ])('rejects the rule %s', (line, reason) => {
   expect(() => parseRule(line)).toThrow(reason);
 });

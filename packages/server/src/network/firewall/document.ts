@@ -75,7 +75,7 @@ const parsers: { readonly [K in SectionKind]: (text: string) => Entries[K] } = {
     const [, key, value] = /^([a-z][\w-]*)\s*[:=](.*)$/i.exec(text) ?? [];
     if (key === undefined || value === undefined)
       throw invalid(msg('firewall.optionSyntax')`an option has the form 'name: value'`);
-    return { key: key.toLowerCase(), value: value.trimStart() };
+    return normalizeOption(key.toLowerCase(), value.trimStart());
   },
   aliases: (text) => {
     const [body, comment] = splitComment(text);
@@ -95,6 +95,12 @@ const parsers: { readonly [K in SectionKind]: (text: string) => Entries[K] } = {
   rules: checkedRule,
   group: checkedRule,
 };
+
+/** Policies, log levels and helper names are case-insensitive. */
+function normalizeOption(key: string, value: string): Option {
+  if (key.startsWith('policy_')) return { key, value: value.toUpperCase() };
+  return { key, value: /log_level|helpers/.test(key) ? value.toLowerCase() : value };
+}
 
 function checkedRule(text: string): Rule {
   const rule = readRule(text);
@@ -142,7 +148,11 @@ export function parseDocument(text: string): FirewallDocument {
 
 function parseHeader(line: string): Section | undefined {
   const [, body, comment] = /^\[([^\]]*)\]\s*(?:#(.*))?$/.exec(line.trim()) ?? [];
-  if (body === undefined) return undefined;
+  if (body === undefined) {
+    // The lines after a damaged header must not take effect in the previous section.
+    const isDamaged = /^(?:\[|(?:options|aliases|rules|ipset\s+[\w-]+|group\s+[\w-]+)\])/i.test(line.trim());
+    return isDamaged ? { kind: 'unknown', header: line, lines: [] } : undefined;
+  }
   const [keyword = '', name, more] = body.trim().split(/\s+/);
   const kind = keyword.toLowerCase();
   const named = kind === 'ipset' || kind === 'group';

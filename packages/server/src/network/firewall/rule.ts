@@ -47,6 +47,8 @@ const options = {
   log: 'log',
 } as const;
 
+const fieldsByOption: ReadonlyMap<string, string> = new Map([...Object.entries(options), ['proto', 'proto']]);
+
 /** Creates the error for an invalid line of a firewall document. */
 export const invalid = (problem: AnyText): RyokanError => new RyokanError('parameter', problem);
 
@@ -75,14 +77,13 @@ export function parseRule(line: string): Rule {
 function parseOptions(words: readonly string[]): Partial<Rule> {
   const found: Record<string, string> = {};
   for (let i = 0; i < words.length; i += 2) {
-    const key = options[(words[i] ?? '').replace(/^--?/, '') as keyof typeof options];
+    const key = fieldsByOption.get((words[i] ?? '').replace(/^--?/, ''));
     const value = words[i + 1];
     if (!key || !words[i]?.startsWith('-'))
       throw invalid(msg('firewall.unknownOption')`unknown option '${words[i] ?? ''}'`);
     if (value === undefined)
       throw invalid(msg('firewall.noValue')`the value of '${words[i] ?? ''}' is missing`);
-    if (found[key] !== undefined)
-      throw invalid(msg('firewall.optionTwice')`'${words[i] ?? ''}' is specified twice`);
+    // If an option is repeated, its last value counts, as in Proxmox VE.
     found[key] = value;
   }
   return found;

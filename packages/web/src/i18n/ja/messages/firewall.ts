@@ -75,7 +75,6 @@ export const firewall = {
   'firewall.noAction': 'アクションがありません',
   'firewall.unknownOption': '「{0}」は不明なオプションです',
   'firewall.noValue': '「{0}」の値がありません',
-  'firewall.optionTwice': '「{0}」が 2 回指定されています',
   'firewall.changeReverted':
     '新しいファイアウォールルールでは、新しい接続でノードに到達できなかったため、変更を元に戻しました。',
   'firewall.noHelper': '{0}: このノードのカーネルには {1} 用の接続追跡ヘルパーがありません',
