@@ -16,7 +16,7 @@ export function nearest(word: string, candidates: readonly string[], limit = 3):
  * Returns the optimal string alignment distance, which counts insertions, deletions, substitutions and
  * transpositions of adjacent characters.
  */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   let before: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);
   for (let i = 1; i <= a.length; i++) {

@@ -313,7 +313,7 @@ export class AccessService implements AccessControl {
   }
 
   private reportProblems(): void {
-    for (const problem of this.config.problems) this.log.warn(problem);
+    for (const { line, reason } of this.config.problems) this.log.warn(`user.cfg line ${line}: ${reason}`);
   }
 }
 

@@ -97,6 +97,10 @@ describe('pools', () => {
     await store.commit([], [{ path: userCfg, text: 'pool:a::100,101:::\npool:b::101,102:::\n' }], { author });
     expect(poolOf(config(), 101)).toBe('a');
     expect([...(config().pools.get('b')?.vms ?? [])]).toEqual([102]);
-    expect(config().problems.join()).toContain("pool 'b': guests of another pool: 101");
+    expect(
+      config()
+        .problems.map(({ reason }) => reason)
+        .join(),
+    ).toContain("pool 'b': guests of another pool: 101");
   });
 });

@@ -93,7 +93,7 @@ describe('user.cfg', () => {
     ['group:a b::', 'invalid group id'],
     ['pool:a//b:::', 'invalid pool id'],
     ['acl:1:/nowhere:root@pam:PVEAdmin:', 'invalid path'],
-    ['acl:yes:/:root@pam:PVEAdmin:', 'invalid propagate flag'],
+    ['acl:maybe:/:root@pam:PVEAdmin:', 'invalid propagate flag'],
     ['future:something:', 'unknown kind of line'],
     ['no colon at all', 'unknown kind of line'],
     ['__proto__:x', 'unknown kind of line'],
@@ -101,8 +101,22 @@ describe('user.cfg', () => {
     const config = parseUserConfig(`${line}\nuser:ok@pve:1:0:::::\n`);
     expect(config.users.has('ok@pve')).toBe(true);
     expect(config.unknown).toEqual([line]);
-    expect(config.problems.join()).toContain(problem);
+    expect(config.problems.map(({ reason }) => reason).join()).toContain(problem);
     expect(formatUserConfig(config)).toContain(`${line}\n`);
+  });
+
+  it('accepts spaces, carriage returns, comments and repeated lines', () => {
+    const config = parseUserConfig(
+      '\ufeff user : ann@pve : yes : 0\r\n# staff\r\nuser:bob@pve:1\r\ngroup:ops:ann@pve:Ops:\r\ngroup:ops:bob@pve\r\n' +
+        'role:R:VM.Audit\r\nrole:R:VM.Console\r\npool:p::100\r\npool:p::101\r\nacl::/vms:@ops:R\r\n',
+    );
+    expect(config.problems).toEqual([]);
+    expect([...config.users.values()].map(({ enable }) => enable)).toEqual([true, true, true]);
+    expect(config.groups.get('ops')).toEqual({ users: new Set(['ann@pve', 'bob@pve']), comment: 'Ops' });
+    expect(config.roles.get('R')).toEqual(new Set(['VM.Audit', 'VM.Console']));
+    expect(config.pools.get('p')?.vms).toEqual(new Set([100, 101]));
+    expect(formatUserConfig(config)).toContain('acl:0:/vms:@ops:R:\n');
+    expect(formatUserConfig(config)).toContain('# staff\n');
   });
 
   it('preserves rules for unknown subjects and roles, but grants nothing for them', () => {

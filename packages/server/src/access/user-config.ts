@@ -14,6 +14,8 @@
  */
 import { builtinRoles, type Privilege, privileges } from '@ryokan/api/privileges.ts';
 import { checkFormat, splitList } from '@ryokan/api/schema/formats.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { fileLines, type LineProblem, normalizeBoolean } from '../config-store/documents/file-text.ts';
 import { normalizeAclPath } from './acl-path.ts';
 
 export interface Token {
@@ -71,13 +73,13 @@ export interface UserConfig {
   acl: Map<string, AclNode>;
   /** Unparsable lines, kept verbatim. */
   unknown: string[];
-  /** Problems found while parsing, for logging. */
-  problems: string[];
+  problems: LineProblem[];
 }
 
 /** Deep read-only version of a type, used for values shared through the cache. */
-export type View<T> =
-  T extends Map<infer K, infer V>
+export type View<T> = T extends LineProblem
+  ? T
+  : T extends Map<infer K, infer V>
     ? ReadonlyMap<K, View<V>>
     : T extends Set<infer V>
       ? ReadonlySet<V>
@@ -143,22 +145,26 @@ export function parseUserConfig(text: string): UserConfig {
     unknown: [],
     problems: [],
   };
-  const refuse = (line: string, problem: string) => {
-    config.unknown.push(line);
-    config.problems.push(`user.cfg: ${problem}: '${line}'`);
-  };
-  const byKind = new Map<string, string[]>(kinds.map((kind) => [kind, []]));
-  const others: string[] = [];
-  for (const line of text.split('\n')) {
-    if (line.trim() !== '') (byKind.get(line.slice(0, line.indexOf(':'))) ?? others).push(line);
-  }
+  const lines = fileLines(text).flatMap((raw, index) => {
+    const [kind = '', ...fields] = raw.split(':').map((field) => field.trim());
+    return raw.trim() === '' ? [] : [{ raw, kind, fields, line: index + 1 }];
+  });
   for (const kind of kinds) {
-    for (const line of byKind.get(kind) ?? []) {
-      const problem = readers[kind](config, line.split(':').slice(1));
-      if (problem !== undefined) refuse(line, problem);
+    for (const { raw, fields, line } of lines.filter((candidate) => candidate.kind === kind)) {
+      const report: Report = (reason, isTolerated = false) =>
+        config.problems.push({ line, reason, isTolerated });
+      const problem = readers[kind](config, fields, report);
+      if (problem === undefined) continue;
+      config.unknown.push(raw);
+      report(problem);
     }
   }
-  for (const line of others) refuse(line, 'unknown kind of line');
+  for (const { raw, kind, line } of lines) {
+    if (kinds.some((known) => known === kind)) continue;
+    config.unknown.push(raw);
+    if (!kind.startsWith('#'))
+      config.problems.push({ line, reason: msg('config.accessUnknownLine')`unknown kind of line` });
+  }
   return config;
 }
 
@@ -193,18 +199,27 @@ export function copyUserConfig(config: UserConfigView): UserConfig {
   };
 }
 
-/** Parses the fields of one line into the config. Returns an error message if the whole line is invalid. */
-type Reader = (config: UserConfig, fields: readonly string[]) => string | undefined;
+/** Reports a part of a line that has no effect. */
+type Report = (reason: Text, isTolerated?: boolean) => void;
 
+/** Parses the fields of one line into the config. Returns an error message if the whole line is invalid. */
+type Reader = (config: UserConfig, fields: readonly string[], report: Report) => Text | undefined;
+
+const invalidExpiry = msg('config.accessInvalidExpiry')`invalid time of expiry`;
+
+/** Several lines for the same role, group or pool add up, as in Proxmox VE. */
 const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'acl', Reader>> = {
-  user(config, [id = '', enable, expire, firstname, lastname, email, comment, keys = '']) {
-    if (checkFormat('pve-userid', id) !== undefined) return 'invalid user id';
+  user(config, [id = '', enable, expire, firstname, lastname, email, comment, keys = ''], report) {
+    if (checkFormat('pve-userid', id) !== undefined) return msg('config.accessInvalidUser')`invalid user id`;
     const time = readTime(expire);
-    if (time === undefined) return 'invalid time of expiry';
+    if (time === undefined) return invalidExpiry;
+    const isEnabled = readFlag(enable);
+    if (isEnabled === undefined)
+      report(msg('config.accessInvalidEnable')`invalid enable flag; the user is disabled`);
     config.users.set(
       id,
       newUser({
-        enable: enable === '1',
+        enable: isEnabled ?? false,
         expire: time,
         firstname: decode(firstname),
         lastname: decode(lastname),
@@ -219,69 +234,89 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
   token(config, [id = '', expire, privsep, comment]) {
     const parts = splitTokenId(id);
     const user = parts && config.users.get(parts.user);
-    if (!parts || !user) return 'token of no known user';
+    if (!parts || !user) return msg('config.accessTokenWithoutUser')`token of no known user`;
     const time = readTime(expire);
-    if (time === undefined) return 'invalid time of expiry';
+    if (time === undefined) return invalidExpiry;
     // Only an explicit 0 disables privilege separation, so that a corrupt field cannot widen the token's
     // permissions.
     user.tokens.set(parts.token, { expire: time, privsep: privsep !== '0', comment: decode(comment) });
     return undefined;
   },
 
-  role(config, [id = '', privs = '']) {
-    if (checkFormat('pve-roleid', id) !== undefined || id === '') return 'invalid role id';
-    if (isBuiltinRole(id)) return 'a built-in role cannot be defined';
+  role(config, [id = '', privs = ''], report) {
+    if (checkFormat('pve-roleid', id) !== undefined || id === '')
+      return msg('config.accessInvalidRole')`invalid role id`;
+    if (isBuiltinRole(id)) return msg('config.accessBuiltinRole')`a built-in role cannot be defined`;
     const known = splitList(privs).filter(isPrivilege);
     const dropped = splitList(privs).filter((priv) => !isPrivilege(priv));
+    // Roles from other versions of Proxmox VE have privileges such as VM.Monitor.
     if (dropped.length > 0)
-      config.problems.push(`user.cfg: role '${id}': unknown privilege ${dropped.join(', ')}`);
-    config.roles.set(id, new Set(known));
+      report(
+        msg('config.accessUnknownPrivilege')`role '${id}': unknown privilege ${dropped.join(', ')}`,
+        true,
+      );
+    config.roles.set(id, new Set([...(config.roles.get(id) ?? []), ...known]));
     return undefined;
   },
 
-  group(config, [id = '', users = '', comment]) {
-    if (checkFormat('pve-groupid', id) !== undefined || id === '') return 'invalid group id';
-    const members = splitList(users).filter((user) => config.users.has(user));
-    config.groups.set(id, { users: new Set(members), comment: decode(comment) });
+  group(config, [id = '', users = '', comment], report) {
+    if (checkFormat('pve-groupid', id) !== undefined || id === '')
+      return msg('config.accessInvalidGroup')`invalid group id`;
+    const group = config.groups.get(id) ?? { users: new Set(), comment: '' };
+    for (const user of splitList(users)) {
+      if (config.users.has(user)) group.users.add(user);
+      else report(msg('config.accessUnknownMember')`group '${id}': there is no user '${user}'`, true);
+    }
+    config.groups.set(id, { ...group, comment: decode(comment) || group.comment });
     return undefined;
   },
 
-  pool(config, [id = '', comment, vms = '', storages = '', ...later]) {
+  pool(config, [id = '', comment, vms = '', storages = '', ...later], report) {
     const laterFields = later.slice(0, later.findLastIndex((field) => field !== '') + 1).join(':');
-    if (checkFormat('pve-poolid', id) !== undefined || id === '') return 'invalid pool id';
-    const vmids = splitList(vms)
-      .filter((vmid) => /^[1-9]\d{2,8}$/.test(vmid))
-      .map(Number);
-    const others = [...config.pools.values()];
-    const taken = new Set(vmids.filter((vmid) => others.some((pool) => pool.vms.has(vmid))));
+    if (checkFormat('pve-poolid', id) !== undefined || id === '')
+      return msg('config.accessInvalidPool')`invalid pool id`;
+    const pool = config.pools.get(id) ?? { comment: '', vms: new Set(), storages: new Set() };
+    const others = [...config.pools.values()].filter((other) => other !== pool);
+    const taken = new Set<number>();
+    for (const vmid of splitList(vms)) {
+      if (!/^0*[1-9]\d{2,8}$/.test(vmid))
+        report(msg('config.accessInvalidVmid')`pool '${id}': '${vmid}' is not a VMID`);
+      else (others.some((other) => other.vms.has(Number(vmid))) ? taken : pool.vms).add(Number(vmid));
+    }
     if (taken.size > 0)
-      config.problems.push(`user.cfg: pool '${id}': guests of another pool: ${[...taken].join(', ')}`);
+      report(
+        msg('config.accessGuestInTwoPools')`pool '${id}': guests of another pool: ${[...taken].join(', ')}`,
+      );
+    for (const storage of splitList(storages)) pool.storages.add(storage);
     config.pools.set(id, {
-      comment: decode(comment),
-      vms: new Set(vmids.filter((vmid) => !taken.has(vmid))),
-      storages: new Set(splitList(storages)),
+      ...pool,
+      comment: decode(comment) || pool.comment,
       ...(laterFields === '' ? {} : { laterFields }),
     });
     return undefined;
   },
 
-  acl(config, [propagate, pathText = '', subjects = '', roles = '']) {
+  acl(config, [flag, pathText = '', subjects = '', roles = ''], report) {
     const path = normalizeAclPath(pathText);
-    if (path === undefined) return 'invalid path';
-    if (propagate !== '0' && propagate !== '1') return 'invalid propagate flag';
+    if (path === undefined) return msg('config.accessInvalidPath')`invalid path`;
+    const propagate = readFlag(flag);
+    if (propagate === undefined) return msg('config.accessInvalidPropagate')`invalid propagate flag`;
     for (const role of splitList(roles)) {
       // Keep the rule even if its role does not exist. Without the rule, a broader rule on a parent path
       // would apply again.
-      if (rolePrivileges(config, role) === undefined) {
-        config.problems.push(`user.cfg: access rule on ${path}: there is no role '${role}'`);
-      }
-      for (const name of splitList(subjects)) {
-        aclEntries(config, path, name).set(role, propagate === '1');
-      }
+      if (rolePrivileges(config, role) === undefined)
+        report(msg('config.accessUnknownRole')`access rule on ${path}: there is no role '${role}'`);
+      for (const name of splitList(subjects)) aclEntries(config, path, name).set(role, propagate);
     }
     return undefined;
   },
 };
+
+/** An empty field is false. Returns undefined for a string that is not a boolean. */
+function readFlag(text = ''): boolean | undefined {
+  const digits = normalizeBoolean(text);
+  return /^\d*$/.test(digits) ? Number(digits) !== 0 : undefined;
+}
 
 /**
  * Returns the roles of `name` (`@group`, `user@realm` or `user@realm!token`) on a path. The subject does not

@@ -3,13 +3,15 @@
  * paths, symlinks to this node's guests, and the owner of each VMID in `.vmlist`. Each change is one
  * transaction. When a guest is created, deleted or moved, that transaction also updates `vmlist/<vmid>`.
  */
+import { dirname } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { secretPath, signingKeyPath } from '../access/auth/cluster-keys.ts';
 import { membersPath, readMembers } from '../cluster/members-document.ts';
 import { sharedAuthorityKeyPath, sharedAuthorityPath } from '../cluster/pki/trust.ts';
-import { type Condition, type ConfigStore, ConflictError, type Write } from '../config-store/store.ts';
+import { type Condition, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
-import { assertValidDocument } from './validate.ts';
+import { ModificationTimes, type TimedStore } from './modification-times.ts';
+import { assertValidDocument, hasReader } from './validate.ts';
 
 export type Entry =
   | { readonly kind: 'file'; readonly text: string; readonly revision: number; readonly isFixed?: true }
@@ -26,19 +28,36 @@ const author = 'config-files';
 const refusals = '.refused';
 const vmlist = '.vmlist';
 
+/** A config file that was renamed within its directory, as editors do before they save the new content. */
+interface RenamedFile {
+  readonly text: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** Revision of the document that `restoreRenamed` created. */
+  restoredRevision?: number;
+}
+
+/** A file that is created later than this after a rename does not come from the same save. */
+const saveWindowMs = 60_000;
+
 export class ConfigTree {
   /** User-created directories that contain no documents yet. */
   private readonly emptyFolders = new Set<string>();
   private lastRefusal = '';
+  /** By the former path. */
+  private readonly renamed = new Map<string, RenamedFile>();
+  private readonly times: ModificationTimes;
 
   constructor(
-    private readonly store: ConfigStore,
+    private readonly store: TimedStore,
     private readonly node: string,
     /** Returns an error if writes are currently impossible. */
     private readonly refusal: () => RyokanError | undefined,
     /** Default content by path, shown until a document is stored there. */
     private readonly defaults: Readonly<Record<string, string>> = {},
-  ) {}
+  ) {
+    this.times = new ModificationTimes(store);
+  }
 
   /** `path` has no leading or trailing slash and is empty for the root. */
   entry(path: string): Entry | undefined {
@@ -50,6 +69,11 @@ export class ConfigTree {
     const doc = this.document(path);
     if (doc) return { kind: 'file', ...doc, ...(readOnlyPaths.has(path) ? { isFixed: true } : {}) };
     return this.isFolder(path) ? { kind: 'folder' } : undefined;
+  }
+
+  /** Returns the modification time of an entry in milliseconds since the epoch. */
+  modified(path: string, entry: Entry): Promise<number> {
+    return this.times.of(path, entry.kind === 'file' && entry.revision > 0);
   }
 
   /** Returns the sorted names in a directory. */
@@ -72,20 +96,27 @@ export class ConfigTree {
   assertWritable(path: string): void {
     const lost = this.refusal();
     if (lost) throw lost;
-    if (this.entry(path)?.kind === 'link' || readOnlyPaths.has(path) || [vmlist, refusals].includes(path))
+    if (
+      this.entry(path)?.kind === 'link' ||
+      readOnlyPaths.has(path) ||
+      isHidden(path) ||
+      [vmlist, refusals].includes(path)
+    )
       throw new RyokanError('forbidden', `${path} is changed by the cluster itself`);
   }
 
   /** Writes a document that was read at `revision` (0 for a new document). Returns its new revision. */
-  write(path: string, text: string, revision: number): Promise<number> {
-    return this.change(path, () => {
-      assertValidDocument(path, text);
-      const isNewGuest = revision === 0 && parseGuestPath(path) !== undefined;
-      return {
-        conditions: [{ path, revision }, ...(isNewGuest ? [this.claim(path)] : [])],
-        writes: [{ path, text }, ...(isNewGuest ? [owner(path)] : [])],
-      };
-    });
+  async write(path: string, text: string, revision: number): Promise<number> {
+    const expected = revision || (this.recentlyRenamed(path)?.restoredRevision ?? 0);
+    try {
+      return await this.change(path, () => {
+        assertValidDocument(path, text, this.previousText(path));
+        return this.planWrite(path, text, this.store.get(path) ? expected : revision);
+      });
+    } catch (error) {
+      await this.restoreRenamed(path);
+      throw error;
+    }
   }
 
   async remove(path: string): Promise<void> {
@@ -94,6 +125,7 @@ export class ConfigTree {
       conditions: [],
       writes: [{ path, text: null }, ...(guest ? [{ path: claimPath(guest.vmid), text: null }] : [])],
     }));
+    this.keepFolderOf(path);
   }
 
   /**
@@ -101,11 +133,26 @@ export class ConfigTree {
    */
   async rename(from: string, to: string): Promise<void> {
     this.assertWritable(to);
-    await this.change(from, () => {
+    const text = this.document(from)?.text ?? '';
+    try {
+      await this.move(from, to);
+    } catch (error) {
+      await this.restoreRenamed(to);
+      throw error;
+    }
+    this.keepFolderOf(from);
+    if (hasReader(from) && !hasReader(to) && dirname(from) === dirname(to))
+      this.renamed.set(from, { text, time: Date.now() });
+  }
+
+  private async move(from: string, to: string): Promise<void> {
+    this.assertWritable(from);
+    await this.change(to, () => {
       const doc = this.document(from);
       if (!doc) throw new RyokanError('not-found', `${from} does not exist`);
-      assertValidDocument(to, doc.text);
       const [old, next] = [parseGuestPath(from), parseGuestPath(to)];
+      // A guest with an invalid value must still be able to leave a failed node.
+      assertValidDocument(to, doc.text, old && old.type === next?.type ? doc.text : this.previousText(to));
       const isGone = old && old.vmid !== next?.vmid;
       // An editor may rename a temporary file over a guest's config, but one guest's config must not replace
       // another's.
@@ -120,7 +167,8 @@ export class ConfigTree {
           { path: from, text: null },
           { path: to, text: doc.text },
           ...(isGone ? [{ path: claimPath(old.vmid), text: null }] : []),
-          ...(next ? [owner(to)] : []),
+          // Saving a config does not change its owner, and must not begin a new HA epoch.
+          ...(next && (old || isNew) ? [owner(to)] : []),
         ],
       };
     });
@@ -129,11 +177,54 @@ export class ConfigTree {
   makeFolder(path: string): void {
     this.assertWritable(path);
     this.emptyFolders.add(path);
+    this.times.touch(path);
+    this.times.touchParent(path);
   }
 
   removeFolder(path: string): boolean {
     this.assertWritable(path);
-    return this.list(path).length === 0 && this.emptyFolders.delete(path);
+    if (this.list(path).length > 0 || !this.emptyFolders.delete(path)) return false;
+    this.keepFolderOf(path);
+    this.times.touchParent(path);
+    return true;
+  }
+
+  /** A directory must not vanish with its last file, or `rm -r` and editors that save by renaming fail. */
+  private keepFolderOf(path: string): void {
+    if (path.includes('/') && !this.isFolder(dirname(path))) this.emptyFolders.add(dirname(path));
+  }
+
+  private planWrite(path: string, text: string, revision: number) {
+    const isNewGuest = revision === 0 && parseGuestPath(path) !== undefined;
+    return {
+      conditions: [{ path, revision }, ...(isNewGuest ? [this.claim(path)] : [])],
+      writes: [{ path, text }, ...(isNewGuest ? [owner(path)] : [])],
+    };
+  }
+
+  private recentlyRenamed(path: string): RenamedFile | undefined {
+    for (const [other, { time }] of this.renamed)
+      if (Date.now() - time > saveWindowMs) this.renamed.delete(other);
+    return this.renamed.get(path);
+  }
+
+  private previousText(path: string): string | undefined {
+    return this.store.get(path)?.text ?? this.recentlyRenamed(path)?.text;
+  }
+
+  /**
+   * Puts the previous content back after its replacement was refused. `sed -i.bak` would otherwise leave only the
+   * backup copy, and the guest would be gone. The backup copy is kept.
+   */
+  private async restoreRenamed(path: string): Promise<void> {
+    const renamed = this.recentlyRenamed(path);
+    if (!renamed || this.store.get(path)) return;
+    try {
+      const { conditions, writes } = this.planWrite(path, renamed.text, 0);
+      renamed.restoredRevision = await this.store.commit(conditions, writes, { author });
+    } catch (error) {
+      this.lastRefusal += `${path}: the previous content remains in the renamed file only: ${messageOf(error)}\n`;
+    }
   }
 
   private document(path: string): { readonly text: string; readonly revision: number } | undefined {
@@ -157,6 +248,7 @@ export class ConfigTree {
             })
           : cause;
       this.lastRefusal = `${new Date().toISOString()} ${path}: ${messageOf(error)}\n`;
+      this.times.touch(refusals);
       throw error;
     }
   }
@@ -181,7 +273,15 @@ export class ConfigTree {
   private folders(): string[] {
     const nodes = Object.keys(readMembers(this.store)?.nodes ?? { [this.node]: {} });
     const ofNode = (node: string) => ['qemu-server', 'lxc'].map((name) => `nodes/${node}/${name}`);
-    return ['priv', 'firewall', ...nodes.flatMap(ofNode), ...this.emptyFolders];
+    return [
+      'priv',
+      'firewall',
+      'ha',
+      'mapping',
+      'virtual-guest',
+      ...nodes.flatMap(ofNode),
+      ...this.emptyFolders,
+    ];
   }
 
   private isFolder(path: string): boolean {

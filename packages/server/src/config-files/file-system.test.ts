@@ -1,5 +1,5 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { ConfigTree } from './config-tree.ts';
 import { FileSystem } from './file-system.ts';
@@ -28,6 +28,8 @@ beforeEach(async () => {
   );
 });
 
+afterEach(() => vi.useRealTimers());
+
 async function fuseRequest(operation: number, node: number, body: Buffer = Buffer.alloc(0)): Promise<Buffer> {
   const result = await files.serve({ operation, id: 1n, node, body });
   if (result?.error !== 0) throw new Error(`errno ${result?.error}`);
@@ -45,7 +47,7 @@ const nodeOf = async (name: string): Promise<number> =>
   Number((await fuseRequest(Operation.lookup, root, Buffer.from(`${name}\0`))).readBigUInt64LE(0));
 const open = async (node: number, flags: number): Promise<Buffer> =>
   (await fuseRequest(Operation.open, node, numbers([flags, 4], [0, 4]))).subarray(0, 8);
-const write = (node: number, handle: Buffer, text: string): Promise<Buffer> => {
+const write = (node: number, handle: Buffer, text: string | Buffer): Promise<Buffer> => {
   const head = numbers([0, 8], [Buffer.byteLength(text), 4], [0, 4], [0, 8], [0, 4], [0, 4]);
   return fuseRequest(Operation.write, node, Buffer.concat([handle, head, Buffer.from(text)]));
 };
@@ -128,4 +130,108 @@ test("lists the root directory with symlinks to this node's directories", () => 
   );
   expect(tree.list('')).not.toContain('vmlist');
   expect(tree.list('nodes/one/qemu-server')).toEqual(['100.conf']);
+});
+
+const names = (...list: readonly string[]): Buffer => Buffer.from(list.map((name) => `${name}\0`).join(''));
+
+async function create(name: string): Promise<{ node: number; handle: Buffer }> {
+  const response = await fuseRequest(Operation.create, root, Buffer.concat([Buffer.alloc(16), names(name)]));
+  return { node: Number(response.readBigUInt64LE(0)), handle: response.subarray(128, 136) };
+}
+
+async function close(node: number, handle: Buffer): Promise<void> {
+  await fuseRequest(Operation.flush, node, handle);
+  await fuseRequest(Operation.release, node, handle);
+}
+
+test('reports the time of the last change, also after a restart', async () => {
+  const modified = async (node: number) => {
+    const response = await fuseRequest(Operation.getattr, node);
+    return Number(response.readBigUInt64LE(48)) * 1000 + response.readUInt32LE(68) / 1e6;
+  };
+  const time = Date.now() + 5250;
+  vi.useFakeTimers({ toFake: ['Date'], now: time });
+  await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: fr\n' }]);
+  expect(await modified(root)).toBeLessThan(time);
+  vi.setSystemTime(time + 1000);
+  await store.commit([], [{ path: 'notes', text: '' }]);
+  expect(await modified(root)).toBe(time + 1000);
+  files = new FileSystem(new ConfigTree(store, 'one', () => undefined));
+  expect(await modified(await nodeOf('datacenter.cfg'))).toBe(time);
+});
+
+test('returns the bytes of a binary file unchanged', async () => {
+  const bytes = Buffer.from([0x81, 0xfe, 0, 0x42]);
+  const { node, handle } = await create('disk.key');
+  await write(node, handle, bytes);
+  await close(node, handle);
+  const read = Buffer.concat([await open(node, 0), numbers([0, 8], [4096, 4], [0, 4])]);
+  expect(await fuseRequest(Operation.read, node, read)).toEqual(bytes);
+  expect((await fuseRequest(Operation.getattr, node)).readBigUInt64LE(24)).toBe(4n);
+});
+
+test('appends every write of a file that was opened with O_APPEND', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  const handle = await open(node, 0o2001);
+  for (const text of ['language: de\n', 'keyboard: de\n']) await write(node, handle, text);
+  await close(node, handle);
+  expect(store.get('datacenter.cfg')?.text).toBe('keyboard: ja\nlanguage: de\nkeyboard: de\n');
+});
+
+test('does not recreate a file that was deleted before it was closed', async () => {
+  const { node, handle } = await create('4913');
+  await fuseRequest(Operation.unlink, root, names('4913'));
+  await close(node, handle);
+  expect(store.get('4913')).toBeUndefined();
+});
+
+test('saves a temporary file that is renamed before it is closed', async () => {
+  const { node, handle } = await create('new');
+  await write(node, handle, 'keyboard: de\n');
+  await fuseRequest(
+    Operation.rename,
+    root,
+    Buffer.concat([numbers([root, 8]), names('new', 'datacenter.cfg')]),
+  );
+  await close(node, handle);
+  expect([store.get('datacenter.cfg')?.text, store.get('new')]).toEqual(['keyboard: de\n', undefined]);
+  expect(await nodeOf('datacenter.cfg')).toBe(node);
+});
+
+test('refuses to exchange two files instead of overwriting one', async () => {
+  await tree.write('other', 'keyboard: de\n', 0);
+  const body = Buffer.concat([numbers([root, 8], [2, 4], [0, 4]), names('other', 'datacenter.cfg')]);
+  await expect(fuseRequest(Operation.rename2, root, body)).rejects.toThrow(`errno ${errno.EINVAL}`);
+});
+
+test.each([
+  ['sed -i.bak', () => tree.rename(`${guest}.new`, guest)],
+  ['an editor that writes a new file', () => tree.write(guest, 'memory: 4G\n', 0)],
+])('keeps the guest if %s is refused after it has renamed the config', async (_program, save) => {
+  await tree.write(`${guest}.new`, 'memory: 4G\n', 0);
+  await tree.rename(guest, `${guest}.bak`);
+  await expect(save()).rejects.toThrow("line 1: invalid value of 'memory'");
+  expect(store.get(guest)?.text).toBe('memory: 64\n');
+  expect(store.get('vmlist/100')?.text).toBe('qemu one\n');
+  expect(store.get(`${guest}.bak`)?.text).toBe('memory: 64\n');
+});
+
+test('does not bring back a guest whose config was renamed long ago', async () => {
+  await tree.rename(guest, `${guest}.off`);
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_600_000 });
+  await expect(tree.write(guest, 'memory: 4G\n', 0)).rejects.toThrow('memory');
+  expect(store.get(guest)).toBeUndefined();
+});
+
+test('moves a guest with an invalid value to another node', async () => {
+  await store.commit([], [{ path: guest, text: 'memory: 4G\n' }]);
+  await tree.rename(guest, 'nodes/two/qemu-server/100.conf');
+  expect(store.get('vmlist/100')?.text).toBe('qemu two\n');
+});
+
+test('keeps a directory after its last file is removed, until it is removed itself', async () => {
+  await store.commit([], [{ path: 'own/deep/file', text: '' }]);
+  await tree.remove('own/deep/file');
+  expect([tree.removeFolder('own/deep'), tree.removeFolder('own')]).toEqual([true, true]);
+  expect(tree.entry('own')).toBeUndefined();
 });

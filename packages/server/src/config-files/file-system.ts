@@ -4,6 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ConfigTree, type Entry, maxConfigFileBytes } from './config-tree.ts';
+import { bytesOfText, textOfBytes } from './file-content.ts';
 import {
   type Attributes,
   attributesResponse,
@@ -24,13 +25,17 @@ const symlinkType = 0o120000;
 const regularFileType = 0o100000;
 const root = 1;
 const truncateFlag = 0o1000;
+const appendFlag = 0o2000;
+/** The only flag of renameat2(2) that is supported. The kernel enforces it. */
+const noReplaceFlag = 1;
 /** Mask of the open(2) flags that request write access (O_WRONLY and O_RDWR). */
 const writeAccessMask = 0o3;
 const setSizeFlag = 1 << 3;
 
 /** An open file. */
 interface Handle {
-  readonly path: string;
+  path: string;
+  readonly isAppending: boolean;
   data: Buffer;
   /** Revision of the document when it was read, or 0 for a new file. */
   revision: number;
@@ -42,6 +47,8 @@ interface Handle {
   state: 'as stored' | 'emptied' | 'written';
   /** True if this open created the file. The file is not in the store until it is closed. */
   isNew: boolean;
+  /** True if the file was deleted while it was open. Closing it must not create it again. */
+  isDeleted?: boolean;
 }
 
 class FileError extends Error {
@@ -56,7 +63,6 @@ export class FileSystem {
   private readonly handles = new Map<number, Handle>();
   private next = root + 1;
   private nextHandle = 1;
-  private readonly started = Date.now();
 
   constructor(private readonly tree: ConfigTree) {}
 
@@ -85,9 +91,9 @@ export class FileSystem {
     const child = (name = '') => (path === '' ? name : `${path}/${name}`);
     switch (operation) {
       case Operation.lookup:
-        return entryResponse(this.attributes(child(parseFuseNames(body, 0)[0])));
+        return entryResponse(await this.attributes(child(parseFuseNames(body, 0)[0])));
       case Operation.getattr:
-        return attributesResponse(this.attributes(path));
+        return attributesResponse(await this.attributes(path));
       case Operation.setattr:
         return this.setAttributes(path, body);
       case Operation.readlink:
@@ -100,8 +106,8 @@ export class FileSystem {
         return openResponse(this.open(path, body.readUInt32LE(0)));
       case Operation.create: {
         const created = child(parseFuseNames(body, 16)[0]);
-        const handle = this.create(created);
-        return Buffer.concat([entryResponse(this.attributes(created)), openResponse(handle)]);
+        const handle = this.create(created, body.readUInt32LE(0));
+        return Buffer.concat([entryResponse(await this.attributes(created)), openResponse(handle)]);
       }
       case Operation.read:
         return this.read(body);
@@ -117,16 +123,18 @@ export class FileSystem {
       case Operation.mkdir: {
         const created = child(parseFuseNames(body, 8)[0]);
         this.tree.makeFolder(created);
-        return entryResponse(this.attributes(created));
+        return entryResponse(await this.attributes(created));
       }
       case Operation.rmdir:
         if (!this.tree.removeFolder(child(parseFuseNames(body, 0)[0]))) throw new FileError(errno.ENOTEMPTY);
         return emptyBody;
       case Operation.unlink:
-        await this.tree.remove(child(parseFuseNames(body, 0)[0]));
+        await this.unlink(child(parseFuseNames(body, 0)[0]));
         return emptyBody;
       case Operation.rename:
       case Operation.rename2: {
+        if (operation === Operation.rename2 && (body.readUInt32LE(8) & ~noReplaceFlag) !== 0)
+          throw new FileError(errno.EINVAL);
         const [from, to] = parseFuseNames(body, operation === Operation.rename ? 8 : 16);
         await this.rename(child(from), Number(body.readBigUInt64LE(0)), to ?? '');
         return emptyBody;
@@ -141,20 +149,31 @@ export class FileSystem {
     }
   }
 
-  private attributes(path: string): Attributes {
-    const created = [...this.handles.values()].find((handle) => handle.isNew && handle.path === path);
-    const entry: Entry | undefined = created
-      ? { kind: 'file', text: created.data.toString(), revision: 0 }
-      : this.tree.entry(path);
+  private openHandles(path: string): Handle[] {
+    return [...this.handles.values()].filter((handle) => handle.path === path && !handle.isDeleted);
+  }
+
+  /** Includes a file that was created but has not been closed yet. */
+  private entry(path: string): Entry | undefined {
+    const created = this.openHandles(path).find((handle) => handle.isNew);
+    return (
+      this.tree.entry(path) ?? (created && { kind: 'file', text: textOfBytes(created.data), revision: 0 })
+    );
+  }
+
+  private async attributes(path: string): Promise<Attributes> {
+    const entry = this.entry(path);
     if (!entry) throw new FileError(errno.ENOENT);
     const isPrivate = path === 'priv' || path.startsWith('priv/');
     const node = this.nodeOf(path);
-    const time = this.started;
+    const isUnsaved =
+      entry.kind === 'file' && entry.revision === 0 && this.openHandles(path).some(({ isNew }) => isNew);
+    const time = isUnsaved ? Date.now() : await this.tree.modified(path, entry);
     if (entry.kind === 'folder')
       return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time };
     if (entry.kind === 'link') return { node, size: entry.target.length, mode: symlinkType | 0o777, time };
     const permissions = entry.isFixed ? 0o400 : isPrivate ? 0o600 : 0o640;
-    return { node, size: Buffer.byteLength(entry.text), mode: regularFileType | permissions, time };
+    return { node, size: bytesOfText(entry.text).length, mode: regularFileType | permissions, time };
   }
 
   private nodeOf(path: string): number {
@@ -186,13 +205,14 @@ export class FileSystem {
   }
 
   private open(path: string, flags: number): number {
-    const entry = this.tree.entry(path);
+    const entry = this.entry(path);
     if (entry?.kind !== 'file') throw new FileError(entry ? errno.EISDIR : errno.ENOENT);
     if ((flags & writeAccessMask) !== 0) this.tree.assertWritable(path);
     const isEmptied = (flags & truncateFlag) !== 0;
-    const data = isEmptied ? Buffer.alloc(0) : Buffer.from(entry.text);
+    const data = isEmptied ? Buffer.alloc(0) : bytesOfText(entry.text);
     return this.add({
       path,
+      isAppending: (flags & appendFlag) !== 0,
       data,
       revision: entry.revision,
       state: isEmptied ? 'emptied' : 'as stored',
@@ -200,9 +220,10 @@ export class FileSystem {
     });
   }
 
-  private create(path: string): number {
+  private create(path: string, flags: number): number {
     this.tree.assertWritable(path);
-    return this.add({ path, data: Buffer.alloc(0), revision: 0, state: 'emptied', isNew: true });
+    const isAppending = (flags & appendFlag) !== 0;
+    return this.add({ path, isAppending, data: Buffer.alloc(0), revision: 0, state: 'emptied', isNew: true });
   }
 
   private add(handle: Handle): number {
@@ -224,7 +245,8 @@ export class FileSystem {
 
   private write(body: Buffer): Buffer {
     const handle = this.handle(body);
-    const offset = Number(body.readBigUInt64LE(8));
+    // The kernel takes the offset from the stored size, which lacks what this handle has buffered.
+    const offset = handle.isAppending ? handle.data.length : Number(body.readBigUInt64LE(8));
     const text = body.subarray(40, 40 + body.readUInt32LE(16));
     resize(handle, Math.max(handle.data.length, offset + text.length));
     text.copy(handle.data, offset);
@@ -233,13 +255,13 @@ export class FileSystem {
   }
 
   /**
-   * Applies size changes only. Changes to owner, mode and timestamps are accepted but ignored, because those
-   * attributes are fixed.
+   * Applies size changes only. Changes to owner, mode and timestamps are accepted but ignored, because the
+   * store has no place for them.
    */
   private async setAttributes(path: string, body: Buffer): Promise<Buffer> {
     if ((body.readUInt32LE(0) & setSizeFlag) !== 0) {
       const size = Number(body.readBigUInt64LE(16));
-      const opened = [...this.handles.values()].filter((openHandle) => openHandle.path === path);
+      const opened = this.openHandles(path);
       const number = opened.length === 0 ? this.open(path, writeAccessMask) : undefined;
       const handle = opened.at(-1) ?? this.handles.get(number ?? 0);
       if (handle) {
@@ -248,7 +270,7 @@ export class FileSystem {
       }
       if (handle && number !== undefined) await this.store(handle).finally(() => this.handles.delete(number));
     }
-    return attributesResponse(this.attributes(path));
+    return attributesResponse(await this.attributes(path));
   }
 
   /** Handles the last close of a file. Data that an earlier flush rejected is discarded. */
@@ -262,14 +284,37 @@ export class FileSystem {
   }
 
   private async store(handle: Handle): Promise<void> {
-    const revision = await this.tree.write(handle.path, handle.data.toString('utf8'), handle.revision);
+    if (handle.isDeleted) return;
+    const text = textOfBytes(handle.data);
+    if (Buffer.byteLength(text) > maxConfigFileBytes) throw new FileError(errno.EFBIG);
+    const revision = await this.tree.write(handle.path, text, handle.revision);
     Object.assign(handle, { state: 'as stored', isNew: false, revision });
+  }
+
+  private async unlink(path: string): Promise<void> {
+    await this.tree.remove(path);
+    for (const handle of this.openHandles(path)) handle.isDeleted = true;
   }
 
   private async rename(from: string, folderNode: number, name: string): Promise<void> {
     const target = this.paths.get(folderNode);
     if (target === undefined) throw new FileError(errno.ENOENT);
-    await this.tree.rename(from, target === '' ? name : `${target}/${name}`);
+    const to = target === '' ? name : `${target}/${name}`;
+    // On EXDEV, `mv` copies the files of a directory, and each of them is validated.
+    if (this.tree.entry(from)?.kind === 'folder') throw new FileError(errno.EXDEV);
+    // A program may rename its temporary file before it closes the file.
+    const opened = this.openHandles(from);
+    for (const handle of opened) if (handle.isNew || handle.state === 'written') await this.store(handle);
+    await this.tree.rename(from, to);
+    for (const handle of this.openHandles(to)) handle.isDeleted = true;
+    const moved = this.tree.entry(to);
+    for (const handle of opened)
+      Object.assign(handle, { path: to, revision: moved?.kind === 'file' ? moved.revision : 0 });
+    // The kernel keeps the node of a renamed file.
+    const node = this.nodeOf(from);
+    this.nodes.delete(from);
+    this.nodes.set(to, node);
+    this.paths.set(node, to);
   }
 }
 

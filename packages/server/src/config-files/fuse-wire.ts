@@ -40,6 +40,7 @@ export const errno = {
   EACCES: 13,
   EBUSY: 16,
   EEXIST: 17,
+  EXDEV: 18,
   ENOTDIR: 20,
   EISDIR: 21,
   EINVAL: 22,
@@ -116,6 +117,7 @@ function attributes({ node, size, mode, time }: Attributes): Buffer {
   body.writeBigUInt64LE(BigInt(size), 8);
   body.writeBigUInt64LE(BigInt(Math.ceil(size / 512)), 16);
   for (const at of [24, 32, 40]) body.writeBigUInt64LE(seconds, at);
+  for (const at of [48, 52, 56]) body.writeUInt32LE(Math.floor(time % 1000) * 1_000_000, at);
   body.writeUInt32LE(mode, 60);
   body.writeUInt32LE(1, 64);
   body.writeUInt32LE(4096, 80);

@@ -1,37 +1,92 @@
 /**
- * Validates a config document before it is stored, using the same parsers as its readers. Documents that have
- * no reader may contain any text.
+ * Validates a config document, using the same parsers as its readers and the schemas of the API. Documents that have
+ * no reader may have any content.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { clusterOptionsSet } from '@ryokan/api/methods/cluster/cluster.ts';
+import { nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { userCfg } from '../access/access-documents.ts';
 import { parseUserConfig } from '../access/user-config.ts';
-import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
+import { fileLines, type LineProblem } from '../config-store/documents/file-text.ts';
+import { scanOptions } from '../config-store/documents/options-document.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
-import { guestDrivers } from '../guests/drivers.ts';
-import { parseStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
+import { clusterFirewall } from '../network/firewall/documents.ts';
+import { firstBinaryLine } from './file-content.ts';
+import { firewallFields, firewallProblems } from './firewall-problems.ts';
+import { guestProblems } from './guest-problems.ts';
+import { type Fields, type FileProblem, optionProblems } from './option-problems.ts';
+import { sectionFormats } from './section-formats.ts';
+import { sectionProblems } from './section-problems.ts';
 
-/** Throws if the document is invalid. The error describes each problem and its location. */
-export function assertValidDocument(path: string, text: string): void {
+/** The files with a reader that exist once per cluster and are not in firewall/. */
+export const clusterFiles: readonly string[] = [datacenterOptionsPath, userCfg, ...sectionFormats.keys()];
+
+function checkOf(path: string): ((text: string) => readonly FileProblem[]) | undefined {
   const guest = parseGuestPath(path);
-  if (guest) {
-    const { properties } = parseConfigFile(text, path);
-    guestDrivers[guest.type].config.assertValid(properties, guest.vmid);
-  }
-  const problems =
-    path === storageConfigPath
-      ? parseStorageConfig(text).problems
-      : path === userCfg
-        ? parseUserConfig(text).problems
-        : path === 'datacenter.cfg'
-          ? optionProblems(text)
-          : [];
-  if (problems.length > 0) throw new RyokanError('parameter', problems.join('; '));
+  if (guest) return (text) => guestProblems(guest.type, guest.vmid, text);
+  const format = sectionFormats.get(path);
+  if (format) return (text) => sectionProblems(format, text);
+  if (path === userCfg) return (text) => parseUserConfig(text).problems;
+  if (path === datacenterOptionsPath)
+    return (text) => optionFileProblems(clusterOptionsSet.params.properties, text);
+  if (/^nodes\/[^/]+\/config$/.test(path))
+    return (text) => optionFileProblems(nodeConfigSet.params.properties, text);
+  if (path === clusterFirewall) return (text) => firewallProblems(firewallFields.cluster, text);
+  if (/^nodes\/[^/]+\/host\.fw$/.test(path)) return (text) => firewallProblems(firewallFields.node, text);
+  if (/^firewall\/\d+\.fw$/.test(path)) return (text) => firewallProblems(firewallFields.guest, text);
+  return undefined;
 }
 
-const optionProblems = (text: string): string[] =>
-  text
-    .split('\n')
-    .flatMap((line, index) =>
-      /^(#.*|[\w-]+: .*|\s*)$/.test(line) ? [] : [`datacenter.cfg line ${index + 1}: not 'option: value'`],
-    );
+function optionFileProblems(fields: Fields, text: string): LineProblem[] {
+  const { entries, invalidLines } = scanOptions(text);
+  const effective = new Map(entries.map((entry) => [entry.key, entry]));
+  return [
+    ...invalidLines.map(({ line }) => ({ line, reason: msg('config.notOption')`not 'option: value'` })),
+    ...[...effective.values()].flatMap((entry) => optionProblems(fields, entry)),
+  ];
+}
+
+export const hasReader = (path: string): boolean => checkOf(path) !== undefined;
+
+/** Returns the problems of a document in the order of its lines. */
+export function fileProblems(path: string, text: string): FileProblem[] {
+  const check = checkOf(path);
+  if (!check) return [];
+  const line = firstBinaryLine(text);
+  if (line !== undefined)
+    return [{ line, reason: msg('config.notUtf8')`the file must be saved as UTF-8 text` }];
+  return check(text).toSorted((a, b) => a.line - b.line);
+}
+
+const maxListedProblems = 5;
+
+export function describeProblems(problems: readonly LineProblem[]): AnyText {
+  const texts = problems
+    .slice(0, maxListedProblems)
+    .map(({ line, reason }) => msg('config.problemInLine')`line ${line}: ${reason}`);
+  const more = problems.length - texts.length;
+  return joinTexts(more > 0 ? [...texts, msg('config.moreProblems')`and ${more} more`] : texts, '; ');
+}
+
+/**
+ * Throws 'parameter', with lines and reasons, if `text` has an error that `previousText` did not have. Earlier
+ * errors are accepted, so that they can be corrected one at a time and do not block an urgent change.
+ */
+export function assertValidDocument(path: string, text: string, previousText = ''): void {
+  const identify = (content: string) => {
+    const lines = fileLines(content);
+    return ({ line, reason }: LineProblem) => `${lines[line - 1]?.trim()}\n${reason}`;
+  };
+  const earlier = fileProblems(path, previousText).map(identify(previousText));
+  const identityOf = identify(text);
+  const errors = fileProblems(path, text).filter((problem) => {
+    if (problem.isTolerated) return false;
+    const index = earlier.indexOf(identityOf(problem));
+    if (index >= 0) earlier.splice(index, 1);
+    return index < 0;
+  });
+  if (errors.length > 0) throw new RyokanError('parameter', describeProblems(errors));
+}

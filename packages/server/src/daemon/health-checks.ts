@@ -2,6 +2,7 @@
 import { initialPasswordCheck } from '../access/health.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
+import { configFilesCheck } from '../config-files/health.ts';
 import { guestConfigCheck, pendingReviewsCheck } from '../guests/health.ts';
 import { haProtectionCheck } from '../ha/health.ts';
 import type { HighAvailability } from '../ha/service.ts';
@@ -33,6 +34,7 @@ export function healthChecksOf(
     acceleratorCheck(accelerator),
     bridgeCheck,
     guestConfigCheck(live.guests),
+    configFilesCheck(store, settings.node),
     pendingReviewsCheck(services),
     diskSpaceCheck(() => space.current, paths.root),
     storageUsageCheck(storage, (name, timeframe) => live.sampler.storage(name).read(timeframe)),

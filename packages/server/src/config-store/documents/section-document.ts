@@ -105,7 +105,7 @@ const booleanKeys: ReadonlySet<string> = new Set([
     'mdev',
     'live-migration-capable',
   ],
-  ...['failback', 'auto-rebalance', 'strict', 'restricted', 'nofailback'],
+  ...['failback', 'auto-rebalance', 'strict', 'restricted', 'nofailback', 'skip-freeze-fs'],
 ]);
 
 /** Returns a value in its canonical form. A boolean key without a value means true. */
