@@ -178,6 +178,30 @@ test('reports errors from a manual edit, applies nothing and stays reachable', a
   await writeFile(machine.interfaces, original);
 });
 
+test('converts a file written for ifupdown, and restores the network from it on a revert', async () => {
+  const written = `source-directory interfaces.d\n${original.replace('auto vmbr0', 'allow-hotplug vmbr0')}\niface eno1 inet6 auto\n`;
+  await writeFile(machine.interfaces, written);
+  try {
+    expect((await change()).problems).toEqual([]);
+    await setBridge({ mtu: 1400 });
+    const { diff, problems } = await change();
+    expect(problems).toEqual([]);
+    expect(diff).toEqual(
+      expect.arrayContaining([
+        '+source /etc/network/interfaces.d/*',
+        '+auto vmbr0',
+        '-iface eno1 inet6 auto',
+      ]),
+    );
+    expect((await admin.waitForTask(await apply())).exitstatus).toMatch(/reverted/);
+    expect((await change()).trial?.phase).toBe('reverted');
+    expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');
+  } finally {
+    await admin.call('DELETE', path);
+    await writeFile(machine.interfaces, original);
+  }
+}, 60_000);
+
 test('treats polling of the task status by a public API client as confirmation', async () => {
   await admin.call('POST', path, { iface: 'vmbr1', type: 'bridge', autostart: 1 });
   const end = await admin.run('PUT', path);

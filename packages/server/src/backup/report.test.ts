@@ -164,3 +164,9 @@ test.each([
     expect((await sent()).map(({ event }) => event)).toMatchObject(expected);
   }
 });
+
+test('sends nothing with the notification mode none, even to mailto', async () => {
+  const options = { 'notification-mode': 'none', mailto: 'ops@example.com' } as const;
+  await reportRun(services, options, { results: [good], warnings: [] });
+  expect(await sent()).toEqual([]);
+});
