@@ -6,7 +6,7 @@ import { guardSocket, isGuardRunning } from '@ryokan/server/cluster/fencing/guar
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { expect, onTestFinished, test } from 'vitest';
-import { shutdownGuests } from './shutdown-guests.ts';
+import { leaveHaAndStopGuests, shutdownGuests } from './shutdown-guests.ts';
 
 test('stops the HA guard, and with it the watchdog, when the daemon is not running', async () => {
   const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-shutdown-')));
@@ -28,4 +28,17 @@ test('stops the HA guard, and with it the watchdog, when the daemon is not runni
   expect(await shutdownGuests(['--data', paths.root])).toBe(0);
   expect(requests).toEqual(['end fenced\n']);
   expect(isGuardRunning(paths)).toBe(false);
+});
+
+test.each([
+  ['replicates once more after stopping the guests that HA has left running', [100], 'leave stop leave'],
+  ['leaves HA only once if no guest is left', [], 'leave stop'],
+])('%s', async (_title, guests, expected) => {
+  const calls: string[] = [];
+  await leaveHaAndStopGuests({
+    leaveHa: async () => calls.push('leave') > 0,
+    runningGuests: () => guests,
+    stopGuests: async () => calls.push('stop'),
+  });
+  expect(calls.join(' ')).toBe(expected);
 });

@@ -88,14 +88,31 @@ async function shutDownThroughDaemon(paths: DataPaths, { kind, timeoutSeconds }:
   await client(paths, ['pveversion'], daemonTimeoutSeconds * 1000);
   // A guest can neither migrate nor shut down during a backup.
   await client(paths, ['vzdump', '--stop', '1']).catch(report);
-  const hasLeftHa = await leaveHa(paths, kind, haTimeoutMs).catch(report);
-  if (hasLeftHa === false) note('high availability still needs this node; its guests are shut down now');
-  const guests = runningVmids(paths);
-  if (guests.length > 0) note(`shutting down guests: ${guests.join(' ')}`);
   const timeout = timeoutSeconds === undefined ? [] : ['--timeout', String(timeoutSeconds)];
-  await client(paths, ['pvenode', 'stopall', ...timeout]);
+  await leaveHaAndStopGuests({
+    leaveHa: (timeoutMs) => leaveHa(paths, kind, timeoutMs),
+    runningGuests: () => runningVmids(paths),
+    stopGuests: () => client(paths, ['pvenode', 'stopall', ...timeout]),
+  });
+}
+
+interface ShutdownSteps {
+  /** Also replicates the HA guests that have stopped. Returns false on timeout. */
+  leaveHa(timeoutMs: number): Promise<boolean>;
+  runningGuests(): readonly number[];
+  stopGuests(): Promise<unknown>;
+}
+
+export async function leaveHaAndStopGuests(steps: ShutdownSteps): Promise<void> {
+  const hasLeftHa = await steps.leaveHa(haTimeoutMs).catch(report);
+  if (hasLeftHa === false) note('high availability still needs this node; its guests are shut down now');
+  const guests = steps.runningGuests();
+  if (guests.length > 0) note(`shutting down guests: ${guests.join(' ')}`);
+  await steps.stopGuests();
   // The guard can end now that the guests have stopped. Its watchdog would reset the machine while it powers off.
-  if (!hasLeftHa) await leaveHa(paths, kind, guardTimeoutMs);
+  if (!hasLeftHa) await steps.leaveHa(guardTimeoutMs);
+  // Guests that wait for this node have stopped only now, so their final replication is still due.
+  else if (guests.length > 0) await steps.leaveHa(haTimeoutMs);
 }
 
 /** Waits until HA no longer needs this node. Returns false on timeout. */
