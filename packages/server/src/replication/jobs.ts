@@ -25,6 +25,8 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { epochOf } from '../guests/core/ha-start.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
 
 export interface ReplicationJob {
@@ -78,6 +80,8 @@ export interface ReplicationState {
   readonly wasSkipped?: boolean;
   /** True if the guest's node was shut down in order, and the replica lacks the last writes before that. */
   readonly lacksFinalRun?: boolean;
+  /** The guest's epoch at the last successful run, if the guest was stopped then. */
+  readonly stoppedEpoch?: number;
 }
 
 /** Returns true if the job has never had data on its target, so that no volume there can be its own. */
@@ -262,6 +266,7 @@ export function replicaBlockingReason(
     return msg(
       'replication.lacksFinalRun',
     )`its copy on node '${node}' lacks the last writes before the shutdown of its node`;
+  if (isCompleteSinceClusterShutdown(store, vmid, node)) return undefined;
   const text = datacenterOption(store, 'replication');
   const limit =
     (text === undefined ? undefined : parsePropertyString(replicationFields, text)['max-age']) ??
@@ -271,6 +276,16 @@ export function replicaBlockingReason(
   return msg(
     'replication.copyTooOld',
   )`its copy on node '${node}' is ${minutes} minutes old, and the limit is ${limit} (datacenter option 'replication', max-age)`;
+}
+
+/**
+ * Returns whether the replica is of the stopped guest, and the guest's node has not reported since a cluster
+ * shutdown. The epoch alone is no proof, because a start while HA is disarmed does not change it.
+ */
+function isCompleteSinceClusterShutdown(store: ConfigStore, vmid: number, node: string): boolean {
+  if (stateOfCopy(store, vmid, node)?.stoppedEpoch !== epochOf(store, vmid)) return false;
+  const agentStatus = store.get(`nodes/${guestOwner(store, vmid)?.node}/lrm_status`)?.text ?? '{}';
+  return (JSON.parse(agentStatus) as { cluster_shutdown?: 1 }).cluster_shutdown === 1;
 }
 
 /**

@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { assertGuestUnlocked, guestOwner, updateGuestConfigFile } from '../guests/core/guest-store.ts';
+import { epochOf } from '../guests/core/ha-start.ts';
 import { identityOf, withUid } from '../guests/core/identity.ts';
 import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -91,10 +92,12 @@ export async function syncReplica(
   const previous = replicationState(services.store, job.id);
   // The shutdown of the node waits for a final run, so the rate limit does not apply to it.
   const rate = previous.lacksFinalRun && !guest.isRunning() ? undefined : job.rate;
+  const stopped = guest.isRunning() ? {} : { stoppedEpoch: epochOf(services.store, job.vmid) };
   const result = await sendReplica(services, guest, { ...job, rate }, previous, task);
   await changeReplicationState(services.store, job, ({ formerNode }) => ({
     ...noState,
     ...result,
+    ...stopped,
     ...runInfo(begin, task),
     ...(formerNode === undefined ? {} : { formerNode }),
   }));

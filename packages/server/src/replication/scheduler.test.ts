@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as members from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { registerGuest, updateGuestConfigFile, withoutConfigLock } from '../guests/core/guest-store.ts';
+import { beginEpoch, epochOf } from '../guests/core/ha-start.ts';
 import { dataPaths } from '../host/paths.ts';
 import * as outbox from '../notifications/outbox.ts';
 import { updateReplicationJob } from './job-changes.ts';
@@ -103,6 +104,18 @@ test.each([
   await changeReplicationState(store, job, (state) => ({ ...state, lastSync: Date.now() / 1000, ...extra }));
   const wanted = { vmid: 100, node: 'pve2', volids: [], atAnyAge: false };
   expect(String(replicaBlockingReason(store, wanted))).toContain(reason);
+});
+
+test('accepts a copy of any age if the guest has not run since a cluster shutdown', async () => {
+  await addGuest();
+  const stoppedEpoch = epochOf(store, 100);
+  await changeReplicationState(store, job, (state) => ({ ...state, lastSync: 1, stoppedEpoch }));
+  const reason = () => replicaBlockingReason(store, { vmid: 100, node: 'pve2', volids: [], atAnyAge: false });
+  expect(String(reason())).toContain('minutes old');
+  await store.commit([], [{ path: 'nodes/pve1/lrm_status', text: '{"cluster_shutdown":1}' }]);
+  expect(reason()).toBeUndefined();
+  await beginEpoch({ store, settings: { node: 'pve1' } } as never, 'qemu', 100);
+  expect(String(reason())).toContain('minutes old');
 });
 
 test.each([
