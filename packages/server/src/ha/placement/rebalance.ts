@@ -31,7 +31,8 @@ export class Rebalancer {
       return;
     }
     memory.imbalancedSince ??= env.now();
-    if (env.now() - memory.imbalancedSince < scheduling.holdDuration * options.balanceRound) return;
+    // The round that first sees the imbalance counts toward the hold duration.
+    if (env.now() - memory.imbalancedSince < (scheduling.holdDuration - 1) * options.balanceRound) return;
     const move = bestMove(this.candidates(), this.view.usage, this.nodes(), scheduling);
     if (!move) return;
     memory.imbalancedSince = undefined;

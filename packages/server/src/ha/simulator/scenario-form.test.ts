@@ -106,3 +106,31 @@ it('writes its log in the format of the Proxmox VE simulator', async () => {
   ])
     expect(log).toContain(line);
 });
+
+it('defaults to a group for each node, without failback', async () => {
+  const service_config = { 'vm:101': { node: 'node3', state: 'started', group: 'prefer_node2' } };
+  expect((await run({ cmdlist: [allOn], service_config })).services).toEqual(['vm:101 started node3']);
+  const { services } = await run({ cmdlist: [allOn, ['power node3 off']], service_config });
+  expect(services).toEqual(['vm:101 started node2']);
+});
+
+it('reads maintenance requests from the initial manager status', async () => {
+  const { services } = await run({
+    cmdlist: [allOn],
+    service_config: { 'vm:101': { node: 'node1', state: 'started' } },
+    manager_status: { node_request: { node1: { maintenance: 1 } } },
+  });
+  expect(services).toEqual(['vm:101 started node2']);
+});
+
+it('rebalances in the last round of the hold duration', async () => {
+  const service = { node: 'node1', state: 'started' };
+  const stats = (cpu: number) =>
+    ['vm:101', 'vm:102'].map((sid) => `service ${sid} set-dynamic-stats cpu ${cpu}`);
+  const { log } = await run({
+    cmdlist: [allOn, stats(4)],
+    service_config: { 'vm:101': service, 'vm:102': service },
+    'datacenter.cfg': 'crs: ha=dynamic,ha-auto-rebalance=1,ha-auto-rebalance-hold-duration=3',
+  });
+  expect(timeOf(log, 'auto rebalance')).toBe(160);
+});

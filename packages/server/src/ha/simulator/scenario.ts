@@ -48,7 +48,7 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
   const nodes = Object.keys(hardware).sort();
   if (nodes.length === 0) throw new Error("the scenario has no nodes: its file 'hardware_status' names them");
   const is = (node: string, key: string) => isOn(String(objectOf(hardware[node])[key] ?? 'off'));
-  const groups = parseSections(file('groups') ?? '');
+  const groups = parseSections(file('groups') ?? defaultGroups);
   const configured = Object.entries(
     file('service_config') === undefined ? defaultServices : json('service_config'),
   ).map(([sid, values]) => [sid, objectOf(values)] as const);
@@ -88,8 +88,11 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
   };
 }
 
-/** Defaults for scenarios without a `hardware_status` or `service_config` file. */
+/** Defaults for scenarios without a `hardware_status`, `groups` or `service_config` file. */
 const defaultNodes: Values = { node1: {}, node2: {}, node3: {} };
+const defaultGroups = Object.keys(defaultNodes)
+  .map((node) => `group: prefer_${node}\n\tnodes ${node}\n\tnofailback 1\n`)
+  .join('\n');
 const defaultServices: Values = Object.fromEntries(
   [1, 2, 3, 4, 5, 6].map((number) => {
     const node = `node${((number - 1) % 3) + 1}`;
@@ -172,12 +175,15 @@ function datacenterOptions(text = ''): Pick<Configuration, 'scheduling' | 'shutd
 
 /** Returns the initial manager status, or undefined if there is none, as in most scenarios. */
 function statusOf(values: Values): ManagerStatus | undefined {
-  if (Object.keys(objectOf(values.service_status)).length === 0) return undefined;
+  const { node_request, disarm } = values as Partial<ManagerStatus>;
+  if (Object.keys(objectOf(values.service_status)).length === 0 && !node_request && !disarm) return undefined;
   return {
     master_node: String(values.master_node ?? ''),
     timestamp: 0,
     node_status: objectOf(values.node_status) as ManagerStatus['node_status'],
     service_status: objectOf(values.service_status) as ManagerStatus['service_status'],
+    ...(node_request ? { node_request } : {}),
+    ...(disarm ? { disarm } : {}),
   };
 }
 
