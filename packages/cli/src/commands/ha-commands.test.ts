@@ -26,6 +26,14 @@ it('status warns of a started guest that would not fail over', async () => {
   );
 });
 
+it('status warns of a guest that cannot leave a node in maintenance mode', async () => {
+  const service = { type: 'service', sid: 'vm:100', node: 'pve1', status: 'vm:100 (pve1, started)' };
+  daemon.handle = () => ({ body: { data: [{ ...service, 'maintenance-blocker': 'local disc' }] } });
+  expect((await run('ha-manager status')).out).toContain(
+    'warning vm:100 cannot leave node pve1 for maintenance: local disc\n',
+  );
+});
+
 it('config prints resources in config file format', async () => {
   const data = [
     { sid: 'vm:101', type: 'vm', state: 'stopped', max_restart: 1, digest: 'x' },

@@ -20,6 +20,11 @@ const warningLine = (row: Row): string =>
     ? `warning ${text(row.sid)} is unprotected: ${text(row['unprotected-reason'])}\n`
     : '';
 
+const maintenanceLine = (row: Row): string =>
+  row['maintenance-blocker'] === undefined
+    ? ''
+    : `warning ${text(row.sid)} cannot leave node ${text(row.node)} for maintenance: ${text(row['maintenance-blocker'])}\n`;
+
 /**
  * Prints lines such as `quorum OK`, `lrm pve1 (active, Mon Nov 21 07:23:22 2016)` and
  * `service vm:100 (pve1, started)`.
@@ -34,7 +39,9 @@ const statusCommand: LocalCommand = {
     const { data } = await api.call('GET', '/cluster/ha/status/current', {});
     const rows = Array.isArray(data) ? data.filter(isRecord) : [];
     const machine = await machineReadableText(rows, output.format, system.loadYaml);
-    system.out(machine ?? [...rows.map(statusLine), ...rows.map(warningLine)].join(''));
+    system.out(
+      machine ?? [...rows.map(statusLine), ...rows.map(warningLine), ...rows.map(maintenanceLine)].join(''),
+    );
     if (machine !== undefined || !output.verbose) return exitCode.ok;
     const all = await api.call('GET', '/cluster/ha/status/manager_status', {});
     system.out(`full cluster state:\n${JSON.stringify(all.data, null, 3)}\n`);

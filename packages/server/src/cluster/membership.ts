@@ -68,6 +68,11 @@ export class Membership {
     return this.parts.store.removed;
   }
 
+  /** Waits until this node has every config change that the cluster has committed. Rejects without quorum. */
+  catchUp(): Promise<void> {
+    return this.parts.store.catchUp();
+  }
+
   /** Starts reconciling the etcd membership with cluster.json. */
   open(): void {
     this.reconciler.loop.open();

@@ -72,6 +72,12 @@ export const migrateAction = (
   },
 });
 
+/**
+ * Called after a guest's task has succeeded. If that task only submitted a request, this waits for the result
+ * and rejects if the request fails.
+ */
+export type FollowUp = (vmid: number, upid: string, params: Request['params']) => Promise<void>;
+
 /** Interval between polls of a task's status. */
 const pollIntervalMs = 1000;
 
@@ -80,6 +86,7 @@ export async function actOnGuests(
   vmids: readonly number[],
   action: BulkAction,
   task: TaskContext,
+  followUp: FollowUp,
 ): Promise<void> {
   const queue = vmids.values();
   let done = 0;
@@ -87,7 +94,7 @@ export async function actOnGuests(
     for (const vmid of queue) {
       task.signal.throwIfAborted();
       try {
-        await actOn(services, vmid, action, task);
+        await actOn(services, vmid, action, task, followUp);
       } catch (error) {
         task.signal.throwIfAborted();
         task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${textOf(error)}`);
@@ -103,6 +110,7 @@ async function actOn(
   vmid: number,
   { appliesTo, requests }: BulkAction,
   task: TaskContext,
+  followUp: FollowUp,
 ): Promise<void> {
   const owner = guestOwner(services.store, vmid);
   if (!owner) return task.warn(msg('guest.bulkGone')`Guest ${vmid} no longer exists`);
@@ -112,16 +120,18 @@ async function actOn(
   if (!appliesTo(isRunning)) return;
   const apiRequest = requests[guest.type]?.(isRunning);
   if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
-  const status = await client.run(apiRequest);
-  if (status === 'OK' || status.startsWith('WARNINGS')) task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
-  else task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
+  const { upid, status } = await client.run(apiRequest);
+  if (status !== 'OK' && !status.startsWith('WARNINGS'))
+    return task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
+  await followUp(vmid, upid, apiRequest.params);
+  task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
 }
 
 /** Queries and controls a guest through the API of the node that owns it. */
 interface GuestClient {
   isRunning(): Promise<boolean>;
-  /** Resolves to the exit status of the guest's task. */
-  run(request: Request): Promise<string>;
+  /** Resolves to the ID and the exit status of the guest's task. */
+  run(request: Request): Promise<{ readonly upid: string; readonly status: string }>;
 }
 
 function guestClientFor(
@@ -142,7 +152,7 @@ function guestClientFor(
       const state = `/nodes/${node}/tasks/${encodeURIComponent(upid)}/status`;
       for (;;) {
         const { status, exitstatus = '' } = await get<{ status: string; exitstatus?: string }>(state);
-        if (status === 'stopped') return exitstatus;
+        if (status === 'stopped') return { upid, status: exitstatus };
         await sleep(pollIntervalMs, undefined, { signal: task.signal });
       }
     },

@@ -28,7 +28,36 @@ export class FailoverOutlook {
   unprotectedReason(sid: string): AnyText | undefined {
     const service = this.present.configuration.services.get(sid);
     if (!service) return msg('ha.notManaged')`It is not an HA resource`;
-    return this.reasonApartFromTargets(service) ?? this.noTargetReason(sid, service.node);
+    return (
+      this.reasonApartFromTargets(service) ??
+      this.noTargetReason(sid, service.node) ??
+      this.unwatchedReason(service)
+    );
+  }
+
+  /** The guard keeps a node from being fenced while its daemon is down, so no node would restart the guest. */
+  private unwatchedReason({ node = '' }: Pick<ServiceConfig, 'node'>): AnyText | undefined {
+    if (!this.present.nodes.some(({ name, online, isAgentDown }) => name === node && online && isAgentDown))
+      return undefined;
+    return msg(
+      'ha.isUnwatched',
+    )`The HA agent of node '${node}' does not respond, so the guest is not restarted if it stops. Start Ryokan on that node`;
+  }
+
+  /** Returns why a started guest remains on a node in maintenance mode, or undefined if it can leave or need not. */
+  maintenanceBlocker({ sid, state, node = '' }: ServiceConfig): AnyText | undefined {
+    const manager = this.present.managerStatus?.value;
+    const status = manager?.service_status[sid];
+    if (state !== 'started' || manager?.node_status[node] !== 'maintenance' || status?.target)
+      return undefined;
+    if (manager.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
+    if (status?.state === 'error') return errorStateReason(sid);
+    const failedTarget = status?.failed_target;
+    return (
+      this.unwatchedReason({ node }) ??
+      this.noTargetReason(sid, node) ??
+      (failedTarget && failedMoveReason(failedTarget))
+    );
   }
 
   /** Returns why the service cannot fail over, however suitable the other nodes are. */
@@ -88,3 +117,6 @@ export const errorStateReason = (sid: string): AnyText =>
   msg(
     'ha.inErrorState',
   )`'${sid}' is in the state error. Remove the cause, run 'ha-manager set ${sid} --state disabled', and then start it again`;
+
+export const failedMoveReason = (target: string): AnyText =>
+  msg('ha.moveFailed')`Its migration to node '${target}' failed. The log of the migration task shows why`;

@@ -78,7 +78,10 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
   const publishStates = () => {
     const manager = env.managerStatus()?.value;
     const all = [...env.configuration().services.values()];
-    sources.onStates(new Map(all.map((service) => [vmidOf(service.sid), shownState(service, manager)])));
+    const nodes = manager ? env.nodes() : [];
+    sources.onStates(
+      new Map(all.map((service) => [vmidOf(service.sid), shownState(service, manager, nodes)])),
+    );
   };
   return {
     env,

@@ -54,6 +54,8 @@ export interface ServiceStatus {
   readonly failed_nodes?: readonly string[];
   /** Node that the service left for maintenance. The service returns there afterward. */
   readonly maintenance_node?: string;
+  /** Ryokan extension. Target node of the move whose failure led to the current order. */
+  readonly failed_target?: string;
   /** Ryokan extension. The epoch in which a recovery gave the stopped guest to its node. */
   readonly unstarted_epoch?: number;
   /** Ryokan extension. The epoch in which a move by HA brought the guest to its node, under that node's guard. */

@@ -25,7 +25,10 @@ export interface ManagerOptions {
   readonly stallTime: number;
   /** Time for which the services of a node wait for it after a shutdown of the whole cluster. */
   readonly coldStartTime: number;
-  /** Time after a node's failure for which a disarm waits until the node's services have been recovered. */
+  /**
+   * Time after a node's failure for which a disarm waits until the node's services have been recovered. A
+   * disabled service waits this long for the node to be fenced.
+   */
   readonly disarmWaitTime: number;
   /**
    * Length of one balancing round. The option `ha-auto-rebalance-hold-duration` is counted in these rounds.

@@ -172,3 +172,38 @@ it('does not start a stopped guest whose move fails while HA is being disarmed',
   await run(20, 'crm node1 disarm-ha freeze');
   expect(starts).toEqual([]);
 });
+
+it('ends the state fence of a disabled service whose node cannot be fenced', async () => {
+  const { simulation, run } = await cluster();
+  await run(0, 'network node3 off', 'skip-round node3 lrm 70');
+  Object.assign(simulation.world.node('node3'), { beat: undefined, unguarded: true });
+  expect(await run(60)).toBe('fence node3 [node3]');
+  expect(await run(5, 'service vm:100 disabled')).toBe('stopped node3 [node3]');
+  expect(await run(5, 'service vm:100 started')).toBe('fence node3 [node3]');
+  await run(5, 'service vm:100 disabled');
+  expect(await run(20, 'network node3 on')).toBe('stopped node3 []');
+});
+
+it('finishes the recovery of a service that is disabled after its node has failed', async () => {
+  const { run } = await cluster();
+  await run(5, 'power node3 off');
+  expect(await run(30, 'service vm:100 disabled')).toBe('stopped node1 []');
+});
+
+it('records the target of a failed migration', async () => {
+  const { simulation, run } = await cluster();
+  await run(20, 'service vm:100 fail migrate 1', 'crm node3 enable-node-maintenance');
+  expect(simulation.world.documents.managerStatus?.value.service_status['vm:100']?.failed_target).toBe(
+    'node1',
+  );
+});
+
+it.each([
+  ['restarted', ['crm node3 enable-node-maintenance', 'service vm:100 stopped', 'service vm:100 started']],
+  ['started', ['service vm:100 stopped', 'crm node3 enable-node-maintenance', 'service vm:100 started']],
+  ['migrated', ['crm node3 enable-node-maintenance', 'service vm:100 migrate node2']],
+])('returns a guest that was %s during the maintenance of its node', async (_title, commands) => {
+  const { run } = await cluster();
+  for (const command of commands) await run(20, command);
+  expect(await run(20, 'crm node3 disable-node-maintenance')).toBe('started node3 [node3]');
+});

@@ -160,8 +160,15 @@ export class ServiceSteps {
     const target = this.hasJustFailed(sid)
       ? undefined
       : placement.choose(sid, mayRebalance ? {} : { prefer: status.node });
-    if (target !== undefined && target !== status.node)
-      return this.change(sid, 'request_start_balance', { ...persistentDetails(status), target });
+    if (target !== undefined && target !== status.node) {
+      const isEvacuating = !mayRebalance && nodes.isInMaintenance(status.node);
+      const maintenance_node = status.maintenance_node ?? (isEvacuating ? status.node : undefined);
+      return this.change(sid, 'request_start_balance', {
+        ...persistentDetails(status),
+        target,
+        maintenance_node,
+      });
+    }
     if (mayStay) return this.change(sid, 'started', persistentDetails(status));
     if (!this.evictBlocker(sid)) this.wait(sid, 'no node can start it at present');
   }
@@ -224,7 +231,7 @@ export class ServiceSteps {
     if (home !== undefined && nodes.available.includes(home)) {
       if (home === node) services.note(sid, { maintenance_node: undefined });
       else if (placement.refusal(sid, home) === undefined)
-        return this.order(sid, home, this.defaultMoveKind(sid));
+        return this.order(sid, home, this.defaultMoveKind(sid), { maintenance_node: undefined });
     }
     const verdict = placement.judge(sid, node);
     if (verdict === 'stay' || (verdict === 'should' && !config.failback)) return;
@@ -232,12 +239,9 @@ export class ServiceSteps {
     if (target === undefined)
       return this.wait(sid, `it should leave node '${node}', but no other node can run it`);
     const isEvacuating = nodes.isInMaintenance(node);
-    this.order(
-      sid,
-      target,
-      this.defaultMoveKind(sid),
-      isEvacuating ? { maintenance_node: home ?? node } : {},
-    );
+    this.order(sid, target, this.defaultMoveKind(sid), {
+      maintenance_node: isEvacuating ? (home ?? node) : undefined,
+    });
   }
 
   private requestStop(sid: string, status: ServiceStatus): void {
@@ -262,6 +266,9 @@ export class ServiceSteps {
   }
 
   private stopped(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    // The node of a guest whose stop was never confirmed has returned.
+    if (status.running && this.view.nodes.isOnline(status.node))
+      return this.change(sid, 'request_stop', persistentDetails(status));
     const [command, argument = ''] = status.cmd ?? [];
     if (command === 'stop') this.view.services.note(sid, { cmd: undefined });
     else if (command && this.view.nodes.isOnline(status.node))
@@ -293,7 +300,7 @@ export class ServiceSteps {
     // While HA is being disarmed, no further step follows that would stop the guest again.
     if (config.state !== 'started') return this.change(sid, 'request_stop');
     const state = status.state === 'request_start_balance' ? 'request_start' : 'started';
-    this.change(sid, state, { maintenance_node, failed_nodes });
+    this.change(sid, state, { maintenance_node, failed_nodes, failed_target: status.target });
   }
 
   private completeMove(sid: string, status: ServiceStatus, config: ServiceConfig): void {
@@ -305,11 +312,16 @@ export class ServiceSteps {
   }
 
   private fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
-    const { nodes, env } = this.view;
+    const { nodes, env, options } = this.view;
     // The node was only briefly offline. Its agent restarts any guests that the guard killed in the meantime.
     if (nodes.isOnline(status.node))
       return this.change(sid, resumedState(config, status), inPlaceDetails(status));
-    if (!env.isFenced(status.node)) return;
+    if (!env.isFenced(status.node)) {
+      // The node may never be fenced. The guest stays there, and the agent stops it when the node returns.
+      if (config.state === 'disabled' && nodes.isLost(status.node, options.disarmWaitTime))
+        this.change(sid, 'stopped', { running: 1 });
+      return;
+    }
     this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
     this.fenced.set(sid, status.node);
     this.change(sid, 'recovery', { ...persistentDetails(status), ...epochDetails(status) });

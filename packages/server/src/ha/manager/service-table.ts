@@ -22,11 +22,11 @@ const occupyingStates: ReadonlySet<ServiceState> = new Set([
 ]);
 
 /**
- * Returns whether the service counts toward its node's load. A service in the error state is running only if
- * it could not be stopped.
+ * Returns whether the service counts toward its node's load. A service in the error or stopped state is running
+ * only if it could not be stopped.
  */
 const occupiesNode = ({ state, running }: ServiceStatus): boolean =>
-  occupyingStates.has(state) || (state === 'error' && running === 1);
+  occupyingStates.has(state) || ((state === 'error' || state === 'stopped') && running === 1);
 
 export class ServiceTable {
   readonly seats = new Map<string, ServiceLocation>();
@@ -75,11 +75,12 @@ export class ServiceTable {
     this.env.log('info', `removing stale service '${sid}' (${reason})`);
   }
 
-  /** Issues a new order to the agent. Only the node and the fields in `details` are kept. */
+  /** Issues a new order to the agent. Only the node, the maintenance node and the fields in `details` are kept. */
   change(sid: string, state: ServiceState, details: ServiceDetails = {}): void {
     const before = this.services.get(sid);
     if (!before) return;
-    const after = withoutEmpty({ state, node: before.node, uid: this.nextUid(), ...details });
+    const { node, maintenance_node } = before;
+    const after = withoutEmpty({ state, node, uid: this.nextUid(), maintenance_node, ...details });
     this.put(sid, after);
     const change =
       before.state === state ? `new order '${state}'` : `state changed from '${before.state}' to '${state}'`;

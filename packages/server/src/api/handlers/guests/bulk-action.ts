@@ -15,17 +15,21 @@ import {
 import { haBalance, haRebalance } from '@ryokan/api/methods/ha/ha-status.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callOwnNode } from '../../../cluster/rpc/local-call.ts';
 import {
   actOnGuests,
+  type BulkAction,
   migrateAction,
   shutdownAction,
   startAction,
   suspendAction,
 } from '../../../guests/bulk-action.ts';
 import { guestOwner, requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import { type HaRequest, waitForHaRequest } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -33,6 +37,26 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 function authorizeGuests(call: Call, vms: readonly number[] | undefined, privilege: Privilege): void {
   if (!vms) return call.authorize('/', [privilege]);
   for (const vmid of vms) call.authorize(`/vms/${vmid}`, [privilege]);
+}
+
+/** Runs the action. The call for an HA guest becomes a request to the HA manager, so this also waits for HA. */
+function act(
+  services: Services,
+  vmids: readonly number[],
+  action: BulkAction,
+  task: TaskContext,
+): Promise<void> {
+  return actOnGuests(services, vmids, action, task, async (vmid, upid, { target }) => {
+    const type = parseUpid(upid)?.type;
+    const waitFor = async (request: HaRequest) => {
+      // The guest's node has submitted the request.
+      await services.membership.catchUp();
+      await waitForHaRequest(services.store, request, task.signal);
+    };
+    if (type === 'hastart') await waitFor({ kind: 'start', vmid });
+    if (type === 'hastop') await waitFor({ kind: 'stop', vmid });
+    if (type === 'hamigrate') await waitFor({ kind: 'migrate', vmid, target: String(target) });
+  });
 }
 
 export function bulkActionHandlers(table: HandlerTable, services: Services): void {
@@ -45,12 +69,12 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   table.onTask(bulkStart, {
     check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
     run: ({ vms, timeout, ...params }, task) =>
-      actOnGuests(services, chosen(vms), startAction(timeout, workersOf(params, 4)), task),
+      act(services, chosen(vms), startAction(timeout, workersOf(params, 4)), task),
   });
   table.onTask(bulkShutdown, {
     check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
     run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) =>
-      actOnGuests(services, chosen(vms), shutdownAction({ timeout, forceStop }, workersOf(params, 4)), task),
+      act(services, chosen(vms), shutdownAction({ timeout, forceStop }, workersOf(params, 4)), task),
   });
   table.onTask(bulkSuspend, {
     check: ({ vms, statestorage }, call) => {
@@ -59,7 +83,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     },
     run: ({ vms, 'to-disk': todisk = false, statestorage, ...params }, task) => {
       const options = { todisk, ...(statestorage === undefined ? {} : { statestorage }) };
-      return actOnGuests(services, chosen(vms), suspendAction(options, workersOf(params, 4)), task);
+      return act(services, chosen(vms), suspendAction(options, workersOf(params, 4)), task);
     },
   });
   const ofNode = (vms: string | undefined, node: string) =>
@@ -72,7 +96,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
       // keep it so that it gets a warning.
       const isWanted = (vmid: number) =>
         vms !== undefined || requireGuestOwner(store, vmid).type in action.requests;
-      return actOnGuests(services, ofNode(vms, node).filter(isWanted), action, task);
+      return act(services, ofNode(vms, node).filter(isWanted), action, task);
     },
   });
   const notOnTarget = (vmids: readonly number[], target: string) =>
@@ -83,7 +107,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
       assertTargetNode(target);
     },
     run: ({ vms, target, ...params }, task) =>
-      actOnGuests(
+      act(
         services,
         notOnTarget(chosen(vms), target),
         migrateAction(target, params, workersOf(params, 1)),
@@ -98,12 +122,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
         throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
     },
     run: ({ vms, target, node, ...params }, task) => {
-      return actOnGuests(
-        services,
-        ofNode(vms, node),
-        migrateAction(target, params, workersOf(params, 1)),
-        task,
-      );
+      return act(services, ofNode(vms, node), migrateAction(target, params, workersOf(params, 1)), task);
     },
   });
   balanceHandler(table, services, assertTargetNode);
@@ -142,7 +161,7 @@ function balanceHandler(
       for (const [vmid, target] of moves ? read(moves) : await plan()) {
         if (guestOwner(services.store, vmid)?.node === target) continue;
         task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);
-        await actOnGuests(services, [vmid], migrateAction(target, {}, 1), task);
+        await act(services, [vmid], migrateAction(target, {}, 1), task);
       }
     },
   });

@@ -197,15 +197,18 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
 }
 
 function serviceRows(
-  { ha }: DaemonServices,
+  services: DaemonServices,
   manager: ManagerStatus | undefined,
   outlook: FailoverOutlook,
 ): StatusRow[] {
+  const { ha } = services;
+  const present = currentHaState(services);
+  const migrationOutlook = new FailoverOutlook(present);
   return [...ha.env.configuration().services.values()].map((service): StatusRow => {
     const { sid, maxRelocate, maxRestart, failback, autoRebalance } = service;
     const status = manager?.service_status[sid];
     const node = status?.node ?? service.node ?? '';
-    const state = shownState(service, manager);
+    const state = shownState(service, manager, present.nodes);
     const reason = ha.env.hasQuorum()
       ? (outlook.unprotectedReason(sid) ??
         (status ? undefined : msg('ha.isQueued')`The HA manager has not added it yet`))
@@ -224,7 +227,10 @@ function serviceRows(
       failback: failback ? 1 : 0,
       'auto-rebalance': autoRebalance ? 1 : 0,
       protected: reason === undefined ? 1 : 0,
-      ...withTexts({ 'unprotected-reason': reason }),
+      ...withTexts({
+        'unprotected-reason': reason,
+        'maintenance-blocker': migrationOutlook.maintenanceBlocker(service),
+      }),
     };
   });
 }

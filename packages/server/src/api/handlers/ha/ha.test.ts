@@ -24,11 +24,15 @@ const nodes = ['pve1', 'pve2', 'pve3'];
 let store: MemoryStore;
 let table: HandlerTable;
 let manager: ManagerStatus | undefined;
+let migrationBlocker: string | undefined;
+let nodeWithoutAgent: string | undefined;
 
 beforeEach(async () => {
   store = new MemoryStore();
   table = new HandlerTable();
   manager = undefined;
+  migrationBlocker = undefined;
+  nodeWithoutAgent = undefined;
   const text = (path: string) => store.get(path)?.text;
   const ownerOf = (sid: string) =>
     text(`vmlist/${vmidOf(sid)}`)
@@ -38,11 +42,11 @@ beforeEach(async () => {
     node: 'pve1',
     date: () => 1_800_000_000,
     hasQuorum: () => true,
-    nodes: () => nodes.map((name) => ({ name, online: true })),
+    nodes: () => nodes.map((name) => ({ name, online: true, isAgentDown: name === nodeWithoutAgent })),
     managerStatus: () => manager && { value: manager, revision: 1 },
     agentStatus: () => undefined,
     load: () => ({ nodes: new Map(), guests: new Map() }),
-    blockingReason: () => undefined,
+    blockingReason: () => migrationBlocker,
     recoveryBlockingReason: () => undefined,
     isGuardedOn: () => true,
     configuration: () =>
@@ -172,4 +176,35 @@ it('queues maintenance mode unless the node is unknown or HA is disarmed', async
   expect(store.get(haPaths.commands)?.text).toBe(
     'enable-node-maintenance pve2\ndisable-node-maintenance pve2\n',
   );
+});
+
+async function rowOfStartedGuest(nodeState: 'online' | 'maintenance', details = {}) {
+  manager = {
+    master_node: 'pve2',
+    timestamp: 1_800_000_000,
+    node_status: { pve1: nodeState, pve2: 'online', pve3: 'online' },
+    service_status: { 'vm:100': { state: 'started', node: 'pve1', uid: 'a', running: 1, ...details } },
+  };
+  return (await call(haStatus, {})).at(-1);
+}
+
+it('reports why a guest cannot leave a node in maintenance mode', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  expect(await rowOfStartedGuest('maintenance')).not.toHaveProperty('maintenance-blocker');
+  const failed = await rowOfStartedGuest('maintenance', { failed_target: 'pve2' });
+  expect(failed?.['maintenance-blocker']).toContain("migration to node 'pve2' failed");
+  migrationBlocker = 'local disc';
+  expect(await rowOfStartedGuest('online')).not.toHaveProperty('maintenance-blocker');
+  expect(await rowOfStartedGuest('maintenance')).toMatchObject({
+    protected: 1,
+    'maintenance-blocker': 'pve2: local disc; pve3: local disc',
+  });
+});
+
+it('shows a guest as neither started nor protected while the agent of its node is down', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  nodeWithoutAgent = 'pve1';
+  const row = await rowOfStartedGuest('online');
+  expect(row).toMatchObject({ state: 'unknown', crm_state: 'started', protected: 0 });
+  expect(row?.['unprotected-reason']).toContain("agent of node 'pve1' does not respond");
 });
