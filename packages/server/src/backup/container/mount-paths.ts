@@ -21,8 +21,8 @@ export interface MountsInBackup {
 }
 
 /**
- * Reads the backup only until it has seen a file of the root file system, the directory of each mount point, and the
- * entry after it. Without mount points, nothing is read: a backup that excludes all files fails.
+ * Reads the backup only until it has seen a file of each volume, or has passed the directory of a mount point that has
+ * none. Without mount points, nothing is read: a backup that excludes all files fails.
  */
 export async function findMounts(
   backup: BackupSource,
@@ -31,32 +31,40 @@ export async function findMounts(
 ): Promise<MountsInBackup> {
   const mounts = containerVolumes(values).flatMap(({ key, value: { mp } }) => (mp ? [{ key, mp }] : []));
   if (mounts.length === 0) return { paths: {}, withoutFiles: [] };
-  const unseen = new Set(mounts.map(({ mp }) => posix.resolve('/', mp)));
+  const configured = mounts.map(({ mp }) => posix.resolve('/', mp));
+  const unseen = new Set(configured);
+  const withoutFileYet = new Set(['/', ...configured]);
   const links = new Map<string, string>();
   const foldersWithFiles = new Set<string>();
-  const mountPrefixes = [...unseen].map((path) => `${path}/`);
-  const isRootFile = (path: string) =>
-    posix.basename(path) !== excludeFileName.toString() &&
-    !mountPrefixes.some((prefix) => path.startsWith(prefix));
-  let hasRootFile = false;
   const seenAll = new AbortController();
   await scan({ backup, place: '', signal: AbortSignal.any([signal, seenAll.signal]) }, ({ entry }) => {
     const path = `/${entry.path}`;
     if (entry.type === 'symlink') links.set(path, entry.link);
-    if (path.endsWith('/lost+found')) return;
-    foldersWithFiles.add(parentOf(path));
-    hasRootFile ||= entry.type !== 'folder' && isRootFile(path);
-    if (unseen.size === 0 && hasRootFile) seenAll.abort();
+    // Directories and the file with the patterns remain in a backup from which all data is excluded.
     if (entry.type === 'folder') unseen.delete(path);
+    else if (posix.basename(path) !== excludeFileName.toString()) {
+      foldersWithFiles.add(parentOf(path));
+      withoutFileYet.delete(mountOf(path, configured));
+    }
+    if (unseen.size === 0 && ![...withoutFileYet].some((mount) => isWithin(path, mount))) seenAll.abort();
     // Damage is reported when the backup is unpacked, where the user can choose to ignore it.
   }).catch(() => signal.throwIfAborted());
-  const resolved = mounts.map(({ key, mp }) => ({ key, path: followLinks(mp, links) ?? mp }));
-  const emptyMounts = resolved.filter(({ path }) => !foldersWithFiles.has(path)).map(({ key }) => key);
-  return {
-    paths: Object.fromEntries(resolved.map(({ key, path }) => [key, path])),
-    withoutFiles: hasRootFile ? emptyMounts : ['rootfs', ...emptyMounts],
-  };
+  const paths = Object.fromEntries(mounts.map(({ key, mp }) => [key, followLinks(mp, links) ?? mp]));
+  const resolved = Object.values(paths);
+  const withFiles = new Set([...foldersWithFiles].map((folder) => mountOf(folder, resolved)));
+  const empty = Object.entries({ rootfs: '/', ...paths }).filter(([, path]) => !withFiles.has(path));
+  return { paths, withoutFiles: empty.map(([key]) => key) };
 }
+
+const isWithin = (path: string, folder: string): boolean =>
+  folder === '/' || `${path}/`.startsWith(`${folder}/`);
+
+/** Returns the innermost mount path that contains `path`, or `/` for the root file system. */
+const mountOf = (path: string, mounts: readonly string[]): string =>
+  mounts.reduce(
+    (found, mount) => (mount.length > found.length && isWithin(path, mount) ? mount : found),
+    '/',
+  );
 
 /** Returns undefined for a loop, and for a result that no volume can be mounted on. */
 function followLinks(path: string, links: ReadonlyMap<string, string>): string | undefined {

@@ -8,6 +8,7 @@ import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { excludeOptions } from './excludes.ts';
+import { findMounts } from './mount-paths.ts';
 import { containerRestorer } from './restore-container.ts';
 
 // A restore syncs the file system, which is slow on a busy disk.
@@ -22,12 +23,15 @@ afterEach(() => bed.cleanup());
 
 const volumePath = (number: number) => join(bed.root, `subvol-100-disk-${number}`);
 
-/** Returns an archive with a merged /usr, an absolute link, and the file /usr/lib/x/data. */
+/** Returns an archive with a merged /usr, an absolute link, and the files /usr/lib/x/data and /var/a/b/data. */
 async function archiveWith(config: string, exclude: readonly string[]): Promise<string> {
   const [tree, archive] = [join(bed.root, 'tree'), join(bed.root, 'vzdump-lxc-100.tar')];
-  for (const folder of ['etc/vzdump', 'usr/lib/x']) await mkdir(join(tree, folder), { recursive: true });
+  for (const folder of ['etc/vzdump', 'usr/lib/x', 'var/a/b'])
+    await mkdir(join(tree, folder), { recursive: true });
   await writeFile(join(tree, 'etc/vzdump/pct.conf'), config);
   await writeFile(join(tree, 'usr/lib/x/data'), 'saved');
+  await writeFile(join(tree, 'var/a/.pxarexclude'), '');
+  await writeFile(join(tree, 'var/a/b/data'), 'saved');
   await symlink('usr/lib', join(tree, 'lib'));
   await symlink('/lib/../lib/x', join(tree, 'srv'));
   const members = ['--directory', tree, ...excludeOptions(exclude), '.'];
@@ -92,10 +96,22 @@ test.skipIf(process.getuid?.() !== 0)(
   async () => {
     const config =
       'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/usr/lib/x,backup=1,size=1G\n';
-    const { backedUp } = await restore(config, 'subvol', [], [], ['/lib', '/srv']);
+    const { backedUp } = await restore(config, 'subvol', [], [], ['/lib', '/srv', '/var']);
     expect(Object.keys(backedUp)).toEqual(['mp0']);
   },
 );
+
+test.each([
+  ['a file in a subdirectory', ['/var'], [], []],
+  ['only directories', ['/var'], ['/var/a/'], ['mp0']],
+  ['only directories and a .pxarexclude file', ['/var/a'], ['/var/a/b/'], ['mp0']],
+  ['only the files of a nested mount point', ['/var', '/var/a/b'], [], ['mp0']],
+])('finds the volumes without files if the backup has %s', async (_, paths, exclude, withoutFiles) => {
+  const mounts = paths.map((path, i) => [`mp${i}`, `tank:1,mp=${path},backup=1`]);
+  const archive = await archiveWith('', exclude);
+  const found = await findMounts(archive, Object.fromEntries(mounts), new AbortController().signal);
+  expect(found.withoutFiles).toEqual(withoutFiles);
+});
 
 test.each([
   [',size=0', 'subvol', 0],
