@@ -7,7 +7,7 @@ import type { DaemonServices } from '../../api/daemon-services.ts';
 import { type Call, HandlerTable } from '../../api/handler-table.ts';
 import { backupJobHandlers } from '../../api/handlers/backup/backup-jobs.ts';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
-import { guestOwner, registerGuest } from '../../guests/core/guest-store.ts';
+import { guestOwner, registerGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { backupGuest } from '../backup-guest.ts';
 import { backupState, updateBackupState } from '../guest-state.ts';
@@ -101,6 +101,19 @@ test('a failed boot test keeps its VMID while it has undo steps for it', async (
     ),
   ).rejects.toThrow();
   expect(claimed.map((vmid) => guestOwner(bed.services.store, vmid)?.type)).toEqual(['lxc']);
+});
+
+test('does not give the temporary guest a VMID on which a user has permissions', async () => {
+  const text = 'user:eve@pve:1:0::::::\nacl:1:/vms/100:eve@pve:PVEVMAdmin:\n';
+  await bed.services.store.commit([], [{ path: 'user.cfg', text }]);
+  const markers = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { volume, vmid: 100, storage: undefined, timeout: 1, ...markers };
+  await expect(
+    withBackup(bed.services.storage, volume, (source) =>
+      bootTest(bed.services, { ...options, source }, task),
+    ),
+  ).rejects.toThrow();
+  expect([...usedVmids(bed.services.store)]).toEqual([101]);
 });
 
 test('boot tests and the limit of remove=0 ignore the backups of a guest that a restore replaced', async () => {

@@ -4,6 +4,7 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../access/access-documents.ts';
 import { claimGuest, guestOwner } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
@@ -53,10 +54,14 @@ async function testGuest(
   const { store, settings } = services;
   const strategy = strategyFor(options.source);
   const { driver, bootTester, nameKey } = strategy;
+  // A user with permissions on a free VMID would get access to the data of the temporary guest.
+  const granted = [...readUserConfig(store).acl.keys()].flatMap(
+    (path) => /^\/vms\/(\d+)$/.exec(path)?.[1] ?? [],
+  );
   const vmid = await new VmidAssigner(services).assign(async (free) => {
     await claimGuest(store, driver.type, settings.node, free, task.user);
     return free;
-  });
+  }, granted.map(Number));
   task.undo('guest.remove-claim', { vmid });
   task.log(
     msg('backup.restoringForTest')`restoring '${options.volume}' as temporary guest ${vmid}, without network`,

@@ -65,10 +65,13 @@ export class VmidAssigner {
   /**
    * Calls `attempt` with a free VMID, and retries with another VMID if a different node claimed it first.
    * `attempt` must claim the VMID in a transaction. If the VMID is taken, `attempt` must reject with 'exists'
-   * and put the VMID in the error context.
+   * and put the VMID in the error context. The VMIDs in `avoided` are never chosen.
    */
-  async assign<Result>(attempt: (vmid: number) => Promise<Result>): Promise<Result> {
-    const taken = new Set<number>();
+  async assign<Result>(
+    attempt: (vmid: number) => Promise<Result>,
+    avoided: Iterable<number> = [],
+  ): Promise<Result> {
+    const taken = new Set(avoided);
     for (;;) {
       const used = new Set([...usedVmids(this.services.store), ...this.#tried, ...taken]);
       const vmid = await unusedVmid(this.services, used);
