@@ -1,15 +1,18 @@
 /**
- * Templates that every node offers without a catalog. Debian is built from its packages, and images of common
- * applications are pulled from their registry. They are listed and downloaded like catalog templates.
+ * Templates that every node offers without a catalog. Debian is built from its packages, Ubuntu and Alpine come from
+ * the LXC image server, and common applications are pulled from their registry.
+ * They are listed and downloaded like catalog templates.
  */
 import { existsSync } from 'node:fs';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { BuildParams } from './distribution.ts';
+import { type ImageName, imageServer } from './image-server.ts';
 import type { OfferedTemplate } from './index-format.ts';
 
 /** Describes how a default template is obtained. */
 export type TemplateSource =
   | { readonly kind: 'build'; readonly distribution: BuildParams['distribution']; readonly suite: string }
+  | ({ readonly kind: 'download' } & ImageName)
   | { readonly kind: 'pull'; readonly reference: string };
 
 export interface DefaultTemplate {
@@ -23,6 +26,15 @@ const architectures: Readonly<Record<string, string>> = { x64: 'amd64', arm64: '
 const releases = [
   { version: '13', suite: 'trixie' },
   { version: '12', suite: 'bookworm' },
+] as const;
+
+/** The flavors are those in the catalog of Proxmox VE, because installation scripts search for them. */
+const prebuiltSystems = [
+  { distribution: 'ubuntu', label: 'Ubuntu', flavor: 'standard', version: '26.04', release: 'resolute' },
+  { distribution: 'ubuntu', label: 'Ubuntu', flavor: 'standard', version: '24.04', release: 'noble' },
+  { distribution: 'ubuntu', label: 'Ubuntu', flavor: 'standard', version: '22.04', release: 'jammy' },
+  { distribution: 'alpine', label: 'Alpine Linux', flavor: 'default', version: '3.24', release: '3.24' },
+  { distribution: 'alpine', label: 'Alpine Linux', flavor: 'default', version: '3.23', release: '3.23' },
 ] as const;
 
 /** Each tag points to the latest release of that version series. */
@@ -71,6 +83,27 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
       },
     };
   });
+  const prebuilt = prebuiltSystems.map(
+    ({ distribution, label, flavor, version, release }): DefaultTemplate => {
+      const name = `${distribution}-${version}-${flavor}`;
+      const headline = msg('templates.prebuilt')`${label} ${version}, image of the Linux Containers project`;
+      return {
+        from: { kind: 'download', server: imageServer, distribution, release, architecture },
+        offer: {
+          template: `${name}_${version}_${architecture}.tar.xz`,
+          package: name,
+          version,
+          architecture,
+          type: 'lxc',
+          os: `${distribution}-${version}`,
+          section: sections.build,
+          ...withTexts({ headline, description: headline }),
+          source: imageServer,
+          location: `images/${distribution}/${release}/${architecture}/default`,
+        },
+      };
+    },
+  );
   const applications = images.map(({ reference, headline }): DefaultTemplate => {
     const at = reference.lastIndexOf('/');
     const [name = '', version = ''] = reference.slice(at + 1).split(':');
@@ -90,7 +123,7 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
       },
     };
   });
-  return [...systems.filter(isKnownSuite), ...applications];
+  return [...systems.filter(isKnownSuite), ...prebuilt, ...applications];
 }
 
 /**

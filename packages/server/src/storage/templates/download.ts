@@ -9,6 +9,7 @@ import { fetchUrl, type IncomingServices, volumeIfPresent } from '../uploads/inc
 import { buildTemplate, checkBuild } from './build.ts';
 import { type CatalogueServices, offeredTemplate } from './catalogue.ts';
 import type { TemplateSource } from './defaults.ts';
+import { currentImage, type ImageName } from './image-server.ts';
 import { addressOf, checksumOf, type OfferedTemplate } from './index-format.ts';
 import { checkPull, pullImage } from './registry.ts';
 
@@ -25,7 +26,7 @@ export async function checkTemplate(services: Services, params: TemplateParams):
   if (from === undefined) requireChecksum(offer);
   else if (await volumeIfPresent(services.storage, volidOf(params))) return;
   else if (from.kind === 'build') await checkBuild(services, buildParams(params, from));
-  else await checkPull(services, pullParams(params, from));
+  else if (from.kind === 'pull') await checkPull(services, pullParams(params, from));
 }
 
 const volidOf = ({ storage, template }: TemplateParams): string =>
@@ -72,7 +73,8 @@ export async function downloadTemplate(
     if (await volumeIfPresent(services.storage, volid))
       task.log(msg('templates.exists')`'${volid}' already exists`);
     else if (from.kind === 'build') await buildTemplate(services, buildParams(params, from), reach, task);
-    else await pullImage(services, pullParams(params, from), reach, task);
+    else if (from.kind === 'pull') await pullImage(services, pullParams(params, from), reach, task);
+    else await downloadImage(services, params, from, task);
     return;
   }
   const { algorithm, digest } = requireChecksum(offer);
@@ -98,4 +100,16 @@ export async function downloadTemplate(
   // The catalog's servers are not restricted, because the administrator chose them and the caller has no
   // influence on them.
   await fetchUrl(services, request, 'any', task);
+}
+
+/** Downloads the current build of an image. Its server is not restricted, because the caller has no influence on it. */
+export async function downloadImage(
+  services: Services,
+  { storage, template }: TemplateParams,
+  image: ImageName,
+  task: TaskContext,
+): Promise<void> {
+  const { url, sha256 } = await currentImage(image, services.paths.run, task.signal);
+  const file = { storage, content: 'vztmpl', filename: template } as const;
+  await fetchUrl(services, { ...file, url, checksum: sha256, 'checksum-algorithm': 'sha256' }, 'any', task);
 }

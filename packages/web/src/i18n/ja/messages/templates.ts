@@ -3,6 +3,8 @@ export const templates = {
   'templates.badSignature': '一覧 {0} は、「{1}」の鍵で署名されていません: {2}',
   'templates.caddy': 'Caddy: HTTPS 証明書を自動で取得する Web サーバ',
   'templates.debian': 'Debian {0} ({1})、パッケージから作成',
+  'templates.imageMissing': '{0} には {1} {2} ({3}) がありません。別のテンプレートを選択してください。',
+  'templates.prebuilt': '{0} {1}、Linux Containers プロジェクトのイメージ',
   'templates.foreignArch':
     'このノードでは {0} のテンプレートを作成できません (対応: {1})。別のノードを使用してください。',
   'templates.keyring': 'オプション template-catalogue のキーリング「{0}」を読み取れません。',
