@@ -8,6 +8,7 @@ import { quorumLoss } from '../cluster/quorum.ts';
 import { ConfigTree } from '../config-files/config-tree.ts';
 import { FileSystem } from '../config-files/file-system.ts';
 import { mountFuse, serveFuse, unmountFuse } from '../config-files/fuse-mount.ts';
+import { hostViews } from '../config-files/host-views.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { readSettings } from '../host/node-settings.ts';
 import { dataPaths } from '../host/paths.ts';
@@ -20,7 +21,7 @@ const refusal = () => quorumLoss(paths);
 const { node } = readSettings(paths);
 const store = openConfigStore(paths.configDb, { node, tls: () => clusterTls(paths), refusal });
 const defaults = { [storageConfigPath]: defaultStorageConfig(paths) };
-const files = new FileSystem(new ConfigTree(store, node, refusal, defaults));
+const files = new FileSystem(new ConfigTree(store, node, refusal, defaults, hostViews(store, node, paths)));
 
 const mount = mountFuse(folder);
 if ('failure' in mount) {

@@ -10,6 +10,7 @@ import { membersPath, readMembers } from '../cluster/members-document.ts';
 import { sharedAuthorityKeyPath, sharedAuthorityPath } from '../cluster/pki/trust.ts';
 import { type Condition, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
+import { type HostViews, noHostViews } from './host-views.ts';
 import { ModificationTimes, type TimedStore } from './modification-times.ts';
 import { assertValidDocument, hasReader } from './validate.ts';
 
@@ -55,6 +56,7 @@ export class ConfigTree {
     private readonly refusal: () => RyokanError | undefined,
     /** Default content by path, shown until a document is stored there. */
     private readonly defaults: Readonly<Record<string, string>> = {},
+    private readonly views: HostViews = noHostViews,
   ) {
     this.times = new ModificationTimes(store);
   }
@@ -65,6 +67,8 @@ export class ConfigTree {
     if (link !== undefined) return { kind: 'link', target: link };
     if (path === vmlist) return { kind: 'file', text: this.owners(), revision: 0, isFixed: true };
     if (path === refusals) return { kind: 'file', text: this.lastRefusal, revision: 0, isFixed: true };
+    if (Object.hasOwn(this.views.generated, path))
+      return { kind: 'file', text: this.views.generated[path]?.() ?? '', revision: 0, isFixed: true };
     if (isHidden(path)) return undefined;
     const doc = this.document(path);
     if (doc) return { kind: 'file', ...doc, ...(readOnlyPaths.has(path) ? { isFixed: true } : {}) };
@@ -88,7 +92,7 @@ export class ConfigTree {
     for (const doc of this.store.list(prefix)) add(doc.path);
     for (const entryPath of [...this.folders(), ...Object.keys({ ...this.links(), ...this.defaults })])
       add(entryPath);
-    if (path === '') for (const name of [vmlist, refusals]) found.add(name);
+    if (path === '') for (const name of this.generatedNames()) found.add(name);
     return [...found].sort();
   }
 
@@ -100,7 +104,7 @@ export class ConfigTree {
       this.entry(path)?.kind === 'link' ||
       readOnlyPaths.has(path) ||
       isHidden(path) ||
-      [vmlist, refusals].includes(path)
+      this.generatedNames().includes(path)
     )
       throw new RyokanError('forbidden', `${path} is changed by the cluster itself`);
   }
@@ -111,7 +115,7 @@ export class ConfigTree {
     try {
       return await this.change(path, () => {
         assertValidDocument(path, text, this.previousText(path));
-        return this.planWrite(path, text, this.store.get(path) ? expected : revision);
+        return this.planWrite(path, this.views.toDocument(path, text), this.store.get(path) ? expected : revision);
       });
     } catch (error) {
       await this.restoreRenamed(path);
@@ -165,7 +169,7 @@ export class ConfigTree {
         ],
         writes: [
           { path: from, text: null },
-          { path: to, text: doc.text },
+          { path: to, text: this.views.toDocument(to, doc.text) },
           ...(isGone ? [{ path: claimPath(old.vmid), text: null }] : []),
           // Saving a config does not change its owner, and must not begin a new HA epoch.
           ...(next && (old || isNew) ? [owner(to)] : []),
@@ -229,7 +233,12 @@ export class ConfigTree {
 
   private document(path: string): { readonly text: string; readonly revision: number } | undefined {
     const text = this.defaults[path];
-    return this.store.get(path) ?? (text === undefined ? undefined : { text, revision: 0 });
+    const stored = this.store.get(path) ?? (text === undefined ? undefined : { text, revision: 0 });
+    return stored && { ...stored, text: this.views.toFile(path, stored.text) };
+  }
+
+  private generatedNames(): string[] {
+    return [vmlist, refusals, ...Object.keys(this.views.generated)];
   }
 
   private async change(

@@ -44,6 +44,7 @@ import {
 import { bootGuests } from './boot.ts';
 import { showConfigFiles } from './config-files-process.ts';
 import { createDispatcher, markReady, printLoginHelp, runGateway, socketServices } from './endpoints.ts';
+import { provideHostInterface } from './host-interface.ts';
 import { releaseUnusedClaims, sweepDataFolder, sweepSpool } from './recovery.ts';
 
 /** Starts the node and returns a function that stops it. */
@@ -146,6 +147,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'job scheduler',
       new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
     ),
+    fromStarter('host interface', () => provideHostInterface(services)),
     // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>
       showConfigFiles({

@@ -41,6 +41,20 @@ export function withStoredPath(config: StorageConfig, paths: StorageRootPaths): 
   return path === undefined ? config : withPath(config, storedPath(path, paths));
 }
 
+const mapPathLines = (text: string, convert: (path: string) => string): string =>
+  text.replace(
+    /^([ \t]+path[ \t]+)(\S(?:.*\S)?)/gm,
+    (_line, head: string, path: string) => head + convert(path),
+  );
+
+/** Like `withAbsolutePath`, for the text of storage.cfg. */
+export const withAbsolutePathLines = (text: string, paths: StorageRootPaths): string =>
+  mapPathLines(text, (path) => (path.startsWith('/') ? path : join(dirname(paths.storage), path)));
+
+/** Like `withStoredPath`, for the text of storage.cfg. */
+export const withStoredPathLines = (text: string, paths: StorageRootPaths): string =>
+  mapPathLines(text, (path) => storedPath(path, paths));
+
 const withPath = (config: StorageConfig, path: string): StorageConfig => ({
   ...config,
   properties: { ...config.properties, path },

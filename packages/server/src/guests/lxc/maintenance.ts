@@ -3,6 +3,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type MountedSpace, mountedSpace } from '../../host/mounted-space.ts';
 import { run } from '../../host/process/exec.ts';
+import { linkMountedRoot, unlinkMountedRoot } from '../../host/standard-paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { parseSize } from '../core/config/disk-size.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -16,6 +17,7 @@ import {
 import { stagePath } from './host-input.ts';
 import { containerLock } from './lifecycle/power.ts';
 import { isRunning, monitorProcess } from './lifecycle/process.ts';
+import { lxcRunPaths } from './run-paths.ts';
 import { checkFileSystem } from './volumes/file-system.ts';
 import {
   type ContainerVolume,
@@ -133,6 +135,11 @@ export async function mountContainer(
     const properties = { ...file.properties, lock: mountedLock };
     await writeGuest(services.store, guest, { ...file, properties }, task.user);
     task.keep();
+    try {
+      linkMountedRoot(services.paths, vmid, root);
+    } catch (error) {
+      task.warn(textOf(error));
+    }
     task.log(msg('lxc.mounted')`mounted CT ${vmid} in '${root}'`);
   });
 }
@@ -156,7 +163,7 @@ export async function unmountContainer(
     const guest = read(services, vmid);
     const isMounted = guest.file.properties.lock === mountedLock;
     if (!isMounted) assertGuestUnlocked(guest.file.properties, 'lxc');
-    await unmountAll(services.paths, vmid);
+    await unmountOnHost(services, vmid);
     if (isMounted) await writeGuest(services.store, guest, withoutConfigLock(guest.file), task.user);
   });
 }
@@ -169,11 +176,16 @@ export async function unmountContainer(
 export async function unlockContainer(services: GuestServices, vmid: number, author: string): Promise<void> {
   const work = async () => {
     const guest = read(services, vmid);
-    await unmountAll(services.paths, vmid);
+    await unmountOnHost(services, vmid);
     if (guest.file.properties.lock !== undefined)
       await writeGuest(services.store, guest, withoutConfigLock(guest.file), author);
   };
   await services.locks.with(`lxc-${vmid}`, work, { timeout: 0 });
+}
+
+async function unmountOnHost({ paths }: GuestServices, vmid: number): Promise<void> {
+  await unmountAll(paths, vmid);
+  unlinkMountedRoot(paths, vmid, lxcRunPaths(paths, vmid).mount);
 }
 
 function assertStopped({ paths }: GuestServices, vmid: number, message: Text): void {

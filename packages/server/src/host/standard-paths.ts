@@ -1,0 +1,69 @@
+/**
+ * Provides the host paths that scripts for Proxmox VE rely on. Only the node with the default data folder does so, and
+ * nothing that exists is replaced.
+ */
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readlinkSync,
+  rmdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { readDirOrEmpty } from './files.ts';
+import { ownsMachine } from './node-settings.ts';
+import type { DataPaths } from './paths.ts';
+
+/** Folder of the storage `local` in Proxmox VE. */
+export const standardStorageFolder = '/var/lib/vz';
+/** Where LXC looks for containers unless /etc/lxc/lxc.conf names another folder. */
+const lxcFolder = '/var/lib/lxc';
+
+/** Also true for a dangling symlink. */
+const isTaken = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+
+/** Links /var/lib/vz to the node's storage folder. In all functions, tests pass their own `root`. */
+export function linkStorageFolder(paths: DataPaths, root = '/'): void {
+  const link = join(root, standardStorageFolder);
+  if (ownsMachine(paths) && !isTaken(link)) symlinkSync(paths.storage, link);
+}
+
+/**
+ * Makes `lxc-attach -n ID` and the other LXC tools find the node's containers. A symlink cannot do that, because the name
+ * of a container's control socket contains the path as it was given. Does nothing if the machine has LXC containers of
+ * its own, which the tools would no longer find.
+ */
+export function setDefaultLxcPath(paths: DataPaths, root = '/'): void {
+  const file = join(root, '/etc/lxc/lxc.conf');
+  if (!ownsMachine(paths) || isTaken(file) || !existsSync(dirname(file))) return;
+  const folder = join(root, lxcFolder);
+  if (readDirOrEmpty(folder).some((name) => existsSync(join(folder, name, 'config')))) return;
+  // The postrm script of the Debian package recognizes the file by its first line.
+  const lines = [
+    '# Written by Ryokan, so that lxc-attach and the other LXC tools find its containers.',
+    `# For containers of your own, pass --lxcpath ${lxcFolder}, or empty this file.`,
+    `lxc.lxcpath = ${paths.lxcRun}`,
+  ];
+  writeFileSync(file, `${lines.join('\n')}\n`, { flag: 'wx', mode: 0o644 });
+}
+
+/** Links /var/lib/lxc/ID/rootfs to `mount`, where `pct mount` has mounted the container. */
+export function linkMountedRoot(paths: DataPaths, vmid: number, mount: string, root = '/'): void {
+  const folder = join(root, lxcFolder, String(vmid));
+  if (!ownsMachine(paths) || isTaken(folder)) return;
+  mkdirSync(folder, { recursive: true });
+  symlinkSync(mount, join(folder, 'rootfs'));
+}
+
+/** Reverses `linkMountedRoot`. */
+export function unlinkMountedRoot(paths: DataPaths, vmid: number, mount: string, root = '/'): void {
+  const link = join(root, lxcFolder, String(vmid), 'rootfs');
+  if (!ownsMachine(paths) || !existsSync(dirname(link)) || !readDirOrEmpty(dirname(link)).includes('rootfs'))
+    return;
+  if (!lstatSync(link).isSymbolicLink() || readlinkSync(link) !== mount) return;
+  rmSync(link);
+  if (readDirOrEmpty(dirname(link)).length === 0) rmdirSync(dirname(link));
+}
