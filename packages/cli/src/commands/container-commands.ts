@@ -29,7 +29,7 @@ import type { Session } from '../session.ts';
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
 const vmidHelp = { description: 'The unique ID of the container.' } as const;
 const keepEnv = { type: 'boolean' } as const;
-const keepEnvHelp = { description: 'Also pass the environment of this shell.' } as const;
+const keepEnvHelp = { description: 'Pass the environment of this shell.', default: '1' } as const;
 
 /** `pct enter 100` opens a root shell in the container. */
 const enterCommand: LocalCommand = {
@@ -87,23 +87,44 @@ const pushCommand: LocalCommand = {
   spec: {
     words: 'pct push',
     args: ['vmid', 'file', 'destination'],
-    params: { vmid, file: { type: 'string' }, destination: { type: 'string' }, perms: { type: 'string' } },
+    params: {
+      vmid,
+      file: { type: 'string' },
+      destination: { type: 'string' },
+      perms: { type: 'string' },
+      user: { type: 'string' },
+      group: { type: 'string' },
+    },
     required: ['vmid', 'file', 'destination'],
     implied: [],
   },
-  description: 'Copies a file from the node to a running container. Its owner is root.',
+  description: 'Copies a file from the node to a running container.',
   paramHelp: {
     vmid: vmidHelp,
     file: { description: 'File on the node.' },
     destination: { description: 'Path in the container.' },
     perms: { description: 'File mode, such as 0644.' },
+    user: { description: 'Owner, by name or ID in the container.', default: 'root' },
+    group: { description: 'Group, by name or ID in the container.', default: 'root' },
   },
   run: (session, parsed) => {
     const perms = singleParam(parsed, 'perms') ?? '';
     if (perms !== '' && !/^0?[0-7]{3,4}$/.test(perms))
       throw new UsageError(`--perms is a mode such as 0644, not '${perms}'`, 'pct push');
-    const script = 'cat > "$1" && { [ -z "$2" ] || chmod "$2" "$1"; }';
-    const command = ['--', '/bin/sh', '-c', script, 'sh', singleParam(parsed, 'destination') ?? '', perms];
+    const group = singleParam(parsed, 'group');
+    const owner = `${singleParam(parsed, 'user') ?? ''}${group === undefined ? '' : `:${group}`}`;
+    // chown comes first, because it clears the set-user-ID bit.
+    const script = 'cat > "$1" && { [ -z "$3" ] || chown "$3" "$1"; } && { [ -z "$2" ] || chmod "$2" "$1"; }';
+    const command = [
+      '--',
+      '/bin/sh',
+      '-c',
+      script,
+      'sh',
+      singleParam(parsed, 'destination') ?? '',
+      perms,
+      owner,
+    ];
     return withFile(singleParam(parsed, 'file') ?? '', 'r', (file) =>
       attach(session, parsed, command, [file, 'inherit', 'inherit']),
     );
@@ -179,7 +200,9 @@ function attach(
   command: readonly string[],
   stdio?: StdioOptions,
 ): Promise<number> {
-  const environment = singleParam(parsed, 'keep-env') === '1' ? '--keep-env' : '--clear-env';
+  // `pct push` and `pct pull`, which redirect `stdio`, must not depend on the caller's environment.
+  const keeps = stdio === undefined && singleParam(parsed, 'keep-env') !== '0';
+  const environment = keeps ? '--keep-env' : '--clear-env';
   return runTool(session, parsed, 'lxc-attach', [environment, ...command], stdio);
 }
 

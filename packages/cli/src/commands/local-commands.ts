@@ -11,6 +11,7 @@ import { volumeStreamCommands } from '../volume-stream.ts';
 import { accessCommands } from './access-commands.ts';
 import { clusterCommands } from './cluster-commands.ts';
 import { containerCommands } from './container-commands.ts';
+import { firewallCommands } from './firewall-commands.ts';
 import { guestExecCommand } from './guest-exec.ts';
 import { haCommands } from './ha-commands.ts';
 import { importCommands } from './import-commands.ts';
@@ -211,6 +212,7 @@ export const localCommands: readonly LocalCommand[] = [
   ...haCommands,
   ...replicationCommands,
   ...networkCommands,
+  ...firewallCommands,
   taskFollow,
   versionCommand,
   eventsCommand,

@@ -94,8 +94,13 @@ const volumeColumns: readonly ListColumn[] = [
 /** Prints a config as sorted `key: value` lines. The digest is omitted because only programs need it. */
 const configLines: Presenter = (data) => {
   if (!isRecord(data)) return undefined;
-  const names = Object.keys(data).filter((name) => name !== 'digest');
-  return keyValueLines(names.sort().map((name) => [name, cell(data[name], undefined, false)] as const));
+  const names = Object.keys(data).filter((name) => name !== 'digest' && name !== 'lxc');
+  // The raw LXC lines of a container follow in the order of the file.
+  const raw: unknown[][] = Array.isArray(data.lxc) ? data.lxc : [];
+  return keyValueLines([
+    ...names.sort().map((name) => [name, cell(data[name], undefined, false)] as const),
+    ...raw.map(([key, value]) => [text(key), text(value)] as const),
+  ]);
 };
 
 /**

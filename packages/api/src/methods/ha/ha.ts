@@ -265,6 +265,7 @@ export const haRules = defineMethod({
   permission: audits,
   cli: {
     command: 'ha-manager rules config',
+    aliases: ['ha-manager rules list'],
     columns: ['rule', 'type', 'resources', 'nodes', 'strict', 'affinity', 'disable', 'problem'],
   },
 });
