@@ -57,7 +57,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'type',
     'user',
   ],
-  ...['dumpdir', 'exclude-path', 'script', 'tmpdir'],
+  ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['statusfilter', 'typefilter', 'userfilter'],
 ]);
 

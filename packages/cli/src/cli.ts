@@ -159,7 +159,9 @@ async function runCommand(
 
 function openSession(system: System, parsed: ParsedArguments, border: boolean): Session {
   const terminal = { unicode: isUtf8(system.env), columns: system.columns };
-  const output = outputOptions(parsed.options, terminal, border);
+  // `vzdump` has `quiet` as a parameter of its own.
+  const quiet = parsed.params.quiet === '1' ? { quiet: '1' } : {};
+  const output = outputOptions({ ...parsed.options, ...quiet }, terminal, border);
   return new Session(system, dataDirOf(system, parsed.options.data), output, parsed.options);
 }
 

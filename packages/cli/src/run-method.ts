@@ -1,4 +1,5 @@
 /** Calls an API method with the parsed parameters and prints the response. */
+import { resolve } from 'node:path';
 import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
@@ -12,6 +13,7 @@ import { type Presenter, presenterOf } from './output/presenters.ts';
 import { machineReadableText, resultText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
+import { throughPipe } from './volume-stream.ts';
 
 /**
  * Runs an API method as a command and returns the exit code. `parsed` must have been parsed against
@@ -27,12 +29,31 @@ export async function runMethod(
   const params = await readParams(session, spec, parsed);
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
+  if (spec.words === 'vzdump' && rest.stdout === '1') return backUpToStdout(session, params, path, rest);
   const { data, warnings = [] } = await session.api.call(method.verb, path, rest);
   for (const warning of warnings) session.system.err(`WARN: ${warning}\n`);
   await warnOfUnknownNodes(session, method, rest);
   if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
   if (method.command?.startsWith('ha-manager ')) assertMoveNotBlocked(data);
   return showResponse(session, method, data, presenterOf(method.command ?? ''), params);
+}
+
+/** Implements `vzdump --stdout`. The task writes the archive to a FIFO, and its log goes to stderr. */
+function backUpToStdout(
+  session: Session,
+  { node }: ParamValues,
+  path: string,
+  params: ParamValues,
+): Promise<number> {
+  if (session.system.stdoutIsTerminal || node !== session.localNode)
+    throw new UsageError(
+      '--stdout needs a guest of this node, and a file or pipe as standard output',
+      'vzdump',
+    );
+  return throughPipe('export', async (pipe) => {
+    const { data } = await session.api.call('POST', path, { ...params, pipe });
+    return followAndReport(session, String(data), session.output.quiet ? () => {} : session.system.err);
+  });
 }
 
 /** Returns the final request parameters, after prompting for secrets and reading SSH key files. */
@@ -44,6 +65,12 @@ export async function readParams(
   const params: ParamValues = { ...parsed.params };
   for (const name of parsed.prompts) params[name] = await session.system.askSecret(`${name}: `);
   if (spec.words === 'pvecm add') Object.assign(params, await promptForJoin(session.system, params));
+  if (spec.words === 'vzdump')
+    for (const name of ['dumpdir', 'tmpdir', 'script']) {
+      const value = params[name];
+      // The node does not know the current directory. A colon marks a volume ID.
+      if (typeof value === 'string' && !/^[^/]+:/.test(value)) params[name] = resolve(value);
+    }
   const keys = params.sshkeys;
   // The API expects percent-encoded keys, but users pass the path of a key file.
   if (typeof keys === 'string' && spec.params.sshkeys?.format === 'urlencoded') {

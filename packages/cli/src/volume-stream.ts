@@ -86,7 +86,8 @@ async function transfer(
   return filename === '-' ? throughPipe(direction, follow) : follow(resolve(filename));
 }
 
-async function throughPipe(
+/** Connects standard output (`export`) or standard input to a FIFO, whose path `follow` passes to a task. */
+export async function throughPipe(
   direction: 'export' | 'import',
   follow: (file: string) => Promise<number>,
 ): Promise<number> {

@@ -186,12 +186,13 @@ test('restarts the container for a stop mode backup, which can be restored over 
   const script = await writeHookScript();
   const { volid } = await backUp(350, '--mode', 'stop', '--compress', 'gzip', '--script', script.volid);
   expect(Number(await lab.inside(350, 'wc -l < /starts'))).toBe(Number(boots) + 1);
-  const guest = 'stop 350 lxc old local';
   const file = volid.replace('local:backup/', '');
+  const guest = `stop 350 lxc old local ${file} ${file.replace('.tar.gz', '.log')}`;
+  const phases = ['backup-start', 'pre-stop', 'backup-end', 'pre-restart', 'post-restart', 'log-end'];
   expect((await readFile(script.notes, 'utf8')).trim().split('\n')).toEqual([
-    ...['job-init local', 'job-start local', `backup-start ${guest}`, `pre-stop ${guest}`],
-    ...[`pre-restart ${guest}`, `post-restart ${guest}`, `backup-end ${guest} ${file}`],
-    ...[`log-end ${guest} ${file} ${file.replace('.tar.gz', '.log')}`, 'job-end local'],
+    ...['job-init local', 'job-start local'],
+    ...phases.map((phase) => `${phase} ${guest}`),
+    'job-end local',
   ]);
   await lab.power(351, 'start');
   await expect(restore(351, volid, '--force', '1')).rejects.toThrow(/is running/);

@@ -135,6 +135,7 @@ export const references: Readonly<Record<string, Reference>> = {
   fleecing: { own: 'storage=mine', foreign: ['storage=theirs'] },
   dumpdir: rootOnly('/root'),
   tmpdir: rootOnly('/root'),
+  pipe: rootOnly('/root/pipe'),
   script: rootOnly('mine:snippets/a.yaml'),
   'job-id': rootOnly('one'),
   userid: { own: 'member@pve', foreign: ['stranger@pve'] },

@@ -71,7 +71,10 @@ export const backupOptions = {
   ),
   storage: Optional(StorageId('Storage for the backups.')),
   dumpdir: Optional(
-    Type.String({ maxLength: 4096, description: 'Directory instead of a storage. Not supported.' }),
+    Type.String({
+      maxLength: 4096,
+      description: 'Folder for the archives instead of a storage. Only for root@pam.',
+    }),
   ),
   tmpdir: Optional(
     Type.String({
@@ -116,7 +119,11 @@ export const backupOptions = {
   ),
   stdexcludes: flag('Exclude temporary files and logs of containers.', true),
   script: Optional(
-    Type.String({ maxLength: 4096, description: 'Hook script: a snippet such as local:snippets/backup.sh.' }),
+    Type.String({
+      maxLength: 4096,
+      description:
+        'Hook script: a path on the node, or a snippet such as local:snippets/backup.sh. Only for root@pam.',
+    }),
   ),
   fleecing: Optional(
     PropertyString(Fleecing, { description: 'Temporary image for data that a VM overwrites meanwhile.' }),
@@ -162,9 +169,17 @@ export const backupOptions = {
       description: 'auto: use mailto if it is set, otherwise the notification targets. none: send nothing.',
     }),
   ),
-  quiet: flag('Accepted; has no effect.', false),
+  quiet: flag('The command prints only errors.', false),
 } satisfies TProperties;
 
 export type BackupOptions = Partial<{
   readonly [K in keyof typeof backupOptions]: (typeof backupOptions)[K]['static'];
 }>;
+
+export const isBackupFlag = (key: string): boolean => backupOptions[key as 'all']?.type === 'boolean';
+
+/** Converts the words that vzdump.conf and vzdump.cron allow for a boolean. Returns undefined for any other word. */
+export function flagValue(word: string): '0' | '1' | undefined {
+  if (/^(?:1|yes|on|true)$/i.test(word)) return '1';
+  return /^(?:0|no|off|false)$/i.test(word) ? '0' : undefined;
+}

@@ -1,9 +1,10 @@
 /** Implements `qmrestore` and `pct restore`, which restore guests from backups. */
 import { resolve } from 'node:path';
 import type { ParamValues, ParsedArguments } from '../arguments.ts';
-import { exitCode } from '../errors.ts';
+import { exitCode, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
+import { withSavedInput } from '../standard-input.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
 
 const params = {
@@ -21,7 +22,9 @@ const params = {
 
 const paramHelp = {
   vmid: { description: 'The unique ID of the restored guest.' },
-  archive: { description: 'Volume ID of the backup (local:backup/vzdump-…), or path of a file.' },
+  archive: {
+    description: 'Volume ID of the backup (local:backup/vzdump-…), path of a file, or - for standard input.',
+  },
   storage: { description: 'Storage for all disks. Default: the original storages.' },
   pool: { description: 'Add the guest to this pool.' },
   force: { description: 'Replace the guest with this ID, including its disks.' },
@@ -41,9 +44,27 @@ const paramHelp = {
 const resolveArchive = (text: string): string =>
   /^[^/]+:/.test(text) || text === '-' ? text : resolve(text);
 
-async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
-  const { archive: _archive, ...options } = parsed.params;
+function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
   const archive = resolveArchive(singleParam(parsed, 'archive') ?? '');
+  if (archive !== '-') return restoreFrom(session, parsed, kind, archive);
+  // An interrupted live restore still needs its backup, which would be gone.
+  if (singleParam(parsed, 'live-restore') === '1')
+    throw new UsageError(
+      '--live-restore cannot read standard input. Specify a file or a volume',
+      'qmrestore',
+    );
+  return withSavedInput(session.system, process.stdin, kind === 'qemu' ? 'stdin.vma' : 'stdin.tar', (path) =>
+    restoreFrom(session, parsed, kind, path),
+  );
+}
+
+async function restoreFrom(
+  session: Session,
+  parsed: ParsedArguments,
+  kind: 'qemu' | 'lxc',
+  archive: string,
+): Promise<number> {
+  const { archive: _archive, ...options } = parsed.params;
   const source: ParamValues = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
   const path = `/nodes/${encodeURIComponent(session.localNode)}/${kind}`;
   const { data } = await session.api.call('POST', path, { ...options, ...source });

@@ -3,6 +3,7 @@
  * older backups.
  */
 
+import { stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
@@ -14,23 +15,25 @@ import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
+import type { Datastore } from '../storage/datastore/datastore.ts';
 import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
 import { liveRestoreArchives } from './guest-state.ts';
-import type { Hook, HookGuest } from './hook.ts';
+import { type Hook, type HookGuest, pauseHooks } from './hook.ts';
 import { notesFrom } from './notes.ts';
-import type { BackupSettings } from './options.ts';
+import { type BackupSettings, usesStorage } from './options.ts';
 import type { GuestResult } from './report.ts';
-import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
+import { type GuestPause, guestPause } from './restart-guest.ts';
 import { BackupOwners } from './retention/backup-owner.ts';
 import { markedBackups, pruneBackups } from './retention/prune.ts';
 import type { BackupGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
 import { backupStrategies } from './strategies.ts';
 import type { WriteRequest } from './strategy.ts';
-import { padTwoDigits, writeArchive, writeSnapshot } from './write-backup.ts';
+import { destinationOf } from './vzdump/dump-folder.ts';
+import { archivePath, padTwoDigits, sendArchive, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(
   services: BackupServices,
@@ -46,42 +49,78 @@ export async function backupGuest(
   const log = own.wrapTask(task);
   const { properties } = loadLocalGuest(services, type, vmid).config;
   const name = properties[backupStrategies[type].nameKey] ?? `${label}${vmid}`;
-  const facts = { type, vmid, name };
+  let facts: HookGuest = { type, vmid, name, mode: settings.mode };
+  const warnOfFailure = (error: unknown) => log.warn(textOf(error));
   log.log(msg('backup.guestStarts')`Starting Backup of ${label} ${vmid} (${type})`);
   log.log(msg('backup.guestName')`${label} Name: ${name}`);
-  await assertBelowRetentionLimit(services, guest, settings, task.signal);
-  if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
-  await hook('backup-start', facts);
-  let volid: string;
+  let created: CreatedBackup;
   const excluded: string[] = [];
+  const onVolumeExcluded = (key: string) => void excluded.push(key);
   try {
-    const onVolumeExcluded = (key: string) => void excluded.push(key);
-    volid = await makeBackup(services, guest, settings, hook, facts, { begin, onVolumeExcluded }, log);
-    if (settings.notes !== undefined) {
-      const node = services.settings.node;
-      const cluster = services.membership.members?.name ?? hostname();
-      const uid = currentIdentity(services.store, vmid)?.uid ?? '';
-      const notes = notesFrom(settings.notes, { cluster, guestname: name, node, uid, vmid: String(vmid) });
-      await services.storage.setAttributes(volid, { notes });
+    await assertBelowRetentionLimit(services, guest, settings, task.signal);
+    if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
+    if (settings.script !== undefined)
+      facts = { ...facts, ...(await plannedBackup(services, guest, settings, begin)) };
+    await hook('backup-start', facts);
+    const pause = guestPause(services, guest, pauseHooks(hook, facts, log), log);
+    try {
+      const volid = await makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
+      // A script may rely on the guest being stopped in `backup-end`, for example to copy its bind mounts.
+      if (settings.script === undefined) await pause.end();
+      created = volid === undefined ? {} : await completeBackup(services, facts, settings, volid, log);
+      if (created.target !== undefined) facts = { ...facts, ...hookFiles(created.target) };
+      await hook('backup-end', facts);
+    } finally {
+      await pause.end();
     }
-    if (settings.protected) await services.storage.setAttributes(volid, { protected: true });
-    const filter = { type, vmid, sameGuestAs: volid, inUse: liveRestoreArchives(services.store) };
-    if (settings.remove && !keepsAll(settings.retention))
-      await pruneBackups(services.storage, settings.storage, settings.retention, filter, log);
   } catch (error) {
     own.line('ERROR', `Backup of ${label} ${vmid} failed - ${messageOf(error)}`);
-    await hook('backup-abort', facts).catch((problem) => log.warn(textOf(problem)));
+    // A failed backup has no log next to the archives, because retention would never remove it.
+    const failed = { ...facts, log: own.path };
+    await hook('backup-abort', failed).catch(warnOfFailure);
+    await hook('log-end', failed).catch(warnOfFailure);
     throw error;
   }
-  const target = await pathOf(services, volid);
-  await hook('backup-end', { ...facts, target });
   log.log(
     msg('backup.guestDone')`Finished Backup of ${label} ${vmid} (${duration(Date.now() - begin.getTime())})`,
   );
-  const logFilePath = target && !isDeduplicated(volid) ? backupLogOf(target) : undefined;
-  if (logFilePath) await writeFileAtomic(logFilePath, own.text, { mode: 0o600 });
-  else await saveLog(services, volid, own.text).catch((error: unknown) => log.warn(textOf(error)));
-  await hook('log-end', { ...facts, target, log: logFilePath ?? own.path });
+  const { volid, size } = created;
+  if (facts.log !== undefined)
+    await writeFileAtomic(facts.log, own.text, { mode: 0o600 }).catch(warnOfFailure);
+  else if (volid !== undefined) await saveLog(services, volid, own.text).catch(warnOfFailure);
+  await hook('log-end', { ...facts, log: facts.log ?? own.path }).catch(warnOfFailure);
+  return { name, volid, size, ...(excluded.length > 0 ? { excluded } : {}) };
+}
+
+interface CreatedBackup extends Pick<GuestResult, 'size' | 'volid'> {
+  /** Path of the backup, or its name on a storage without local files. */
+  readonly target?: string;
+}
+
+/** Sets the notes and the protection of a new backup, and applies the retention. */
+async function completeBackup(
+  services: BackupServices,
+  { type, vmid, name }: HookGuest,
+  settings: BackupSettings,
+  volid: string,
+  log: TaskContext,
+): Promise<CreatedBackup> {
+  const destination = destinationOf(services.storage, settings);
+  if (settings.notes !== undefined) {
+    const node = services.settings.node;
+    const cluster = services.membership.members?.name ?? hostname();
+    const uid = currentIdentity(services.store, vmid)?.uid ?? '';
+    const notes = notesFrom(settings.notes, { cluster, guestname: name, node, uid, vmid: String(vmid) });
+    await services.storage.setAttributes(volid, { notes });
+  }
+  if (settings.protected) await services.storage.setAttributes(volid, { protected: true });
+  const filter = { type, vmid, sameGuestAs: volid, inUse: liveRestoreArchives(services.store) };
+  if (settings.remove && !keepsAll(settings.retention))
+    await pruneBackups(destination, settings.storage, settings.retention, filter, log);
+  if (!usesStorage(settings)) {
+    const target = await destination.path(volid);
+    return { target, size: (await stat(target)).size };
+  }
   const { size, ctime = 0 } = await services.storage.info(volid);
   if (ctime * 1000 > Date.now() + maxTimeLeadMs)
     log.warn(
@@ -89,7 +128,42 @@ export async function backupGuest(
         'backup.datedInFuture',
       )`'${volid}' is dated in the future, because an earlier backup of this guest is. Retention treats all such backups as made on the same day. Check the clock, and remove the backups with a wrong date`,
     );
-  return { name, volid, size, ...(excluded.length > 0 ? { excluded } : {}) };
+  return { volid, size, target: await targetOf(services, volid) };
+}
+
+/** Returns what the hook script learns about a backup before it is written. */
+async function plannedBackup(
+  services: BackupServices,
+  guest: BackupGuest,
+  settings: BackupSettings,
+  begin: Date,
+): Promise<Pick<HookGuest, 'mode' | 'target' | 'log'>> {
+  const { writer } = backupStrategies[guest.type];
+  const local = loadLocalGuest(services, guest.type, guest.vmid);
+  let mode = local.isRunning() ? settings.mode : 'stop';
+  if (
+    mode === 'snapshot' &&
+    (await writer.supportsSnapshotMode?.(services, local.config.properties)) === false
+  )
+    mode = 'suspend';
+  if (settings.pipe !== undefined) return { mode, target: '-' };
+  if (await datastoreOf(services, settings))
+    return { mode, target: `${writer.datastoreType}/${guest.vmid}/${begin.toISOString().slice(0, 19)}Z` };
+  return { mode, ...hookFiles(await archivePath(services, guest, settings, begin)) };
+}
+
+const hookFiles = (target: string): Pick<HookGuest, 'target' | 'log'> => ({
+  target,
+  log: target.startsWith('/') && !isDeduplicated(target) ? backupLogOf(target) : undefined,
+});
+
+/** Returns the datastore that receives the backups, or undefined if they are archives. */
+async function datastoreOf(
+  { storage }: GuestServices,
+  settings: BackupSettings,
+): Promise<Datastore | undefined> {
+  const datastore = usesStorage(settings) ? (await storage.driver(settings.storage)).datastore : undefined;
+  return datastore?.isTarget ? datastore : undefined;
 }
 
 /** How far a backup's time may be ahead without a warning. Nodes that share a storage can differ in time zone. */
@@ -98,58 +172,30 @@ const maxTimeLeadMs = 86_400_000;
 /** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
 const minLockTimeoutMs = 10_000;
 
-/** Creates the backup and returns its volume ID. */
+/** Creates the backup and returns its volume ID, or undefined if it went to standard output. */
 async function makeBackup(
   services: BackupServices,
   guest: BackupGuest,
   settings: BackupSettings,
-  hook: Hook,
-  facts: HookGuest,
+  pause: GuestPause,
   details: Pick<WriteRequest, 'begin' | 'onVolumeExcluded'>,
   task: TaskContext,
-): Promise<string> {
-  const { vmid } = guest;
-  const { mode } = settings;
-  const { datastore } = await services.storage.driver(settings.storage);
-  let hasStopped = false;
-  try {
-    const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
-    return await whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
-      const isUp = locked.isRunning();
-      task.log(msg('backup.guestStatus')`status = ${isUp ? 'running' : 'stopped'}`);
-      task.log(msg('backup.mode')`backup mode: ${mode}`);
-      if (isUp && mode === 'stop') {
-        await hook('pre-stop', facts);
-        task.undo(restartAfterBackupUndo, { vmid });
-        hasStopped = true;
-        await locked.shutdown({ timeout: settings.stopWait * 60 });
-      }
-      const request: WriteRequest = { guest: locked, settings, ...details, restart: hasStopped };
-      return datastore?.isTarget
-        ? writeSnapshot(services, datastore, request, task)
-        : writeArchive(services, request, task);
-    });
-  } finally {
-    if (hasStopped) await restart(services, guest, hook, facts, task);
-  }
-}
-
-/**
- * Restarts a guest after a stop-mode backup. A VM is already running again unless the backup failed early. A
- * container stays stopped until the backup ends.
- */
-async function restart(
-  services: GuestServices,
-  { type, vmid }: BackupGuest,
-  hook: Hook,
-  facts: HookGuest,
-  task: TaskContext,
-): Promise<void> {
-  if (guestDrivers[type].lifecycle.isRunning(services.paths, vmid)) return;
-  await hook('pre-restart', facts).catch((error) => task.warn(textOf(error)));
-  task.log(msg('backup.startsAgain')`starting the guest again`);
-  await restartAfterBackup(services, vmid, task);
-  await hook('post-restart', facts).catch((error) => task.warn(textOf(error)));
+): Promise<string | undefined> {
+  const { mode, pipe } = settings;
+  const datastore = await datastoreOf(services, settings);
+  const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
+  return whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
+    const isUp = locked.isRunning();
+    task.log(msg('backup.guestStatus')`status = ${isUp ? 'running' : 'stopped'}`);
+    task.log(msg('backup.mode')`backup mode: ${mode}`);
+    const restart = isUp && mode === 'stop';
+    if (restart) await pause.shutDown(locked, settings.stopWait * 60);
+    const request: WriteRequest = { guest: locked, settings, ...details, restart, hooks: pause.hooks };
+    if (pipe !== undefined) return sendArchive(services, pipe, request, task).then(() => undefined);
+    return datastore
+      ? writeSnapshot(services, datastore, request, task)
+      : writeArchive(services, request, task);
+  });
 }
 
 /**
@@ -157,13 +203,14 @@ async function restart(
  * pruning.
  */
 async function assertBelowRetentionLimit(
-  { storage, store }: GuestServices,
+  { storage: storages, store }: GuestServices,
   { type, vmid }: BackupGuest,
   settings: BackupSettings,
   signal: AbortSignal,
 ): Promise<void> {
   const { retention, remove } = settings;
-  if (remove || keepsAll(retention)) return;
+  if (remove || keepsAll(retention) || settings.pipe !== undefined) return;
+  const storage = destinationOf(storages, settings);
   const { 'keep-all': _all, ...counts } = retention;
   const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
   const present = await markedBackups(storage, settings.storage, {}, { type, vmid });
@@ -193,7 +240,8 @@ async function saveLog({ storage }: GuestServices, volid: string, text: string):
   await datastore?.writeLog(volume.slice('backup/'.length), text);
 }
 
-async function pathOf({ storage }: GuestServices, volid: string): Promise<string | undefined> {
-  const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
-  return capabilities.localPath ? storage.path(volid) : undefined;
+async function targetOf({ storage }: GuestServices, volid: string): Promise<string> {
+  const { storage: id, name } = parseVolumeId(volid);
+  const { capabilities } = await storage.driver(id);
+  return capabilities.localPath ? storage.path(volid) : name.slice('backup/'.length);
 }

@@ -1,6 +1,7 @@
 /** Writes a backup file through an external compressor. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -58,7 +59,24 @@ export class CompressedFile {
 
   /** Creates a new file. Rejects if it already exists. */
   static async create(path: string, options: CompressOptions): Promise<CompressedFile> {
-    const file = await open(path, 'wx', 0o600);
+    return CompressedFile.on(await open(path, 'wx', 0o600), options);
+  }
+
+  /** Writes to a FIFO. Rejects if nothing reads it. */
+  static async toPipe(path: string, options: CompressOptions): Promise<CompressedFile> {
+    // A blocking open would wait forever for a reader that has exited, but the writes must block.
+    const probe = await open(path, constants.O_WRONLY | constants.O_NONBLOCK).catch((cause: unknown) => {
+      throw noReader(cause);
+    });
+    try {
+      if (!(await probe.stat()).isFIFO()) throw noReader();
+      return CompressedFile.on(await open(path, constants.O_WRONLY), options);
+    } finally {
+      await probe.close();
+    }
+  }
+
+  private static on(file: FileHandle, options: CompressOptions): CompressedFile {
     if (options.compression === 'none') return new CompressedFile(file, undefined);
     const [program, args] = ioniceCommand(options.ionice, compressorCommand(options));
     return new CompressedFile(file, spawn(program, args, { stdio: ['pipe', file.fd, 'pipe'] }));
@@ -88,10 +106,11 @@ export class CompressedFile {
     });
   }
 
-  /** Waits until all data is on disk and returns the file size. */
+  /** Waits until all data is on disk and returns the file size, which is 0 for a FIFO. */
   async finish(): Promise<number> {
     this.program?.stdin?.end();
     if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.stderr);
+    if ((await this.file.stat()).isFIFO()) return 0;
     // This must be the writable handle, because the SMB client ignores fsync on a read-only one.
     await this.file.sync().catch((error: unknown) => {
       throw this.failure(messageOf(error), error);
@@ -114,6 +133,15 @@ export class CompressedFile {
     });
   }
 }
+
+const noReader = (cause?: unknown): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg('backup.noReader')`The backup cannot be sent, because nothing reads the pipe`,
+    {
+      cause,
+    },
+  );
 
 export const storageFull = (cause: unknown): RyokanError =>
   new RyokanError(

@@ -1,13 +1,15 @@
 /**
  * Runs the hook script of a backup job with the arguments `<phase> [<mode> <vmid>]`. Further details are
- * passed in environment variables.
+ * passed in environment variables. The phases, their order and the variables are those of vzdump in Proxmox VE.
  */
 
+import { textOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
-import { runApprovedScript } from '../guests/core/hookscript.ts';
+import { runOrThrow } from '../guests/core/hookscript.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import type { BackupSettings } from './options.ts';
+import type { BackupMode } from './options.ts';
+import { backupScriptProgram } from './vzdump/hook-script.ts';
 
 export type HookPhase =
   | `job-${'init' | 'start' | 'end' | 'abort'}`
@@ -21,29 +23,73 @@ export interface HookGuest {
   readonly type: GuestType;
   readonly vmid: number;
   readonly name: string;
-  /** Path of the archive, once it is known. */
+  /** The mode that is actually used: `stop` for a stopped guest, `suspend` if a snapshot is impossible. */
+  readonly mode: BackupMode;
+  /** Path of the archive, `-` for standard output, or the name of a deduplicated backup. */
   readonly target?: string | undefined;
   readonly log?: string | undefined;
+}
+
+export interface HookJob {
+  readonly script: string | undefined;
+  readonly storage: string | undefined;
+  /** Folder of the archives. That of a storage is only known after `job-init`. */
+  readonly folder: string | undefined;
 }
 
 /** Rejects when the script fails. */
 export type Hook = (phase: HookPhase, guest?: HookGuest) => Promise<void>;
 
-export function hookOf(services: GuestServices, settings: BackupSettings, task: TaskContext): Hook {
-  const { script, storage, mode } = settings;
+export function hookOf(
+  services: GuestServices,
+  { script, storage, folder }: HookJob,
+  task: TaskContext,
+): Hook {
   if (script === undefined) return async () => {};
   return async (phase, guest) => {
-    const env = { STOREID: storage, ...(guest ? variablesOf(guest) : {}) };
-    const args = guest ? [phase, mode, String(guest.vmid)] : [phase];
-    // Omit the abort signal, because the script must also run for an aborted job.
-    const log = { log: task.log, warn: task.warn };
-    await runApprovedScript(services, script, args, env, log);
+    // An undefined value also hides a variable of the same name in the environment of the node.
+    const env = {
+      STOREID: storage,
+      DUMPDIR: folder,
+      VMTYPE: guest?.type,
+      HOSTNAME: guest?.name,
+      TARGET: guest?.target,
+      LOGFILE: guest?.log,
+    };
+    const args = guest ? [phase, guest.mode, String(guest.vmid)] : [phase];
+    // Stopping the task ends a running script, unless the script is reverting what it did in `pre-stop`. The phases
+    // that start afterwards run to their end.
+    const signal = phase.endsWith('-restart') ? {} : { signal: task.signal };
+    const log = { log: task.log, warn: task.warn, ...signal };
+    const program = await backupScriptProgram(services, script);
+    await runOrThrow(script, program, args, log, { env, isUnlimited: true });
   };
 }
 
-const variablesOf = ({ type, name, target, log }: HookGuest): Record<string, string> => ({
-  VMTYPE: type,
-  HOSTNAME: name,
-  ...(target === undefined ? {} : { TARGET: target }),
-  ...(log === undefined ? {} : { LOGFILE: log }),
-});
+/** The phases around the moment at which the state of a running guest is captured. */
+export interface PauseHooks {
+  /** Runs `pre-stop`, and rejects if it fails. */
+  beforePause(): Promise<void>;
+  /** Runs `pre-restart`, once for each successful `beforePause`. A failure is a warning. */
+  beforeResume(): Promise<void>;
+  /** Like `beforeResume`, and then runs `post-restart` in the same way. */
+  afterResume(): Promise<void>;
+}
+
+export function pauseHooks(hook: Hook, guest: HookGuest, task: Pick<TaskContext, 'warn'>): PauseHooks {
+  const due = new Set<HookPhase>();
+  const runIfDue = async (phase: HookPhase) => {
+    if (due.delete(phase)) await hook(phase, guest).catch((error: unknown) => task.warn(textOf(error)));
+  };
+  return {
+    async beforePause() {
+      await hook('pre-stop', guest);
+      due.add('pre-restart').add('post-restart');
+    },
+    beforeResume: () => runIfDue('pre-restart'),
+    async afterResume() {
+      await runIfDue('pre-restart');
+      await runIfDue('post-restart');
+    },
+  };
+}

@@ -137,6 +137,9 @@ function withSettings(job: Section, settings: JobSettings): Section {
     selectionMode !== undefined && selectionMode !== 'all' && sectionValue(job, selectionMode) === undefined;
   return withValues(job, {
     ...(isNewMode ? { exclude: undefined } : {}),
+    // A job has one destination.
+    ...(settings.storage === undefined ? {} : { dumpdir: undefined }),
+    ...(settings.dumpdir === undefined ? {} : { storage: undefined }),
     ...Object.fromEntries(others.map((key) => [key, undefined])),
     ...Object.fromEntries(
       given

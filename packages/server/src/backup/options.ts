@@ -3,20 +3,27 @@
  * the defaults.
  */
 import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Retention } from '@ryokan/api/retention.ts';
-import { type BackupOptions, Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
+import { Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageManager } from '../storage/manager.ts';
 import type { Compression } from './compress.ts';
 import { assertValidNotesTemplate } from './notes.ts';
+import type { RunOptions } from './vzdump/node-defaults.ts';
 
 export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
 export interface BackupSettings {
+  /** ID of the storage. With `dumpdir` or `pipe`, it is only a name for messages. */
   readonly storage: string;
+  /** Folder that receives the archives instead of a storage. */
+  readonly dumpdir: string | undefined;
+  /** FIFO that receives the archive instead of a storage. */
+  readonly pipe: string | undefined;
   readonly mode: BackupMode;
   readonly compression: Compression;
   /** Number of zstd threads, or 0 for half of the CPUs. */
@@ -74,27 +81,60 @@ const compressionNames: Readonly<Record<string, Compression>> = {
   zstd: 'zstd',
 };
 
-/** Validates the options and applies the defaults. Throws if an option is invalid or unsupported. */
-export function backupSettings(options: BackupOptions, storages: StorageManager): BackupSettings {
-  const { storage = defaultOptions.storage, 'notes-template': notes, bwlimit } = options;
-  if (options.dumpdir !== undefined) {
-    const text = msg(
-      'backup.noDumpdir',
-    )`backups are saved to a storage; add the folder as a storage and specify that one`;
-    throw new ParameterError({ dumpdir: text });
+export const usesStorage = ({ dumpdir, pipe }: Partial<Pick<BackupSettings, 'dumpdir' | 'pipe'>>): boolean =>
+  dumpdir === undefined && pipe === undefined;
+
+/** Throws if the options name several destinations, or one that does not support the other options. */
+export function assertValidDestination(options: RunOptions): void {
+  const { storage, dumpdir, pipe } = options;
+  if (dumpdir !== undefined && !dumpdir.startsWith('/'))
+    throw new ParameterError({ dumpdir: msg('backup.relativeDumpdir')`specify an absolute path` });
+  if (usesStorage(options)) return;
+  const name = pipe === undefined ? 'dumpdir' : 'stdout';
+  const conflicts = {
+    storage: storage !== undefined,
+    dumpdir: pipe !== undefined && dumpdir !== undefined,
+    'copy-to': options['copy-to'] !== undefined,
+    'boot-test': (options['boot-test'] ?? 'off') !== 'off',
+    'test-only': options['test-only'],
+  };
+  const [other] = Object.entries(conflicts).find(([, isSet]) => isSet) ?? [];
+  if (other === undefined) return;
+  throw new ParameterError({
+    [name]: msg('backup.destinationConflict')`cannot use options '${other}' and '${name}' at the same time`,
+  });
+}
+
+/** Throws if a folder that the options name does not exist on this node. */
+export function assertFoldersExist(options: Pick<RunOptions, 'dumpdir' | 'tmpdir'>): void {
+  for (const key of ['dumpdir', 'tmpdir'] as const) {
+    const path = options[key];
+    if (path !== undefined && !statSync(path, { throwIfNoEntry: false })?.isDirectory())
+      throw new ParameterError({ [key]: msg('backup.noTmpdir')`this folder does not exist on the node` });
   }
-  if (options.tmpdir !== undefined && !statSync(options.tmpdir, { throwIfNoEntry: false })?.isDirectory())
-    throw new ParameterError({ tmpdir: msg('backup.noTmpdir')`this folder does not exist on the node` });
-  storages.assertContentAllowed(storage, 'backup');
+}
+
+/** Validates the options and applies the defaults. Throws if an option is invalid or unsupported. */
+export function backupSettings(options: RunOptions, storages: StorageManager): BackupSettings {
+  const { dumpdir, pipe, bwlimit } = options;
+  assertValidDestination(options);
+  const storage = usesStorage(options) ? (options.storage ?? defaultOptions.storage) : undefined;
+  if (storage !== undefined) storages.assertContentAllowed(storage, 'backup');
+  // Notes and protection need a storage. Without one, they can only come from the node's defaults.
+  const notes = storage === undefined ? undefined : options['notes-template'];
   if (notes !== undefined) assertValidNotesTemplate(notes);
+  // As in Proxmox VE, where `qmrestore -` and `pct restore ID -` read only uncompressed streams.
+  const compress = options.compress ?? (pipe === undefined ? defaultOptions.compress : '0');
   const fleecing = options.fleecing === undefined ? {} : parsePropertyString(Fleecing, options.fleecing);
   const performance =
     options.performance === undefined ? {} : parsePropertyString(Performance, options.performance);
   if (fleecing.storage !== undefined) storages.assertContentAllowed(fleecing.storage, 'images');
   return {
-    storage,
+    storage: storage ?? (pipe === undefined ? 'dumpdir' : 'stdout'),
+    dumpdir: dumpdir === undefined ? undefined : resolve(dumpdir),
+    pipe,
     mode: options.mode ?? defaultOptions.mode,
-    compression: compressionNames[options.compress ?? defaultOptions.compress] ?? 'zstd',
+    compression: compressionNames[compress] ?? 'zstd',
     threads: options.zstd ?? defaultOptions.zstd,
     ionice: options.ionice ?? defaultOptions.ionice,
     workers: Math.min(performance['max-workers'] ?? defaultWorkers, maxWorkers),
@@ -102,8 +142,8 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
     lockWait: options.lockwait ?? defaultOptions.lockwait,
     stopWait: options.stopwait ?? defaultOptions.stopwait,
     notes,
-    protected: options.protected ?? false,
-    retention: retentionOf(storages, storage, options['prune-backups']),
+    protected: storage !== undefined && options.protected === true,
+    retention: retentionOf(storages, storage, options['prune-backups'], options.fallbackRetention),
     remove: options.remove ?? true,
     exclude: options['exclude-path'] ?? [],
     usesStandardExcludes: options.stdexcludes !== false,
@@ -115,15 +155,19 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
 }
 
 /**
- * Returns the requested retention, falling back to the storage's setting. If neither is set, all backups are
- * kept.
+ * Returns the requested retention, or else that of the storage, or else `fallback`. If none is set, all backups
+ * are kept.
  */
 export function retentionOf(
   storages: StorageManager,
-  storage: string,
+  storage: string | undefined,
   requested: string | undefined,
+  fallback?: string,
 ): Retention {
-  const text = requested ?? storages.config(storage).properties['prune-backups'];
+  const text =
+    requested ??
+    (storage === undefined ? undefined : storages.config(storage).properties['prune-backups']) ??
+    fallback;
   const retention = text === undefined ? {} : parsePropertyString(PruneBackups, text);
   const others = Object.entries(retention).filter(([key, value]) => key !== 'keep-all' && value !== 0);
   if (retention['keep-all'] && others.length > 0) {

@@ -6,6 +6,7 @@ import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
 import { readableSize } from '../util/readable-size.ts';
 import type { BackupServices } from './services.ts';
+import { readNodeDefaults } from './vzdump/node-defaults.ts';
 
 export interface GuestResult {
   readonly vmid: number;
@@ -63,11 +64,24 @@ async function send(
   options: BackupOptions,
   event: NotificationEvent,
 ): Promise<void> {
-  const { mailto, mailnotification = 'always', 'notification-mode': mode = 'auto' } = options;
+  const {
+    mailto,
+    mailnotification = 'always',
+    'notification-mode': mode = 'auto',
+  } = { ...readableDefaults(), ...options };
   if (mode === 'none') return;
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
   if (mailto && (event.severity !== 'info' || mailnotification === 'always'))
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
+}
+
+/** Returns no defaults if their file is unreadable, because that may be the failure to report. */
+function readableDefaults(): BackupOptions {
+  try {
+    return readNodeDefaults().options;
+  } catch {
+    return {};
+  }
 }
 
 /**
@@ -87,9 +101,10 @@ export async function reportMissed(services: BackupServices, job: Section, due: 
 
 /** Returns a job's notification options without validating the others, which may be why it failed. */
 export function recipientsOf(job: Section): BackupOptions {
-  if (sectionValue(job, 'notification-mode') === 'none') return { 'notification-mode': 'none' };
+  const mode = sectionValue(job, 'notification-mode');
+  if (mode === 'none' || mode === 'notification-system') return { 'notification-mode': mode };
   const mailto = sectionValue(job, 'mailto');
-  return mailto && sectionValue(job, 'notification-mode') !== 'notification-system' ? { mailto } : {};
+  return mailto ? { mailto } : {};
 }
 
 const fieldsOf = (node: string, job: string | undefined) => ({

@@ -1,10 +1,15 @@
 /** Restarts guests that were shut down for a backup, regardless of the backup's outcome. */
 
+import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
+import type { LockedGuest } from '../guests/guest.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import { releaseGuest } from './guest-lock.ts';
+import type { PauseHooks } from './hook.ts';
+import type { BackupGuest } from './run.ts';
 
 /** Undo step that starts a guest if the backup crashed after shutting it down. Arguments: `{ vmid }`. */
 export const restartAfterBackupUndo = 'backup.start-again';
@@ -28,4 +33,41 @@ export async function restartAfterBackup(
     await releaseGuest(services, vmid);
     await start(services, vmid, {}, context);
   });
+}
+
+/** Tracks how a backup has interrupted a guest, so that the guest resumes however the backup ends. */
+export interface GuestPause {
+  readonly hooks: PauseHooks;
+  shutDown(guest: LockedGuest, timeoutSeconds: number): Promise<void>;
+  /** Restarts the guest if `shutDown` was called, and runs the hook phases that are due. Does so only once. */
+  end(): Promise<void>;
+}
+
+export function guestPause(
+  services: GuestServices,
+  { type, vmid }: BackupGuest,
+  hooks: PauseHooks,
+  task: TaskContext,
+): GuestPause {
+  let isShutDown = false;
+  return {
+    hooks,
+    async shutDown(guest, timeoutSeconds) {
+      await hooks.beforePause();
+      task.undo(restartAfterBackupUndo, { vmid });
+      isShutDown = true;
+      await guest.shutdown({ timeout: timeoutSeconds });
+    },
+    async end() {
+      const mustRestart = isShutDown;
+      isShutDown = false;
+      await hooks.beforeResume();
+      // A VM is already running again, unless the backup failed early.
+      if (mustRestart && !guestDrivers[type].lifecycle.isRunning(services.paths, vmid)) {
+        task.log(msg('backup.startsAgain')`starting the guest again`);
+        await restartAfterBackup(services, vmid, task);
+      }
+      await hooks.afterResume();
+    },
+  };
 }

@@ -1,7 +1,6 @@
 /** Runs a backup job, backing up the selected guests of this node one after another. */
 
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
@@ -16,21 +15,23 @@ import { backupGuest } from './backup-guest.ts';
 import { assertTestsPassed, testBackups, testNewest } from './boot-test/run-tests.ts';
 import { assertBackupsCopyable, copyBackups } from './copy-backups.ts';
 import { type BackupState, updateBackupState } from './guest-state.ts';
-import { type HookPhase, hookOf } from './hook.ts';
+import type { Hook } from './hook.ts';
 import { conflictIn, selectionOf, vmidsIn } from './job-selection.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
-import { backupSettings } from './options.ts';
+import { type BackupSettings, backupSettings, defaultOptions, usesStorage } from './options.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 import { type GuestResult, type RunOutcome, reportRun } from './report.ts';
 import { isOnDiskOf } from './same-disk.ts';
 import type { BackupServices } from './services.ts';
+import { withJobHooks } from './vzdump/job-hooks.ts';
+import { type RunOptions, readNodeDefaults, withNodeDefaults } from './vzdump/node-defaults.ts';
 
 export interface BackupGuest {
   readonly type: GuestType;
   readonly vmid: number;
 }
 
-type BackupRunRequest = BackupOptions & { readonly 'job-id'?: string | undefined };
+type BackupRunRequest = Omit<RunOptions, 'fallbackRetention'>;
 
 /** Returns the selected guests on this node. Throws if the request has no selection at all. */
 export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): BackupGuest[] {
@@ -131,11 +132,15 @@ export async function runBackup(
 
 async function performRun(
   services: BackupServices,
-  options: BackupRunRequest,
+  request: BackupRunRequest,
   outcome: RunOutcome,
   task: TaskContext,
 ): Promise<void> {
-  const settings = backupSettings(options, services.storage);
+  const defaults = readNodeDefaults();
+  for (const problem of defaults.problems) task.warn(problem);
+  const options = withNodeDefaults(request, defaults.options);
+  // A hook script may define the storage in `job-init`.
+  if (options.script === undefined) backupSettings(options, services.storage);
   const guests = guestsToBackUp(services, options).filter((guest) => mayBackUp(services, task.user, guest));
   reportGuestsElsewhere(services, options, task);
   const conflict = conflictIn(options);
@@ -157,85 +162,29 @@ async function performRun(
       problem: `guest ${vmid} does not exist`,
     }));
     for (const { problem } of missing) task.warn(problem);
-    const tested = await testNewest(services, options['boot-test'], settings.storage, guests, task);
+    const { storage } = backupSettings(options, services.storage);
+    const tested = await testNewest(services, options['boot-test'], storage, guests, task);
     outcome.results = [...missing, ...tested];
     return assertTestsPassed(outcome.results);
   }
-  const hook = hookOf(services, settings, task);
-  const failures: { readonly guest: string; readonly reason: AnyText }[] = [];
-  const { results } = outcome;
-  const fail = (guest: string, reason: AnyText) => {
-    failures.push({ guest, reason });
-    task.log(msg('backup.guestFailed')`ERROR: Backup of ${guest} failed - ${reason}`);
+  let failures: readonly GuestFailure[] = [];
+  let copyProblem: string | undefined;
+  const testAndCopy = async ({ storage }: BackupSettings) => {
+    const which = options['boot-test'] ?? 'off';
+    if (which !== 'off') outcome.results = await testBackups(services, which, outcome.results, task);
+    copyProblem = await copyTo(services, options, storage, outcome.results, task);
+    // A failed guest or hook takes precedence as the error of the task, which must not hide this one.
+    if (copyProblem !== undefined) outcome.warnings.push(copyProblem);
   };
-  const work = async () => {
-    task.log(
-      msg(
-        'backup.jobStarts',
-      )`INFO: starting new backup job: storage ${settings.storage}, mode ${settings.mode}`,
-    );
-    await hook('job-init');
-    await hook('job-start');
-    for (const id of missingGuests(services, options)) {
-      const problem = `guest ${id} does not exist`;
-      results.push({ vmid: id, problem, duration: 0 });
-      fail(`guest ${id}`, problem);
-    }
-    const waiting = [...guests];
-    const triedAgain = new Set<BackupGuest>();
-    for await (const guest of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
-      const label = `${guestDrivers[guest.type].label} ${guest.vmid}`;
-      const part = withScaledProgress(task, guests.length - waiting.length - 1, guests.length);
-      const begin = performance.now();
-      const { vmid } = guest;
-      const duration = () => (performance.now() - begin) / 1000;
-      try {
-        const node = guestOwner(services.store, vmid)?.node;
-        if (node !== undefined && node !== services.settings.node) {
-          await startBackupOnNode(services, node, vmid, options, task);
-          results.push({ vmid, duration: duration(), node });
-          continue;
-        }
-        const created = await backupGuest(services, guest, settings, hook, part);
-        results.push({ vmid, duration: duration(), ...created });
-        // Commit the finished backup, so that a later failure does not roll it back.
-        task.keep();
-        await recordBackup(services, vmid, settings.storage, created, task);
-      } catch (error) {
-        await task.rollBack();
-        if (!task.signal.aborted && isMigratedOrMigrating(services, vmid) && !triedAgain.has(guest)) {
-          // A migration started just before the backup, so queue the guest again.
-          triedAgain.add(guest);
-          waiting.push(guest);
-          continue;
-        }
-        results.push({ vmid, duration: duration(), problem: messageOf(error) });
-        if (task.signal.aborted) throw error;
-        await note(
-          services,
-          vmid,
-          { backup: { time: now(), ...withTexts({ problem: textOf(error) }) } },
-          task,
-        );
-        fail(label, textOf(error));
-      }
-    }
-    await storeNodeCopy(services, settings.storage, task);
-    await collectStorageGarbage(services.storage, settings.storage, task);
-  };
-  const phase = await withNodeBackupLock(services, settings.lockWait, task, work).then(
-    (): HookPhase => (failures.length === 0 ? 'job-end' : 'job-abort'),
-    async (error: unknown) => {
-      await hook('job-abort').catch((problem) => task.warn(textOf(problem)));
-      throw error;
-    },
+  const done = await withNodeBackupLock(services, options.lockwait ?? defaultOptions.lockwait, task, () =>
+    withJobHooks(services, options, task, async (settings, hook) => {
+      failures = await backUpGuests(services, { request, guests, settings, hook }, outcome.results, task);
+      // `job-end` may unmount the storage. It must run after the last use, and before the next run starts.
+      if (settings.script !== undefined) await testAndCopy(settings);
+      return settings;
+    }),
   );
-  const which = options['boot-test'] ?? 'off';
-  if (which !== 'off') outcome.results = await testBackups(services, which, results, task);
-  const copyProblem = await copyTo(services, options, settings.storage, results, task);
-  // A failed guest or hook takes precedence as the error of the task, which must not hide this one.
-  if (copyProblem !== undefined) outcome.warnings.push(copyProblem);
-  await hook(phase);
+  if (done.script === undefined) await testAndCopy(done);
   const [failure] = failures;
   if (failure) {
     const names = failures.map(({ guest }) => guest).join(', ');
@@ -250,6 +199,84 @@ async function performRun(
     throw new RyokanError('failed', msg('backup.notCopied')`the backups were not copied: ${copyProblem}`);
   if (guests.length === 0) task.log(msg('backup.noGuestsHere')`INFO: no guests of this node are selected`);
   task.log(msg('backup.jobDone')`INFO: Backup job finished successfully`);
+}
+
+interface GuestFailure {
+  readonly guest: string;
+  readonly reason: AnyText;
+}
+
+interface PreparedRun {
+  /** The options without this node's defaults, which do not apply on other nodes. */
+  readonly request: BackupRunRequest;
+  readonly guests: readonly BackupGuest[];
+  readonly settings: BackupSettings;
+  readonly hook: Hook;
+}
+
+/** Backs up the guests and adds their `results`. A failed guest does not stop the run. */
+async function backUpGuests(
+  services: BackupServices,
+  { request, guests, settings, hook }: PreparedRun,
+  results: GuestResult[],
+  task: TaskContext,
+): Promise<GuestFailure[]> {
+  const failures: GuestFailure[] = [];
+  const fail = (guest: string, reason: AnyText) => {
+    failures.push({ guest, reason });
+    task.log(msg('backup.guestFailed')`ERROR: Backup of ${guest} failed - ${reason}`);
+  };
+  for (const id of missingGuests(services, request)) {
+    const problem = `guest ${id} does not exist`;
+    results.push({ vmid: id, problem, duration: 0 });
+    fail(`guest ${id}`, problem);
+  }
+  const waiting = [...guests];
+  const triedAgain = new Set<BackupGuest>();
+  for await (const guest of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
+    const label = `${guestDrivers[guest.type].label} ${guest.vmid}`;
+    const part = withScaledProgress(task, guests.length - waiting.length - 1, guests.length);
+    const begin = performance.now();
+    const { vmid } = guest;
+    const duration = () => (performance.now() - begin) / 1000;
+    try {
+      const node = guestOwner(services.store, vmid)?.node;
+      // Another node cannot write to this node's pipe, so `backupGuest` then fails.
+      if (node !== undefined && node !== services.settings.node && settings.pipe === undefined) {
+        await startBackupOnNode(services, node, vmid, request, task);
+        results.push({ vmid, duration: duration(), node });
+        continue;
+      }
+      const created = await backupGuest(services, guest, settings, hook, part);
+      results.push({ vmid, duration: duration(), ...created });
+      // Commit the finished backup, so that a later failure does not roll it back.
+      task.keep();
+      await recordBackup(services, vmid, settings.storage, created, task);
+    } catch (error) {
+      await task.rollBack();
+      if (!task.signal.aborted && isMigratedOrMigrating(services, vmid) && !triedAgain.has(guest)) {
+        // A migration started just before the backup, so queue the guest again.
+        triedAgain.add(guest);
+        waiting.push(guest);
+        continue;
+      }
+      results.push({ vmid, duration: duration(), problem: messageOf(error) });
+      if (task.signal.aborted) throw error;
+      if (usesStorage(settings))
+        await note(
+          services,
+          vmid,
+          { backup: { time: now(), ...withTexts({ problem: textOf(error) }) } },
+          task,
+        );
+      fail(label, textOf(error));
+    }
+  }
+  if (usesStorage(settings)) {
+    await storeNodeCopy(services, settings.storage, task);
+    await collectStorageGarbage(services.storage, settings.storage, task);
+  }
+  return failures;
 }
 
 /**
@@ -344,12 +371,12 @@ async function note(
 }
 
 /** Allows only one run at a time per node, because concurrent runs would just compete for disk I/O. */
-function withNodeBackupLock(
+function withNodeBackupLock<T>(
   { locks }: BackupServices,
   minutes: number,
   task: TaskContext,
-  work: () => Promise<void>,
-): Promise<void> {
+  work: () => Promise<T>,
+): Promise<T> {
   const holder = locks.holder('vzdump');
   if (holder !== undefined)
     task.log(msg('backup.waitsForOther')`INFO: waiting for another backup of this node to end (${holder})`);

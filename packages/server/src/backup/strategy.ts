@@ -17,6 +17,7 @@ import type { RateLimit } from '../util/rate-limit.ts';
 import type { CompressedFile } from './compress.ts';
 import type { FoundFile } from './files/file-system.ts';
 import type { FolderArchive } from './files/folder-archive.ts';
+import type { PauseHooks } from './hook.ts';
 import type { BackupSettings } from './options.ts';
 import type { BackupSource } from './restore/source.ts';
 import type { BackupServices } from './services.ts';
@@ -44,6 +45,8 @@ export interface BackupWriter {
   /** True if child processes read the guest's data. They then need the backup's I/O priority too. */
   readonly readsInChildProcesses: boolean;
   coverage(properties: ConfigProperties): DiskCoverage;
+  /** Returns false if the `snapshot` mode falls back to `suspend` for this running guest. Defaults to true. */
+  supportsSnapshotMode?(services: GuestServices, properties: ConfigProperties): Promise<boolean>;
   writeArchive(
     services: GuestServices,
     request: WriteRequest,
@@ -73,6 +76,8 @@ export interface WriteRequest {
   readonly restart: boolean;
   /** Called with the config key of each volume whose files are all excluded. */
   readonly onVolumeExcluded?: (key: string) => void;
+  /** The writer calls these if the guest is running. The caller runs the phases that remain due at the end. */
+  readonly hooks: PauseHooks;
 }
 
 export interface BackupRestorer {

@@ -1,9 +1,11 @@
 /** Writes a guest's backup either as an archive or as a deduplicated backup in a datastore. */
 
+import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
 import { errorCode } from '../host/files.ts';
 import { withDiskPriority } from '../host/process/ionice.ts';
 import { backupFolder } from '../storage/backup-folder.ts';
@@ -13,9 +15,28 @@ import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { CompressedFile, compressionSuffixes, storageFull } from './compress.ts';
+import type { BackupSettings } from './options.ts';
 import { markedBackups } from './retention/prune.ts';
 import { backupStrategies } from './strategies.ts';
 import type { WriteRequest } from './strategy.ts';
+import { destinationOf } from './vzdump/dump-folder.ts';
+
+/** Returns the path that the archive of a backup gets. */
+export async function archivePath(
+  services: GuestServices,
+  { type, vmid }: { readonly type: GuestType; readonly vmid: number },
+  settings: BackupSettings,
+  begin: Date,
+): Promise<string> {
+  const { storage, compression, dumpdir } = settings;
+  const present = await markedBackups(destinationOf(services.storage, settings), storage, {}, { type, vmid });
+  const time = timeNameAfter(begin, present.find(({ mark }) => mark !== 'renamed')?.ctime ?? 0);
+  const extension = `${backupStrategies[type].writer.archiveExtension}${compressionSuffixes[compression]}`;
+  return join(
+    dumpdir ?? (await archiveFolder(services, storage)),
+    `vzdump-${type}-${vmid}-${time}.${extension}`,
+  );
+}
 
 /** Writes the backup as an archive and returns its volume ID. */
 export async function writeArchive(
@@ -23,32 +44,49 @@ export async function writeArchive(
   request: WriteRequest,
   task: TaskContext,
 ): Promise<string> {
-  const { vmid, driver } = request.guest;
-  const { storage, compression, threads, ionice } = request.settings;
-  const { writer } = backupStrategies[driver.type];
-  const time = timeNameAfter(request.begin, await lastBackupTime(services, request));
-  const file = `vzdump-${driver.type}-${vmid}-${time}.${writer.archiveExtension}${compressionSuffixes[compression]}`;
-  const folder = await archiveFolder(services, storage);
-  const staged = stagingPath(folder, '.dat');
-  task.undo(stagedFileUndo, { path: staged });
-  task.log(msg('backup.archiveStarts')`creating vzdump archive '${folder}/${file}'`);
-  const output = await CompressedFile.create(staged, { compression, threads, ionice });
+  const { guest, settings, begin } = request;
+  const path = await archivePath(services, { type: guest.driver.type, vmid: guest.vmid }, settings, begin);
+  const staged = stagingPath(dirname(path), '.dat');
+  task.undo(stagedFileUndo, { path: staged, ...(settings.dumpdir === undefined ? {} : { isUserFolder: 1 }) });
+  task.log(msg('backup.archiveStarts')`creating vzdump archive '${path}'`);
+  const size = await fillArchive(services, request, await CompressedFile.create(staged, settings), task);
+  task.log(msg('backup.archiveSize')`archive file size: ${readableSize(size)}`);
+  return destinationOf(services.storage, settings).adopt(
+    settings.storage,
+    'backup',
+    basename(path),
+    staged,
+    task,
+  );
+}
+
+/** Writes the backup as an archive to the FIFO behind `vzdump --stdout`. */
+export async function sendArchive(
+  services: GuestServices,
+  pipe: string,
+  request: WriteRequest,
+  task: TaskContext,
+): Promise<void> {
+  task.log(msg('backup.sendsToStdout')`sending archive to stdout`);
+  await fillArchive(services, request, await CompressedFile.toPipe(pipe, request.settings), task);
+}
+
+/** Fills and closes `output`, and returns its size. */
+async function fillArchive(
+  services: GuestServices,
+  request: WriteRequest,
+  output: CompressedFile,
+  task: TaskContext,
+): Promise<number> {
+  const { writer } = backupStrategies[request.guest.driver.type];
   try {
-    await withDiskPriority(ionice, { children: writer.readsInChildProcesses }, () =>
+    await withDiskPriority(request.settings.ionice, { children: writer.readsInChildProcesses }, () =>
       writer.writeArchive(services, request, output, task),
     );
-    task.log(msg('backup.archiveSize')`archive file size: ${readableSize(await output.finish())}`);
+    return await output.finish();
   } finally {
     await output.close();
   }
-  return services.storage.adopt(storage, 'backup', file, staged, task);
-}
-
-/** Returns the time of the last backup in seconds since the epoch, or 0 if there is none. */
-async function lastBackupTime({ storage }: GuestServices, request: WriteRequest): Promise<number> {
-  const { vmid, driver } = request.guest;
-  const present = await markedBackups(storage, request.settings.storage, {}, { type: driver.type, vmid });
-  return present.find(({ mark }) => mark !== 'renamed')?.ctime ?? 0;
 }
 
 /**

@@ -202,6 +202,14 @@ export async function foldersNeedingApproval(
   );
 }
 
+/** Returns true if a user other than root@pam could define a storage that contains one of the paths. */
+export async function isOpenToStorages(context: FolderContext, paths: readonly string[]): Promise<boolean> {
+  const folders = paths.map((path) => ({ path, real: path }));
+  const closed = await foldersNeedingApproval(context, 'storageFolders', folders);
+  const approved = Object.keys(readApprovals(context.store)?.storageFolders ?? {});
+  return closed.length < paths.length || paths.some((path) => approved.some((root) => isWithin(path, root)));
+}
+
 /** Returns the real paths of the directories that are not inside another one in the list. */
 export function outermostPaths(folders: readonly Folder[]): string[] {
   const paths = new Set(folders.map(({ real }) => real));

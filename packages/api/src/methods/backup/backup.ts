@@ -24,7 +24,17 @@ export const backupRun = defineMethod({
       }),
     ),
     stop: Optional(Type.Boolean({ default: false, description: 'Stop running backups of this node.' })),
-    stdout: Optional(Type.Boolean({ description: 'Write to standard output. Not supported.' })),
+    stdout: Optional(
+      Type.Boolean({
+        description: 'Write the archive of one guest to standard output. Only for the vzdump command.',
+      }),
+    ),
+    pipe: Optional(
+      Type.String({
+        maxLength: 4096,
+        description: 'FIFO on the node that receives the archive. The vzdump command sets it (extension).',
+      }),
+    ),
   }),
   returns: Type.String(),
   permission: anyUser,
@@ -50,6 +60,10 @@ export const backupDefaults = defineMethod({
     lockwait: Optional(Type.Integer()),
     stopwait: Optional(Type.Integer()),
     zstd: Optional(Type.Integer()),
+    dumpdir: Optional(Type.String()),
+    tmpdir: Optional(Type.String()),
+    script: Optional(Type.String()),
+    mailto: Optional(Type.String()),
   }),
   permission: anyUser,
   proxyTo: 'node',

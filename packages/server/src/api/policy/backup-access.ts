@@ -56,16 +56,21 @@ export function authorizePrune(call: Call, storage: string, vmid: number | undef
 
 /**
  * Checks the permissions that the public API requires for a backup. When all guests or a pool are selected,
- * guests that the caller may not back up are skipped instead of causing an error.
+ * guests that the caller may not back up are skipped instead of causing an error. `destination` is the storage
+ * after the node's defaults are applied.
  */
-export function authorizeBackup(call: Call, params: Omit<ParamsOf<typeof backupRun>, 'node'>): void {
-  for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
+export function authorizeBackup(
+  call: Call,
+  params: Omit<ParamsOf<typeof backupRun>, 'node'>,
+  destination = params.storage,
+): void {
+  for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id', 'pipe'] as const) {
     if (params[key] !== undefined && !call.isRoot)
       throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${key}`);
   }
   for (const key of ['bwlimit', 'ionice', 'performance'] as const)
     if (params[key] !== undefined) call.authorize('/', ['Sys.Modify']);
-  const storage = `/storage/${params.storage ?? 'local'}`;
+  const storage = `/storage/${destination ?? 'local'}`;
   call.authorize(storage, ['Datastore.AllocateSpace']);
   if (params['copy-to'] !== undefined)
     call.authorize(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);

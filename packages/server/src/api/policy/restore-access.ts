@@ -125,7 +125,7 @@ async function authorizeArchive(services: Services, archive: string, call: Call)
       'unsupported',
       msg(
         'backup.noStdin',
-      )`Reading a backup from standard input is not supported. Specify a file or a volume`,
+      )`Only qmrestore and pct restore can read a backup from standard input. Specify a file or a volume`,
     );
   }
   if (archive.startsWith('/')) {

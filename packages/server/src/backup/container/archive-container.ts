@@ -45,6 +45,7 @@ import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
+import type { PauseHooks } from '../hook.ts';
 import type { BackupMode } from '../options.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
@@ -73,6 +74,7 @@ export interface ArchiveContainerOptions {
   readonly onVolumeExcluded?: ((key: string) => void) | undefined;
   /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
   readonly scratch?: string | undefined;
+  readonly hooks?: PauseHooks;
   /** Archives only the files, without the config. */
   readonly asTree?: boolean;
   /**
@@ -209,19 +211,29 @@ async function readVolumes(
     }
   };
   if (!isRunning(services.paths, vmid)) return read();
+  const { hooks } = options;
   if (options.mode === 'snapshot' && (await canSnapshot(services, properties, task))) {
     const disks = included.map(({ key, value }) => ({ key, volid: value.volume }));
-    return withPointInTime(services, vmid, snapshotName, disks, task, (snapshot) =>
-      read(async ({ value }, target) => {
+    await hooks?.beforePause();
+    return withPointInTime(services, vmid, snapshotName, disks, task, async (snapshot) => {
+      await hooks?.afterResume();
+      await read(async ({ value }, target) => {
         const { format } = await services.storage.info(value.volume);
         const { source } = await services.storage.imageSource(value.volume, snapshot);
         return [...(await mountOf(format, String(source.filename), 'ro')), target];
-      }),
-    );
+      });
+    });
   }
-  // The container may shut down during the first copy pass.
-  const suspended = (work: () => Promise<void>) =>
-    isRunning(services.paths, vmid) ? whileFrozen(services, vmid, task, work) : work();
+  const suspended = async (work: () => Promise<void>) => {
+    await hooks?.beforePause();
+    const workAndAnnounce = () => work().then(() => hooks?.beforeResume());
+    try {
+      // The container may shut down during the first copy pass.
+      await (isRunning(services.paths, vmid) ? whileFrozen(services, vmid, task, workAndAnnounce) : work());
+    } finally {
+      await hooks?.afterResume();
+    }
+  };
   if (!options.isShort && (await archiveFromCopy(owner, included, options, task, suspended, steps))) return;
   await suspended(() => read(mountLiveFileSystems(services, vmid)));
 }
@@ -256,10 +268,10 @@ async function archiveFromCopy(
  * Returns false and logs the reason if the volumes cannot be snapshotted. The backup then falls back to
  * `suspend` mode, as in Proxmox VE.
  */
-async function canSnapshot(
+export async function canSnapshot(
   services: GuestServices,
   properties: ConfigProperties,
-  task: TaskContext,
+  task: Pick<TaskContext, 'log'>,
 ): Promise<boolean> {
   try {
     await assertContainerSupportsSnapshots(services, properties);

@@ -6,6 +6,7 @@ import type { BackupWriter, WriteRequest } from '../strategy.ts';
 import {
   type ArchiveContainerOptions,
   archiveContainer,
+  canSnapshot,
   hostMountsIn,
   volumesInBackup,
 } from './archive-container.ts';
@@ -23,6 +24,8 @@ export const containerWriter: BackupWriter = {
     const skipped = hostMountsIn(properties).filter(({ value }) => value.backup);
     return { included: included.map(asDisk), excluded: [...excluded, ...skipped].map(asDisk) };
   },
+
+  supportsSnapshotMode: (services, properties) => canSnapshot(services, properties, { log() {} }),
 
   writeArchive: (services, request, output, task) =>
     archiveContainer(services, request.guest.vmid, output, archiveOptions(request), task),
@@ -43,13 +46,14 @@ export const containerWriter: BackupWriter = {
   },
 };
 
-function archiveOptions({ settings, onVolumeExcluded }: WriteRequest): ArchiveContainerOptions {
+function archiveOptions({ settings, hooks, onVolumeExcluded }: WriteRequest): ArchiveContainerOptions {
   const { mode, rate, exclude, usesStandardExcludes, tmpdir } = settings;
   return {
     mode,
     limit: new RateLimit(rate),
     exclude: usesStandardExcludes ? [...standardExcludes, ...exclude] : exclude,
     scratch: tmpdir,
+    hooks,
     onVolumeExcluded,
   };
 }

@@ -117,7 +117,9 @@ test.each([
 ])('the backup limit with remove=0 %s', async (_title, hostname, outcome) => {
   await register(`hostname: ${hostname}\n`);
   const settings = { storage: 'local', remove: false, retention: { 'keep-last': 1 } };
-  const hook = () => Promise.reject(new Error('started'));
+  const hook = async (phase: string) => {
+    if (phase === 'backup-start') throw new Error('started');
+  };
   await expect(
     backupGuest(bed.services, { type: 'lxc', vmid: 100 }, settings as never, hook, task),
   ).rejects.toThrow(outcome);

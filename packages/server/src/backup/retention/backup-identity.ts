@@ -11,7 +11,7 @@ import { strategyFor } from '../strategies.ts';
  * empty one. Rejects if the config cannot be read.
  */
 export function readBackupIdentity(
-  storages: StorageManager,
+  storages: Pick<StorageManager, 'driver' | 'path'>,
   volid: string,
   signal: AbortSignal,
 ): Promise<GuestIdentity | undefined> {

@@ -20,7 +20,9 @@ export class BackupOwners {
   private readonly claims = new Map<number, Promise<number>>();
 
   constructor(
-    private readonly services: Pick<GuestServices, 'store' | 'storage'>,
+    private readonly services: Pick<GuestServices, 'store'> & {
+      readonly storage: Pick<GuestServices['storage'], 'driver' | 'path'>;
+    },
     private readonly signal: AbortSignal,
   ) {}
 

@@ -13,6 +13,9 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { guestTypeOf, withBackup } from '../restore/source.ts';
 import { identityIn, ownerKey } from './backup-identity.ts';
 
+/** The operations that retention needs. The folder of `vzdump --dumpdir` provides them too. */
+export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver'>;
+
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
   readonly vmid?: number | undefined;
@@ -40,7 +43,7 @@ const maxConcurrentReads = 4;
  * its backups, because the unreadable one might take the place of the last good one.
  */
 export async function markedBackups(
-  storages: StorageManager,
+  storages: BackupStorages,
   storage: string,
   retention: Retention,
   filter: PruneFilter = {},
@@ -82,7 +85,7 @@ export async function markedBackups(
 
 /** Applies the retention separately to each guest that has used the VMID of these backups. */
 async function markPerGuest(
-  storages: StorageManager,
+  storages: BackupStorages,
   backups: readonly MarkedBackup[],
   retention: Retention,
   { sameGuestAs, guest }: PruneFilter,
@@ -138,7 +141,7 @@ async function markPerGuest(
  * continues.
  */
 export async function pruneBackups(
-  storages: StorageManager,
+  storages: BackupStorages,
   storage: string,
   retention: Retention,
   filter: PruneFilter,

@@ -8,8 +8,9 @@ import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../../guests/qemu/drive-value.ts';
-import { type ReadVmOptions, readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { type ReadVmOptions, readVm, type VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
 import type { BackupSettings } from '../options.ts';
 import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../strategy.ts';
@@ -27,20 +28,19 @@ export const vmWriter: BackupWriter = {
   async writeArchive(services, request, output, task) {
     const { vmid } = request.guest;
     const pace = readLimitsOf(request.settings);
-    await readVm(services, vmid, readOptions(request, task), task, async (content) =>
+    await readWithHooks(services, request, readOptions(request, task), task, async (content) =>
       archiveVm(vmid, content, await configFiles(services, request.guest, content.disks), output, pace, task),
     );
   },
 
   async writeDeduplicated(services, request, { backup }, task) {
-    const { vmid } = request.guest;
     const pace = readLimitsOf(request.settings);
     const options = readOptions(request, task);
     const keys = options.disks.map(({ key }) => key);
     const last = await lastDisks(backup, keys);
     const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
     const tracking = { storage: request.settings.storage, uuid: backup.uuid, since };
-    await readVm(services, vmid, { ...options, tracking }, task, async (content) => {
+    await readWithHooks(services, request, { ...options, tracking }, task, async (content) => {
       await storeVm(
         content,
         await configFiles(services, request.guest, content.disks),
@@ -53,6 +53,24 @@ export const vmWriter: BackupWriter = {
     });
   },
 };
+
+/**
+ * Reads the VM after `pre-stop`. In `snapshot` mode, the restart phases run as soon as the state of the disks is
+ * captured. In the other modes, they follow `backup-end`, as in Proxmox VE.
+ */
+async function readWithHooks(
+  services: GuestServices,
+  { guest, settings, hooks }: WriteRequest,
+  options: ReadVmOptions,
+  task: TaskContext,
+  work: (content: VmContent) => Promise<void>,
+): Promise<void> {
+  if (guest.isRunning()) await hooks.beforePause();
+  await readVm(services, guest.vmid, options, task, async (content) => {
+    if (settings.mode === 'snapshot') await hooks.afterResume();
+    await work(content);
+  });
+}
 
 /** A backup includes every storage volume that does not have `backup=0`. It excludes passed-through disks. */
 function coverage(properties: ConfigProperties): DiskCoverage {

@@ -177,17 +177,39 @@ export async function runApprovedScript(
   env: Readonly<Record<string, string>>,
   log: HookLog,
 ): Promise<void> {
+  await runOrThrow(volid, await approvedCopy(services, volid), args, log, { env });
+}
+
+/** Returns the path of a private copy of the script. Throws if root@pam has not approved its current contents. */
+export async function approvedCopy(services: GuestServices, volid: string): Promise<string> {
   const script = await readScript(services, volid);
   if (readApprovals(services.store)?.hookscripts[volid]?.sha256 !== script.sha256) {
     throw new RyokanError(
       'forbidden',
       msg(
         'approval.backupScript',
-      )`The hook script '${volid}' was not run: root@pam has not approved its present text. Review it, then save the backup job again as root@pam`,
+      )`The hook script '${volid}' was not run: root@pam has not approved its present text. Review it, then save the backup job with this script as root@pam, or run vzdump once with --script`,
       { context: { volid } },
     );
   }
-  const problem = await runScript(await writePrivateCopy(services, volid, script), args, log, env);
+  return writePrivateCopy(services, volid, script);
+}
+
+interface ScriptOptions {
+  readonly env?: NodeJS.ProcessEnv;
+  /** Lifts the limit on the run time. */
+  readonly isUnlimited?: boolean;
+}
+
+/** Runs the program at `path`. Throws if it fails. `volid` names the script in the error. */
+export async function runOrThrow(
+  volid: string,
+  path: string,
+  args: readonly string[],
+  log: HookLog,
+  options: ScriptOptions,
+): Promise<void> {
+  const problem = await runScript(path, args, log, options);
   if (problem === undefined) return;
   throw new RyokanError(
     'failed',
@@ -202,7 +224,7 @@ interface Script {
   readonly sha256: string;
 }
 
-/** Reads a script. Throws 'parameter' if it is not a runnable snippet. */
+/** Reads a snippet, or the script of a backup at an absolute path. Throws 'parameter' if it is not runnable. */
 async function readScript(services: GuestServices, volid: string): Promise<Script> {
   const unusableError = (problem: Text) =>
     new RyokanError(
@@ -210,12 +232,12 @@ async function readScript(services: GuestServices, volid: string): Promise<Scrip
       msg('guest.hookscriptUnusable')`hookscript: '${volid}' cannot be used: ${problem}`,
       { context: { key: 'hookscript' } },
     );
-  const volume = await services.storage.info(volid);
-  if (volume.content !== 'snippets')
+  const volume = volid.startsWith('/') ? undefined : await services.storage.info(volid);
+  if (volume && volume.content !== 'snippets')
     throw unusableError(
       msg('guest.hookscriptContent')`its content type is '${volume.content}' instead of 'snippets'`,
     );
-  const text = await readFile(await services.storage.path(volid));
+  const text = await readFile(volume ? await services.storage.path(volid) : volid);
   if (!/^(?:#!|\x7fELF)/.test(text.toString('latin1', 0, 4)))
     throw unusableError(
       msg('guest.hookscriptInterpreter')`its first line does not specify an interpreter, such as #!/bin/sh`,
@@ -242,7 +264,7 @@ function runScript(
   path: string,
   args: readonly string[],
   log: HookLog,
-  env: Readonly<Record<string, string>> = {},
+  { env, isUnlimited }: ScriptOptions = {},
 ): Promise<Text | undefined> {
   return new Promise((resolve) => {
     const options = { cwd: '/', env: { ...process.env, ...env } };
@@ -253,6 +275,7 @@ function runScript(
       timedOut = true;
       child.kill('SIGKILL');
     }, hookTimeoutMs);
+    if (isUnlimited) clearTimeout(timer);
     const stop = () => child.kill('SIGTERM');
     log.signal?.addEventListener('abort', stop, { once: true });
     const end = (problem: Text | undefined) => {

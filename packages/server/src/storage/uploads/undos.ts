@@ -5,7 +5,7 @@ import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import { removeWithSubvolumes } from '../tools/btrfs.ts';
 import { stagingPrefix } from './staging.ts';
 
-/** Removes an incomplete file. Arguments: `{ path }`. */
+/** Removes an incomplete file. Arguments: `{ path }`, plus `isUserFolder: 1` if it is outside the storages. */
 export const stagedFileUndo = 'storage.staged-file';
 
 /** Registers the undo step. `spool` is the directory for received files. */
@@ -16,7 +16,7 @@ export function registerStorageUndos(table: UndoTable, spool: string): void {
     await removeWithLinks(path);
     // The guest's image directory may have been created just for this file.
     const folder = dirname(path);
-    if (/^[1-9]\d{2,8}$/.test(basename(folder))) await rmdir(folder).catch(() => {});
+    if (!args.isUserFolder && /^[1-9]\d{2,8}$/.test(basename(folder))) await rmdir(folder).catch(() => {});
   });
 }
 

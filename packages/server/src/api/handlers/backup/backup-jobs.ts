@@ -1,6 +1,7 @@
 /** Handlers for backup jobs, the recovery key, and the reports on which guests are backed up. */
 
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import {
   backupJob,
@@ -28,16 +29,17 @@ import { backupState } from '../../../backup/guest-state.ts';
 import { selectionIn, selectionOf } from '../../../backup/job-selection.ts';
 import { createBackupJob, type JobSettings, jobSectionType, updateBackupJob } from '../../../backup/jobs.ts';
 import { createRecoveryKey, knownKey } from '../../../backup/node-config/node-copy.ts';
-import { backupSettings } from '../../../backup/options.ts';
+import { assertFoldersExist, backupSettings } from '../../../backup/options.ts';
 import { BackupInventory } from '../../../backup/retention/backup-inventory.ts';
 import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
+import { approveBackupScript } from '../../../backup/vzdump/hook-script.ts';
+import { withNodeDefaults } from '../../../backup/vzdump/node-defaults.ts';
 import {
   type Section,
   sectionValue,
   sectionValues,
 } from '../../../config-store/documents/section-document.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
-import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../node/services.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -61,7 +63,9 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     return null;
   });
   table.on(backupJobUpdate, async ({ id, delete: removed = '', ...settings }, call) => {
-    const { storage = sectionValue(requireJob(store, jobSectionType, id), 'storage') } = settings;
+    const present = sectionValue(requireJob(store, jobSectionType, id), 'storage');
+    const keepsStorage = settings.dumpdir === undefined && !splitList(removed).includes('storage');
+    const { storage = keepsStorage ? present : undefined } = settings;
     await authorizeJob(services, call, { ...settings, storage });
     await updateBackupJob(store, id, settings, splitList(removed), call.user);
     return null;
@@ -148,9 +152,15 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
  */
 async function authorizeJob(services: Services, call: Call, settings: JobSettings): Promise<void> {
   const { stop: _stop, ...options } = settings;
-  authorizeBackup(call, options);
-  backupSettings(options, services.storage);
-  if (settings.script !== undefined && !isInDryRun()) await approveScript(services, settings.script);
+  const effective = withNodeDefaults(options);
+  authorizeBackup(call, options, effective.storage);
+  backupSettings(effective, services.storage);
+  const { script, node = services.settings.node } = settings;
+  const isHere = node === services.settings.node;
+  if (isHere && effective.script === undefined) assertFoldersExist(options);
+  if (script === undefined || isInDryRun()) return;
+  // A job for another node may name a file that only exists there.
+  if (isHere || !script.startsWith('/') || existsSync(script)) await approveBackupScript(services, script);
 }
 
 function formatJob(job: Section) {

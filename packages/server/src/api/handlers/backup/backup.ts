@@ -1,6 +1,6 @@
 /** Handlers for running, inspecting, testing, copying and pruning backups, and for restoring the config in a backup. */
 
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   backupConfig,
   backupDefaults,
@@ -22,7 +22,7 @@ import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.
 import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/copy-backups.ts';
 import { liveRestoreArchives } from '../../../backup/guest-state.ts';
 import { vmidsIn } from '../../../backup/job-selection.ts';
-import { backupSettings, defaultOptions, retentionOf } from '../../../backup/options.ts';
+import { retentionOf } from '../../../backup/options.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
 import {
   guestTypeOf,
@@ -41,43 +41,24 @@ import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
-import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
 import { authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import {
-  authorizeBackup,
   authorizeBackupOwner,
   authorizePrune,
   filterOwnBackups,
   requireReadableBackup,
 } from '../../policy/backup-access.ts';
-import { authorizeBootTest, authorizeBootTestsOfRun, checkRestore } from '../../policy/restore-access.ts';
+import { authorizeBootTest, checkRestore } from '../../policy/restore-access.ts';
+import { checkBackup, effectiveDefaults } from './backup-request.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
   table.onTask(backupRun, {
     async check(params, call) {
       if (params.stop) return stopBackups(services, call);
-      if (params.stdout)
-        throw new ParameterError({
-          stdout: msg('backup.noStdout')`backups cannot be written to standard output. Choose a storage`,
-        });
-      authorizeBackup(call, params);
-      const settings = backupSettings(params, storage);
-      const vmids = guestsToBackUp(services, params).map(({ vmid }) => vmid);
-      if (params['test-only'] || (params['boot-test'] ?? 'off') !== 'off')
-        authorizeBootTestsOfRun(services, guestsToBackUp(services, params), call);
-      await storage.driver(settings.storage);
-      if (params.protected) {
-        const manages = call.can(`/storage/${settings.storage}`, ['Datastore.Allocate']);
-        await assertBelowProtectedBackupLimit(storage, settings.storage, vmids, manages);
-      }
-      // An unavailable second storage must not cost a scheduled job its backups. The run reports it afterwards.
-      if (params['copy-to'] !== undefined && params['job-id'] === undefined)
-        await assertBackupsCopyable(services, { from: settings.storage, to: params['copy-to'] });
-      if (params.script !== undefined && !skipInDryRun(`approves the hook script '${params.script}'`))
-        await approveScript(services, params.script);
+      await checkBackup(services, params, call);
     },
     plan(params) {
       if (params.stop) return;
@@ -87,16 +68,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       if (!params.stop) await runBackup(services, params, task);
     },
   });
-  table.on(backupDefaults, ({ storage: name }, call) => {
-    if (name !== undefined)
-      call.authorize(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
-    const retention = name === undefined ? undefined : storage.config(name).properties['prune-backups'];
-    return {
-      ...defaultOptions,
-      storage: name ?? defaultOptions.storage,
-      ...(retention === undefined ? {} : { 'prune-backups': retention }),
-    };
-  });
+  table.on(backupDefaults, ({ storage: name }, call) => effectiveDefaults(services, name, call));
   table.on(backupConfig, async ({ volume }, call) => {
     const { volid, storage: name } = volumeIdOf({ volume });
     const file = parseVolumeName(parseVolumeId(volid).name);

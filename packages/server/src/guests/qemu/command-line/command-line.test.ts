@@ -12,9 +12,10 @@ import {
   formatArguments,
   readCase,
 } from '../../../../../../test/fixtures/qemu-command-line/cases.ts';
+import { splitWords } from '../../../util/split-words.ts';
 import { requireQemuConfig } from '../config.ts';
 import { startCommands } from '../lifecycle/start-commands.ts';
-import { optionText, splitWords } from './arguments.ts';
+import { optionText } from './arguments.ts';
 import { qemuCommandLine } from './command-line.ts';
 import type { QemuHost } from './host-input.ts';
 

@@ -1,0 +1,49 @@
+/** The phases of the hook script that surround a whole run. */
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { backupFolder } from '../../storage/backup-folder.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { type Hook, hookOf } from '../hook.ts';
+import {
+  assertFoldersExist,
+  type BackupSettings,
+  backupSettings,
+  defaultOptions,
+  usesStorage,
+} from '../options.ts';
+import type { BackupServices } from '../services.ts';
+import type { RunOptions } from './node-defaults.ts';
+
+/**
+ * Runs `work` between the job phases of the hook script. The destination is only checked after `job-init`, which may
+ * prepare it. If that fails, no further phase runs, because `DUMPDIR` would be empty.
+ */
+export async function withJobHooks<T>(
+  services: BackupServices,
+  options: RunOptions,
+  task: TaskContext,
+  work: (settings: BackupSettings, hook: Hook) => Promise<T>,
+): Promise<T> {
+  const { script } = options;
+  const storage = usesStorage(options) ? (options.storage ?? defaultOptions.storage) : undefined;
+  await hookOf(services, { script, storage, folder: options.dumpdir }, task)('job-init');
+  const settings = backupSettings(options, services.storage);
+  assertFoldersExist(options);
+  task.log(
+    msg(
+      'backup.jobStarts',
+    )`INFO: starting new backup job: storage ${settings.storage}, mode ${settings.mode}`,
+  );
+  const needsFolder = script !== undefined && storage !== undefined;
+  const folder = needsFolder ? backupFolder(await services.storage.driver(storage)) : settings.dumpdir;
+  const hook = hookOf(services, { script, storage, folder }, task);
+  try {
+    await hook('job-start');
+    const result = await work(settings, hook);
+    await hook('job-end');
+    return result;
+  } catch (error) {
+    await hook('job-abort').catch((problem) => task.warn(textOf(problem)));
+    throw error;
+  }
+}

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { parseNodeDefaults, withNodeDefaults } from './node-defaults.ts';
+
+test('reads the options of vzdump.conf', () => {
+  const text = `#mode: stop\r\nbwlimit:100\r\nremove: no\nnotes-template: {{node}}: {{vmid}}\nexclude-path: "/a b" /c\nexclude-path: /d\n`;
+  expect(parseNodeDefaults(text)).toEqual({
+    options: {
+      bwlimit: 100,
+      remove: false,
+      'notes-template': '{{node}}: {{vmid}}',
+      'exclude-path': ['/a b', '/c', '/d'],
+    },
+    problems: [],
+  });
+});
+
+test.each(['mode stop', 'mode: fast', 'maxfiles: 3', 'all: 1', 'exclude-path: "/a', 'prune-backups: keep=1'])(
+  'reports the line %j and applies the others',
+  (line) => {
+    const { options, problems } = parseNodeDefaults(`zstd: 2\n${line}\n`);
+    expect(options).toEqual({ zstd: 2 });
+    expect(problems.map(String)).toEqual([expect.stringContaining('line 2')]);
+  },
+);
+
+test('lets a request replace the destination and add exclude patterns', () => {
+  const defaults = {
+    storage: 'nas',
+    mode: 'stop' as const,
+    'exclude-path': ['/a'],
+    'prune-backups': 'keep-last=1',
+  };
+  expect(withNodeDefaults({ dumpdir: '/mnt', 'exclude-path': ['/b'] }, defaults)).toEqual({
+    dumpdir: '/mnt',
+    mode: 'stop',
+    'exclude-path': ['/a', '/b'],
+    fallbackRetention: 'keep-last=1',
+  });
+});

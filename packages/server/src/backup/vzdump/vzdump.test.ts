@@ -1,0 +1,148 @@
+/**
+ * Tests what scripts rely on in a backup run: the hook phases, /etc/vzdump.conf and the destinations other than a storage.
+ * @module-tag safety
+ */
+import { constants, existsSync } from 'node:fs';
+import { mkdir, open, readdir, readFile, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import { run } from '../../host/process/exec.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { pauseHooks } from '../hook.ts';
+import { runBackup } from '../run.ts';
+import { approveBackupScript } from './hook-script.ts';
+import type { RunOptions } from './node-defaults.ts';
+
+// Each run starts several programs, which is slow on a busy machine.
+vi.setConfig({ testTimeout: 60_000 });
+
+let bed: Testbed;
+let warnings: string[];
+const at = (name: string) => join(bed.root, name);
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  warnings = [];
+  vi.stubEnv('RYOKAN_ETC', bed.root);
+  await mkdir(at('away'));
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, 'name: web\nmemory: 64\n', 'test');
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  await bed.cleanup();
+});
+
+function backUp(options: RunOptions): Promise<void> {
+  const task = {
+    ...{ log() {}, progress() {}, undo() {}, keep() {}, async rollBack() {} },
+    warn: (line: unknown) => void warnings.push(String(line)),
+    user: 'root@pam',
+    signal: new AbortController().signal,
+  };
+  return runBackup(bed.services, { vmid: '100', ...options }, task as unknown as TaskContext);
+}
+
+/** Writes a script that records its calls and then runs `body`. */
+async function writeScript(body = '', path = at('hook.sh')): Promise<string> {
+  const record = `echo "$*|$STOREID|$DUMPDIR|$VMTYPE|$HOSTNAME|$TARGET|$LOGFILE" >>${at('calls')}`;
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, `#!/bin/sh\n${record}\n${body}\n`, { mode: 0o755 });
+  return path;
+}
+
+const calls = async () => (await readFile(at('calls'), 'utf8')).trim().split('\n');
+const phases = async () => (await calls()).map((line) => line.split(/[ |]/)[0]);
+const archivesIn = async (folder: string) =>
+  (await readdir(at(folder))).filter((name) => /\.vma(\.zst)?$/.test(name));
+
+test('passes the arguments and variables of Proxmox VE to a script that moves the archive', async () => {
+  await backUp({ script: await writeScript(`[ $1 != backup-end ] || mv "$TARGET" ${at('away')}`) });
+  const dump = at('storage/dump');
+  const target = join(dump, (await archivesIn('away'))[0] ?? '');
+  const guest = `stop 100|local|${dump}|qemu|web|${target}|${target.replace('.vma.zst', '.log')}`;
+  expect(await calls()).toEqual([
+    'job-init|local|||||',
+    `job-start|local|${dump}||||`,
+    ...['backup-start', 'backup-end', 'log-end'].map((phase) => `${phase} ${guest}`),
+    `job-end|local|${dump}||||`,
+  ]);
+});
+
+test.each([
+  ['backup-start', ['job-start', 'backup-start', 'backup-abort', 'log-end', 'job-end']],
+  ['backup-end', ['job-start', 'backup-start', 'backup-end', 'backup-abort', 'log-end', 'job-end']],
+  ['job-start', ['job-start', 'job-abort']],
+  ['job-init', []],
+])('fails the run and calls the remaining phases if %s fails', async (phase, expected) => {
+  await expect(backUp({ script: await writeScript(`[ $1 != ${phase} ]`) })).rejects.toThrow(phase);
+  expect(await phases()).toEqual(['job-init', ...expected]);
+});
+
+test('runs each restart phase once, and only after pre-stop', async () => {
+  const seen: string[] = [];
+  const guest = { type: 'lxc', vmid: 100, name: 'web', mode: 'suspend' } as const;
+  const hooks = pauseHooks(async (phase) => void seen.push(phase), guest, { warn() {} });
+  for (const step of ['afterResume', 'beforePause', 'beforeResume', 'afterResume', 'afterResume'] as const)
+    await hooks[step]();
+  expect(seen).toEqual(['pre-stop', 'pre-restart', 'post-restart']);
+});
+
+test('checks the destination only after job-init', async () => {
+  await backUp({ dumpdir: at('usb'), script: await writeScript('[ $1 != job-init ] || mkdir "$DUMPDIR"') });
+  expect(await archivesIn('usb')).toHaveLength(1);
+});
+
+test('runs a script inside a storage only with the content that root approved', async () => {
+  const script = await writeScript('', at('storage/snippets/hook.sh'));
+  await expect(backUp({ script })).rejects.toThrow('has not approved');
+  await approveBackupScript(bed.services, script);
+  await backUp({ script });
+  await writeScript('echo changed', script);
+  await expect(backUp({ script })).rejects.toThrow('has not approved');
+});
+
+test('applies vzdump.conf and warns of its invalid lines', async () => {
+  await writeFile(at('vzdump.conf'), 'notes-template: {{node}}: {{vmid}}\ncompress: 0\nmode: fast\n');
+  await backUp({});
+  const backups = await bed.services.storage.list('local', { content: 'backup' });
+  expect(backups).toMatchObject([{ notes: 'pve1: 100', format: 'vma' }]);
+  expect(warnings).toEqual([expect.stringContaining('vzdump.conf line 3')]);
+});
+
+test('prefers the retention of the storage to that of vzdump.conf', async () => {
+  await writeFile(at('vzdump.conf'), 'prune-backups: keep-last=1\n');
+  await bed.call('PUT', '/storage/local', { 'prune-backups': 'keep-all=1' });
+  for (let i = 0; i < 2; i++) await backUp({});
+  expect(await archivesIn('storage/dump')).toHaveLength(2);
+});
+
+test('prunes only the unprotected archives of the guest in a dumpdir', async () => {
+  const dumpdir = at('away');
+  for (let i = 0; i < 2; i++) await backUp({ dumpdir });
+  const [kept = '', expired = ''] = (await archivesIn('away')).sort();
+  await writeFile(join(dumpdir, `${kept}.protected`), '');
+  const others = ['vzdump-qemu-101-2020_01_01-00_00_00.vma', 'vzdump-qemu-100-2020_01_01-00_00_00-mine.vma'];
+  for (const name of others) await writeFile(join(dumpdir, name), 'data');
+  await backUp({ dumpdir, 'prune-backups': 'keep-last=1' });
+  const left = await archivesIn('away');
+  expect(left).toHaveLength(4);
+  expect(left).toEqual(expect.arrayContaining([kept, ...others]));
+  expect(existsSync(join(dumpdir, `${basename(expired, '.vma.zst')}.log`))).toBe(false);
+});
+
+test('sends an uncompressed archive to a pipe, and fails if nothing reads it', async () => {
+  const pipe = at('pipe');
+  await run('mkfifo', [pipe]);
+  await expect(backUp({ pipe })).rejects.toThrow('nothing reads the pipe');
+  // The archive of a VM without disks fits in the buffer of the pipe.
+  const reader = await open(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    await backUp({ pipe });
+    expect((await reader.read(Buffer.alloc(3))).buffer.toString()).toBe('VMA');
+  } finally {
+    await reader.close();
+  }
+  expect(await bed.services.storage.list('local', { content: 'backup' })).toEqual([]);
+});
