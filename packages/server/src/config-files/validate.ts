@@ -14,6 +14,7 @@ import { fileLines, type LineProblem } from '../config-store/documents/file-text
 import { scanOptions } from '../config-store/documents/options-document.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { clusterFirewall } from '../network/firewall/documents.ts';
+import { parseVzdumpCron, vzdumpCron } from '../tasks/vzdump-cron.ts';
 import { firstBinaryLine } from './file-content.ts';
 import { firewallFields, firewallProblems } from './firewall-problems.ts';
 import { guestProblems } from './guest-problems.ts';
@@ -22,7 +23,7 @@ import { sectionFormats } from './section-formats.ts';
 import { sectionProblems } from './section-problems.ts';
 
 /** The files with a reader that exist once per cluster and are not in firewall/. */
-export const clusterFiles: readonly string[] = [datacenterOptionsPath, userCfg, ...sectionFormats.keys()];
+export const clusterFiles: readonly string[] = [datacenterOptionsPath, userCfg, vzdumpCron, ...sectionFormats.keys()];
 
 function checkOf(path: string): ((text: string) => readonly FileProblem[]) | undefined {
   const guest = parseGuestPath(path);
@@ -30,6 +31,7 @@ function checkOf(path: string): ((text: string) => readonly FileProblem[]) | und
   const format = sectionFormats.get(path);
   if (format) return (text) => sectionProblems(format, text);
   if (path === userCfg) return (text) => parseUserConfig(text).problems;
+  if (path === vzdumpCron) return (text) => parseVzdumpCron(text).problems;
   if (path === datacenterOptionsPath)
     return (text) => optionFileProblems(clusterOptionsSet.params.properties, text);
   if (/^nodes\/[^/]+\/config$/.test(path))

@@ -1,5 +1,6 @@
 /** Lists the health checks of a node. */
 import { initialPasswordCheck } from '../access/health.ts';
+import { nodeDefaultsCheck } from '../backup/vzdump/node-defaults.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
 import { configFilesCheck } from '../config-files/health.ts';
@@ -42,5 +43,6 @@ export function healthChecksOf(
     haProtectionCheck(ha),
     unexpectedErrorsCheck,
     firewallCheck(paths),
+    nodeDefaultsCheck,
   ];
 }

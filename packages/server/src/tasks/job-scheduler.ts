@@ -7,6 +7,7 @@ import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { claimRun, isEnabled, jobs, jobsCfg, lastRun, nextRun } from './jobs.ts';
+import { vzdumpCron } from './vzdump-cron.ts';
 
 export interface JobType {
   /** Section type in jobs.cfg. */
@@ -39,7 +40,7 @@ export class JobScheduler {
   /** Time in ms up to which all due runs have been handled. */
   private since: number;
   private timer: NodeJS.Timeout | undefined;
-  private stopWatch: (() => void) | undefined;
+  private stopWatches: readonly (() => void)[] = [];
 
   constructor(
     private readonly store: ConfigStore,
@@ -57,7 +58,7 @@ export class JobScheduler {
         .catch((error: unknown) =>
           this.log.error({ err: error }, 'an interrupted job could not be reported'),
         );
-    this.stopWatch = this.store.watch(jobsCfg, () => this.reload());
+    this.stopWatches = [jobsCfg, vzdumpCron].map((path) => this.store.watch(path, () => this.reload()));
     this.reload();
     const missed = this.known.flatMap((job) => {
       const due = this.missedRun(job);
@@ -73,7 +74,7 @@ export class JobScheduler {
   }
 
   close(): void {
-    this.stopWatch?.();
+    for (const stop of this.stopWatches) stop();
     clearTimeout(this.timer);
   }
 

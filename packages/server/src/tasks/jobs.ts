@@ -8,11 +8,13 @@ import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event
 import { msg } from '@ryokan/api/text.ts';
 import {
   changeSections,
+  formatSections,
   parseSections,
   type Section,
   sectionValue,
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
+import { parseVzdumpCron, vzdumpCron, withoutCronJob } from './vzdump-cron.ts';
 
 export const jobsCfg = 'jobs.cfg';
 
@@ -20,10 +22,35 @@ export const jobsCfg = 'jobs.cfg';
 const statePath = ({ type, id }: Section, node?: string): string =>
   `jobs-state/${type}-${id}${node === undefined ? '' : `/${node}`}`;
 
-/** Returns the jobs of the given type, or all jobs. */
+/** Returns the jobs of the given type, or all jobs. They include the backup jobs of `vzdump.cron`. */
 export function jobs(store: ConfigStore, type?: string): Section[] {
-  const all = parseSections(store.get(jobsCfg)?.text ?? '').filter((job) => job.type !== undefined);
+  const own = parseSections(store.get(jobsCfg)?.text ?? '').filter((job) => job.type !== undefined);
+  const all = [...own, ...cronJobs(store).filter((job) => !own.some(({ id }) => id === job.id))];
   return type === undefined ? all : all.filter((job) => job.type === type);
+}
+
+const cronJobs = (store: ConfigStore) => parseVzdumpCron(store.get(vzdumpCron)?.text ?? '').jobs;
+
+/** Moves a job from `vzdump.cron` to `jobs.cfg` in one transaction. Does nothing for any other job. */
+async function moveFromCron(store: ConfigStore, id: string, author: string): Promise<void> {
+  const [cron, own] = [store.get(vzdumpCron), store.get(jobsCfg)];
+  const job = cronJobs(store).find((candidate) => candidate.id === id);
+  if (!cron || !job) return;
+  const text = own?.text ?? '';
+  const isMoved = parseSections(text).some((section) => section.id === id);
+  await store.commit(
+    [
+      { path: vzdumpCron, revision: cron.revision },
+      { path: jobsCfg, revision: own?.revision ?? 0 },
+    ],
+    [
+      { path: vzdumpCron, text: withoutCronJob(cron.text, id) },
+      ...(isMoved
+        ? []
+        : [{ path: jobsCfg, text: `${text.trimEnd()}\n\n${formatSections([job])}`.trimStart() }]),
+    ],
+    { author },
+  );
 }
 
 /** Returns the job, or throws RyokanError 'not-found'. */
@@ -51,6 +78,7 @@ export async function changeJob(
   edit: (job: Section) => Section,
   author: string,
 ): Promise<void> {
+  await moveFromCron(store, id, author);
   await changeSections(store, jobsCfg, { author }, (sections) => {
     if (!sections.some((section) => section.type === type && section.id === id)) requireJob(store, type, id);
     return sections.map((section) => (section.type === type && section.id === id ? edit(section) : section));
@@ -60,6 +88,7 @@ export async function changeJob(
 /** Throws RyokanError 'not-found' if the job does not exist. */
 export async function removeJob(store: ConfigStore, type: string, id: string, author: string): Promise<void> {
   const job = requireJob(store, type, id);
+  await moveFromCron(store, id, author);
   await changeSections(store, jobsCfg, { author }, (sections) =>
     sections.filter((section) => section.type !== type || section.id !== id),
   );

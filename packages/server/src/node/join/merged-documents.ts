@@ -18,6 +18,7 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import type { Write } from '../../config-store/store.ts';
 import { formatStorageConfig } from '../../storage/storage-config.ts';
+import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import {
   type Documents,
   isRejoin,
@@ -121,7 +122,8 @@ export function mergeStorages({ node, own, cluster }: Parts, { storages }: Renam
 }
 
 function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | undefined {
-  const mine = sectionsOf(own, 'jobs.cfg').map((job): Section => {
+  const { jobs: fromCron } = parseVzdumpCron(own.get(vzdumpCron)?.text ?? '');
+  const mine = [...sectionsOf(own, 'jobs.cfg'), ...fromCron].map((job): Section => {
     const lines = job.lines.map(([key, value]): [string, string] => {
       if (key === 'storage') return [key, renames.storages.get(value) ?? value];
       if (key !== 'vmid' && key !== 'exclude') return [key, value];
