@@ -11,6 +11,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
+import { projectRoot } from '../../support/node/node.ts';
 import { expectIdleIoPriority } from '../../support/storage/disk-priority.ts';
 
 let lab: ContainerLab;
@@ -202,6 +203,26 @@ test('restarts the container for a stop mode backup, which can be restored over 
   await restore(351, volid, '--force', '1', '--allow-identity-mismatch', '1');
   expect(await startAndDescribeFiles(351)).toBe(original);
   await expectNothingLeft(351, 3);
+});
+
+test('pipes a quiet backup into a restore, and calls the hook script around the pause', async () => {
+  const script = await writeHookScript();
+  await rm(script.notes, { force: true });
+  const pipeline = `"$0" vzdump 350 --stdout --quiet --script ${script.volid} | "$0" pct restore 359 - --unique 1 --quiet`;
+  const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir };
+  const ryokan = join(projectRoot, 'ryokan');
+  expect((await run('bash', ['-o', 'pipefail', '-c', pipeline, ryokan], { env })).stderr).not.toContain(
+    'INFO',
+  );
+  const phases = ['backup-start', 'pre-stop', 'pre-restart', 'post-restart', 'backup-end'];
+  expect((await readFile(script.notes, 'utf8')).split('\n').slice(2, 7)).toEqual(
+    phases.map((phase) => `${phase} suspend 350 lxc old -`),
+  );
+  expect(await startAndDescribeFiles(359)).toBe(original);
+  await lab.node.cli('pct', 'destroy', '359');
+  const echo = ['--', '/bin/sh', '-c', 'echo "[$RYOKAN_DATA]"'];
+  expect((await lab.node.cli('pct', 'exec', '350', ...echo)).stdout).toContain(lab.node.dataDir);
+  expect((await lab.node.cli('pct', 'exec', '350', '--keep-env', '0', ...echo)).stdout).toBe('[]\n');
 });
 
 test('keeps the container running during a snapshot mode backup', async () => {

@@ -115,7 +115,11 @@ export class ConfigTree {
     try {
       return await this.change(path, () => {
         assertValidDocument(path, text, this.previousText(path));
-        return this.planWrite(path, this.views.toDocument(path, text), this.store.get(path) ? expected : revision);
+        return this.planWrite(
+          path,
+          this.views.toDocument(path, text),
+          this.store.get(path) ? expected : revision,
+        );
       });
     } catch (error) {
       await this.restoreRenamed(path);

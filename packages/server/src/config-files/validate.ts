@@ -23,7 +23,12 @@ import { sectionFormats } from './section-formats.ts';
 import { sectionProblems } from './section-problems.ts';
 
 /** The files with a reader that exist once per cluster and are not in firewall/. */
-export const clusterFiles: readonly string[] = [datacenterOptionsPath, userCfg, vzdumpCron, ...sectionFormats.keys()];
+export const clusterFiles: readonly string[] = [
+  datacenterOptionsPath,
+  userCfg,
+  vzdumpCron,
+  ...sectionFormats.keys(),
+];
 
 function checkOf(path: string): ((text: string) => readonly FileProblem[]) | undefined {
   const guest = parseGuestPath(path);

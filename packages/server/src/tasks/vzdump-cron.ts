@@ -26,8 +26,7 @@ export function parseVzdumpCron(text: string): CronJobs {
   for (const [index, line] of text.split('\n').entries()) {
     if (/^\s*(?:#|$|\w+\s*=)/.test(line)) continue;
     const job = parseLine(line);
-    if ('reason' in job)
-      problems.push({ line: index + 1, reason: job.reason });
+    if ('reason' in job) problems.push({ line: index + 1, reason: job.reason });
     else jobs.set(job.id, job);
   }
   return { jobs: [...jobs.values()], problems };
