@@ -187,7 +187,7 @@ describe('pools', () => {
   test('can be deleted only when empty', async () => {
     const call = admin.call('DELETE', '/pools', { poolid: 'team/blue' });
     expect((await refusal(call)).reason).toBe(
-      "pool 'team/blue' is not empty (contains pool 'team/blue/lab')",
+      "delete pool failed: pool 'team/blue' is not empty (contains pool 'team/blue/lab')",
     );
     await admin.call('DELETE', '/pools', { poolid: 'team/blue/lab' });
     await admin.call('DELETE', '/pools/other');

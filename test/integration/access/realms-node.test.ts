@@ -208,8 +208,7 @@ describe.skipIf(slapdSkipReason !== '')(
       await row.getByText('Disabled').waitFor();
       const [changed = {}] = await jobs();
       expect(changed).toMatchObject({ id: 'sync-corp', realm: 'corp', schedule: '2:30', enabled: 0 });
-      for (const key of ['comment', ...Object.keys(syncOverrides), 'next-run'])
-        expect(changed).not.toHaveProperty(key);
+      for (const key of ['comment', ...Object.keys(syncOverrides)]) expect(changed).not.toHaveProperty(key);
       await checkPage(page, 'jobs');
 
       await chooseJobAction('Remove');

@@ -194,7 +194,7 @@ test('uploads a template, then creates, updates, starts, suspends, reboots and r
   });
 });
 
-test('uploads, lists, reads and removes ISO images, warns about invalid ones and rejects other file types', async () => {
+test('uploads, lists, reads and removes ISO images, accepts invalid ones and rejects other file types', async () => {
   const image = join(folder, 'small.iso');
   await run('xorriso', [
     '-as',
@@ -209,7 +209,7 @@ test('uploads, lists, reads and removes ISO images, warns about invalid ones and
   const { size } = await stat(image);
   expect(await runCheck('upload', { files: { image, nothing } })).toMatchObject({
     image: ok,
-    nothing: { exitstatus: 'WARNINGS: 1', log: expect.arrayContaining(['TASK WARNINGS: 1']) },
+    nothing: ok,
     content: [
       { volid: 'local:iso/small.iso', content: 'iso', size },
       { volid: 'local:iso/zeros.iso', content: 'iso', size: 70_000 },
@@ -231,7 +231,7 @@ test('reports rejected calls with status 400, 403, 500 or 501 and a reason', asy
     forbidden: { status: 403, reason: 'Permission check failed (/vms/900, VM.Allocate)' },
     weak_sees: [],
     no_vm: { status: 500, reason: expect.stringContaining('does not exist') },
-    no_storage: { status: 500, reason: "storage 'nope' does not exist" },
+    no_storage: invalid,
     no_task: invalid,
     no_path: { status: 501, reason: "Method 'GET /nonsense' not implemented" },
     no_verb: { status: 501, reason: "Method 'PUT /version' not implemented" },

@@ -62,8 +62,7 @@ describe('client connected to one cluster node', () => {
     const answer = await admin.upload(path, 'far.iso', content, fields);
     expect(answer.status).toBe(200);
     const { data } = JSON.parse(answer.body.toString()) as { data: string };
-    // The task warns that the file is not an ISO image.
-    expect((await admin.waitForTask(data)).exitstatus).toBe('WARNINGS: 1');
+    expect((await admin.waitForTask(data)).exitstatus).toBe('OK');
     expect(readFileSync(join(remoteNode.data, 'storage/template/iso/far.iso')).equals(content)).toBe(true);
     const log = `/nodes/pve2/tasks/${encodeURIComponent(data)}/log`;
     const download = await admin.request('GET', log, { download: true });

@@ -101,7 +101,7 @@ test('refuses to snapshot or copy a running container on a storage without snaps
 test('creates a full clone with all files and its own hostname and MAC address', async () => {
   await clone(300, 301, { hostname: 'twin', description: 'a copy' });
   const config = await lab.config(301);
-  expect(config).toMatchObject({ hostname: 'twin', description: 'a copy', unprivileged: 1 });
+  expect(config).toMatchObject({ hostname: 'twin', description: 'a copy\n', unprivileged: 1 });
   expect(config.rootfs).toMatch(/^local:301\/vm-301-disk-0\.raw,size=103M$/);
   expect(config.net0).not.toContain('BC:24:11:00:00:01');
   expect(await startAndDescribeFiles(301)).toBe(original);
@@ -149,7 +149,7 @@ test('creates full and linked clones of a snapshot, updates its description and 
   for (const vmid of [304, 305]) expect(await startAndDescribeFiles(vmid)).toBe(original);
   await lab.admin.call('PUT', lab.path(300, '/snapshot/whole/config'), { description: 'other words' });
   expect(await lab.admin.get(lab.path(300, '/snapshot/whole/config'))).toMatchObject({
-    description: 'other words',
+    description: 'other words\n',
     unprivileged: 1,
   });
   expect((await lab.node.cli('pct', 'listsnapshot', '300')).stdout).toContain('other words');

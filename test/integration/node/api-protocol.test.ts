@@ -243,7 +243,7 @@ describe('paths and parameters', () => {
       500,
       `Configuration file 'nodes/${node.name}/qemu-server/999.conf' does not exist`,
     ]);
-    const storage = await admin.request('GET', `${node.path}/storage/nope/status`);
+    const storage = await admin.request('GET', '/storage/nope');
     expect([storage.status, storage.reason]).toEqual([500, "storage 'nope' does not exist"]);
     expect((await admin.request('GET', '/nodes/elsewhere/status')).status).toBe(500);
     expect((await admin.request('GET', '/nodes/localhost/version')).status).toBe(200);

@@ -40,9 +40,28 @@ const waitForSerial = (vmid: number, text: RegExp) =>
 test('every API response still contains the recorded data', async () => {
   const now = await takeApiSnapshot(admin, Object.keys(recorded.picture), root);
   for (const [path, before] of Object.entries(recorded.picture)) {
-    expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? before));
+    expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? withCurrentTypes(path, before)));
   }
 });
+
+/** Applies the corrections of value types and notes that the upgrade notes list to a recorded guest config. */
+function withCurrentTypes(path: string, before: unknown): unknown {
+  const type = /^\/nodes\/old1\/(qemu|lxc)\/\d+\/(?:pending|(?:snapshot\/[^/]+\/)?config)\b/.exec(path)?.[1];
+  if (type === undefined) return before;
+  const corrected = (key: string, value: unknown) => {
+    if (typeof value !== 'string' || (type === 'qemu' && key === 'memory')) return value;
+    if (key === 'description') return type === 'lxc' ? `${value}\n` : value;
+    return /^\d+$/.test(value) ? Number(value) : value;
+  };
+  const mapValues = (object: object, key?: string) =>
+    Object.fromEntries(
+      Object.entries(object).map(([name, value]) => [
+        name,
+        name === 'key' || name === 'delete' ? value : corrected(key ?? name, value),
+      ]),
+    );
+  return Array.isArray(before) ? before.map((row) => mapValues(row, row.key)) : mapValues(before as object);
+}
 
 /**
  * Returns a matcher for `value`. Arrays must have the same length, but objects may have additional fields.

@@ -290,6 +290,7 @@ describe('import with the CLI', () => {
   test('imports a local disk image as an unused disk or into a given slot', async () => {
     const vdi = await convert('vdi', 'cli.vdi');
     const { stdout } = await qm('importdisk', '340', vdi, 'local');
+    expect(stdout.match(/unused0/g)).toHaveLength(1);
     expect(stdout).toMatch(/^unused0: successfully imported disk 'local:340\/vm-340-disk-\d\.qcow2'$/m);
     await qm('disk', 'import', '340', vdi, 'local', '--target-disk', 'sata3', '--format', 'raw');
     const config = await admin.get<Record<string, string>>(`${node.path}/qemu/340/config`);

@@ -137,7 +137,7 @@ describe('lifecycle', () => {
     const rows = await admin.get<{ key: string; value?: unknown; pending?: unknown }[]>(
       qemu(201, '/pending'),
     );
-    expect(rows.find((row) => row.key === 'cores')).toMatchObject({ pending: '2' });
+    expect(rows.find((row) => row.key === 'cores')).toMatchObject({ pending: 2 });
     expect(rows.find((row) => row.key === 'name')).toEqual({ key: 'name', value: 'renamed' });
     await admin.call('PUT', qemu(201, '/config'), { revert: 'cores' });
     expect(

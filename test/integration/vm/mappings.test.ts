@@ -320,10 +320,8 @@ describe('custom CPU models', () => {
     }
     await admin.call('DELETE', `${models}/fast`);
     await put(admin, 110, { vcpus: '2' });
-    const pending = await admin.get<{ key: string; value?: string; pending?: string }[]>(
-      qemu(110, '/pending'),
-    );
-    expect(pending.find(({ key }) => key === 'vcpus')).toEqual({ key: 'vcpus', value: '2' });
+    const pending = await admin.get<{ key: string; value?: unknown }[]>(qemu(110, '/pending'));
+    expect(pending.find(({ key }) => key === 'vcpus')).toEqual({ key: 'vcpus', value: 2 });
     await act(110, 'stop');
     expect(await failedStart(110)).toMatch(/Custom cputype 'fast' not found/);
   });

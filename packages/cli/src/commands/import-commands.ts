@@ -50,7 +50,7 @@ async function importDisk(session: Session, parsed: ParsedArguments): Promise<nu
   const code = await followTaskIfAny(session, response.data);
   if (code === exitCode.ok && !session.output.quiet) {
     const after = await session.api.call('GET', path, {});
-    const volume = isRecord(after.data) ? String(after.data[key]).split(',')[0] : '';
+    const volume = isRecord(after.data) ? String(after.data[key]) : '';
     // Scripts parse the volume ID from this line, so it uses the exact wording of Proxmox VE.
     session.system.out(`${key}: successfully imported disk '${volume}'\n`);
   }

@@ -177,8 +177,12 @@ const row = {
   families: Optional(Type.Array(Type.String())),
   priority: Optional(Type.Integer()),
   netmask: Optional(Type.String()),
-  netmask6: Optional(Type.Integer()),
   ...common,
+  // Proxmox VE returns these numbers as strings, despite its schema, and Go clients decode only that.
+  netmask6: Optional(Type.String()),
+  mtu: Optional(Type.String()),
+  'vlan-id': Optional(Type.String()),
+  ovs_tag: Optional(Type.String()),
   bridge_stp: Optional(Type.String()),
   bridge_fd: Optional(Type.String()),
   bridge_vlan_aware: Optional(Bit()),

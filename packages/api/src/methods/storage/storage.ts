@@ -351,7 +351,7 @@ export const volumeCopy = defineMethod({
     'Copies a volume to another volume ID, on this node or another one. Requires Datastore.Allocate on both storages; only root@pam can copy snippets.',
   params: Type.Object({
     ...volume,
-    target: Type.String({ description: 'Volume ID of the copy.' }),
+    target: Type.String({ description: 'Volume ID of the copy, or its name on the same storage.' }),
     target_node: Optional(Format('pve-node', { description: 'Node of the copy. Default: this node.' })),
     delete: Optional(
       Type.Boolean({ default: false, description: 'Remove the original after the copy (extension).' }),

@@ -12,17 +12,18 @@ import {
   volumeInUseError,
 } from '../../storage/deletion/volume-users.ts';
 import type { Volume } from '../../storage/manager.ts';
+import { isForNode } from '../../storage/storage-config.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 
 /**
- * Returns all volumes that a guest owns across all storages, except those that were set aside. Logs a warning for
+ * Returns all volumes that a guest owns on the storages that are enabled on this node, except those that were set aside. Logs a warning for
  * each storage that cannot be listed.
  */
 export async function volumesOfGuest(
-  { storage }: Pick<GuestServices, 'storage'>,
+  { storage, settings }: Pick<GuestServices, 'storage' | 'settings'>,
   { volumes: { content } }: GuestDriver,
   vmid: number,
   context: Pick<ChangeContext, 'warn'>,
@@ -30,7 +31,9 @@ export async function volumesOfGuest(
   const found: Volume[] = [];
   for (const config of storage.configs()) {
     try {
-      if (!(await storage.summary(config.storage)).content.includes(content)) continue;
+      const summary = await storage.summary(config.storage);
+      if (!summary.content.includes(content) || !summary.enabled || !isForNode(config, settings.node))
+        continue;
       found.push(...(await storage.list(config.storage, { content, vmid })));
     } catch (error) {
       context.warn(msg('storage.skipped')`storage '${config.storage}' was skipped: ${textOf(error)}`);

@@ -41,6 +41,13 @@ export function parseVmConfigChange(params: Readonly<Record<string, unknown>>): 
   const { cdrom, ...rest }: Record<string, unknown> = params;
   // `cdrom` is the legacy shorthand for a CD-ROM drive on ide2.
   if (typeof cdrom === 'string') rest.ide2 = /(^|,)media=/.test(cdrom) ? cdrom : `${cdrom},media=cdrom`;
+  for (const [key, text] of Object.entries(rest)) {
+    if (typeof text !== 'string' || !/^(?:ide|sata|scsi)\d+$/.test(key)) continue;
+    // An empty drive and the node's drive can only be CD-ROM drives.
+    const drive = salvageDrive(key, text);
+    if (drive?.media === undefined && (drive?.file === 'none' || drive?.file === 'cdrom'))
+      rest[key] = `${text},media=cdrom`;
+  }
   const change = readChange({ fields: qemuConfigFields }, rest);
   const { sshkeys } = change.set;
   return sshkeys === undefined

@@ -59,7 +59,9 @@ export async function importVolume(
   const isSparse = await canSkipZeros(await services.storage.driver(storage));
   await assertStorageFreeSpace(services, storage, 'the imported disk', isSparse ? origin.size.data : virtual);
   const volid = await services.storage.allocate(storage, { vmid, format, size: virtual, onStaged, onPlaced });
-  context.log(msg('qemu.copyingSource')`${key}: copying '${source}' (${readableSize(virtual)})`);
+  // Terraform takes the new volume from the only output line of `qm disk import` that contains `unused0`.
+  const label = key.replace(/^unused\d+$/, 'disk');
+  context.log(msg('qemu.copyingSource')`${label}: copying '${source}' (${readableSize(virtual)})`);
   const to = await services.storage.imageSource(volid);
   const zeroed = await readsAsZeros(services.storage, volid);
   const rateLimit = bandwidthLimit(services, { operation: 'clone', storages: storagesOf(request) });
@@ -70,7 +72,7 @@ export async function importVolume(
       zeroed,
       ...(rateLimit === undefined ? {} : { rateLimit }),
       signal: context.signal,
-      onProgress: (fraction) => context.progress?.(fraction, key),
+      onProgress: (fraction) => context.progress?.(fraction, label),
     }),
   );
   return { volid, size: (await services.storage.info(volid)).size };

@@ -10,6 +10,8 @@ import { connectedGuests } from './guest-ports.ts';
 
 export type NetworkRow = ResultOf<typeof nodeNetwork>[number];
 
+const defaultMtu = 1500;
+
 type Definition = InterfaceDefinition & { readonly file?: string };
 
 /**
@@ -62,8 +64,12 @@ function definedRow(definition: Definition): NetworkRow {
     moreAddresses: _more,
     ...fields
   } = definition;
+  const values = Object.entries(fields).map(([key, value]) => [
+    key,
+    typeof value === 'number' ? String(value) : value,
+  ]);
   return {
-    ...fields,
+    ...Object.fromEntries(values),
     ...splitCidr(definition.cidr, ''),
     ...splitCidr(definition.cidr6, '6'),
     ...(autostart ? { autostart: 1 as const } : {}),
@@ -78,7 +84,7 @@ function definedRow(definition: Definition): NetworkRow {
 function splitCidr(cidr: string | undefined, end: '' | '6'): object {
   const [address, prefix] = cidr?.split('/') ?? [];
   if (address === undefined || prefix === undefined) return {};
-  return { [`address${end}`]: address, [`netmask${end}`]: end === '' ? prefix : Number(prefix) };
+  return { [`address${end}`]: address, [`netmask${end}`]: prefix };
 }
 
 /** Builds a row from the kernel state for an interface that no config file defines. */
@@ -99,7 +105,7 @@ function unconfiguredRow(
     method6: v6 ? 'static' : 'manual',
     ...(cidr === undefined ? {} : { cidr, ...splitCidr(cidr, '') }),
     ...(cidr6 === undefined ? {} : { cidr6, ...splitCidr(cidr6, '6') }),
-    mtu: link.mtu,
+    ...(link.mtu === defaultMtu ? {} : { mtu: String(link.mtu) }),
     ...(type === 'bridge' ? { bridge_ports: ports.join(' ') } : {}),
   };
 }

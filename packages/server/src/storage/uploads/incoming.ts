@@ -196,7 +196,7 @@ async function finalizeIncomingFile(
   }
   if (content === 'iso' && /\.iso$/i.test(file)) {
     const problem = await isoProblem(staged);
-    if (problem) task.warn(msg('upload.notIso')`'${file}' does not look like an ISO image: ${problem}`);
+    if (problem) task.log(msg('upload.notIso')`'${file}' does not look like an ISO image: ${problem}`);
   }
   task.signal.throwIfAborted();
   const volid = await storage.adopt(params.storage, content, file, staged, task);

@@ -100,7 +100,7 @@ export function GuestSummary(
 }
 
 const descriptionOf = (config: Config | undefined): string =>
-  typeof config?.description === 'string' ? config.description : '';
+  typeof config?.description === 'string' ? config.description.trimEnd() : '';
 
 /** Shows the used and total bytes of a resource. */
 export function ByteUsageFigure(props: {

@@ -1,4 +1,5 @@
 /** Handlers for users, their API tokens, and groups. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
   groupCreate,
@@ -37,6 +38,7 @@ import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { groupViewPrivileges } from '../../policy/readable-lines.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';
+import { rewordError } from '../../reword-error.ts';
 
 export function accessUserHandlers(table: HandlerTable, services: Services): void {
   userHandlers(table, services);
@@ -181,7 +183,11 @@ function groupHandlers(table: HandlerTable, { store }: Services): void {
     return null;
   });
   table.on(groupDelete, async ({ groupid }, call) => {
-    await removeGroup(store, groupid, call.user);
+    await rewordError(
+      ['not-found'],
+      (reason) => msg('access.deleteGroupFailed')`delete group failed: ${reason}`,
+      () => removeGroup(store, groupid, call.user),
+    );
     return null;
   });
 }

@@ -233,7 +233,12 @@ describe('/access/users', () => {
     ['a group twice', methods.groupCreate, { groupid: 'dup' }, "group 'dup' already exists"],
     ['reading no group', methods.groupRead, { groupid: 'g' }, "group 'g' does not exist"],
     ['changing no group', methods.groupUpdate, { groupid: 'g' }, "group 'g' does not exist"],
-    ['removing no group', methods.groupDelete, { groupid: 'g' }, "group 'g' does not exist"],
+    [
+      'removing no group',
+      methods.groupDelete,
+      { groupid: 'g' },
+      "delete group failed: group 'g' does not exist",
+    ],
     ['tokens of nobody', methods.tokenList, { userid: 'x@pve' }, "no such user ('x@pve')"],
     [
       'no token',

@@ -22,6 +22,7 @@ import { type ResourceRow, rowVisibleTo } from '../../../status/resources.ts';
 import { authorizePermissionChange } from '../../authorize.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { rewordError } from '../../reword-error.ts';
 
 const audit: readonly Privilege[] = ['Pool.Audit'];
 
@@ -59,7 +60,11 @@ export function poolHandlers(table: HandlerTable, services: DaemonServices): voi
         guest: (vmid: number) => guestOwner(store, vmid) !== undefined,
         storage: (storage: string) => hasStorage(services, storage),
       };
-      await removePool(store, poolid, existing, call.user);
+      await rewordError(
+        ['not-found', 'state'],
+        (reason) => msg('access.deletePoolFailed')`delete pool failed: ${reason}`,
+        () => removePool(store, poolid, existing, call.user),
+      );
       return null;
     });
   }
@@ -114,13 +119,17 @@ type Member = ResourceRow & { readonly node: string; readonly type: 'qemu' | 'lx
  * Lists the members of a pool. Anyone who may see the pool sees its members, but a member's status requires
  * permissions on that member.
  */
-function membersOf({ resources }: DaemonServices, pool: View<Pool>, call: Call): Member[] {
+function membersOf({ resources, settings }: DaemonServices, pool: View<Pool>, call: Call): Member[] {
   const isMember = (row: ResourceRow): row is Member =>
     (row.vmid !== undefined && pool.vms.has(row.vmid)) ||
     (row.type === 'storage' && pool.storages.has(row.storage ?? ''));
-  return resources
-    .list()
-    .filter(isMember)
+  const rows = resources.list().filter(isMember);
+  // A storage has a row on each node but is one member. Prefer the row of this node.
+  const storageRows = new Map<string | undefined, Member>();
+  for (const row of rows.filter(({ type }) => type === 'storage'))
+    if (row.node === settings.node || !storageRows.has(row.storage)) storageRows.set(row.storage, row);
+  return rows
+    .filter((row) => row.type !== 'storage' || storageRows.get(row.storage) === row)
     .map((row) => {
       if (rowVisibleTo(call, row)) return row;
       const { id, node, type, vmid, storage, name } = row;

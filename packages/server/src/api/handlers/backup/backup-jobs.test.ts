@@ -1,5 +1,5 @@
 /** Tests the report of which guests lack a backup, and why. */
-import { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { expect, it } from 'vitest';
 import { updateBackupState } from '../../../backup/guest-state.ts';
@@ -75,5 +75,17 @@ it('reports guests with no job, a disabled job, a failed backup or excluded disk
     {},
     {},
     {},
+  ]);
+});
+
+it('returns the next run of a disabled job, which Ansible reads for every job', async () => {
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'jobs.cfg', text: jobs }]);
+  const table = new HandlerTable();
+  backupJobHandlers(table, { store } as unknown as DaemonServices);
+  const entry = table.get(backupJobs.id);
+  expect(entry?.kind === 'call' && (await entry.handle({}, {} as Call))).toMatchObject([
+    { enabled: 1, 'next-run': expect.any(Number) },
+    { enabled: 0, 'next-run': expect.any(Number) },
   ]);
 });

@@ -165,7 +165,7 @@ async function authorizeJob(services: Services, call: Call, settings: JobSetting
 
 function formatJob(job: Section) {
   const enabled = isEnabled(job);
-  const next = enabled ? nextRun(job, Date.now()) : undefined;
+  const next = nextRun(job, Date.now());
   const values: Record<string, unknown> = {};
   for (const [key, value] of job.lines) {
     if (key in objectOptions) values[key] = objectOf(key as keyof typeof objectOptions, value);

@@ -97,7 +97,7 @@ function formatJob(store: ConfigStore, job: Section) {
   const { realm = '', schedule = '', 'enable-new': enableNew, comment, scope, ...others } = valuesOf(job);
   const enabled = isEnabled(job);
   const last = lastRun(store, job);
-  const next = enabled ? nextRun(job, Date.now()) : undefined;
+  const next = nextRun(job, Date.now());
   const removeVanished = others['remove-vanished'];
   return {
     id: job.id,

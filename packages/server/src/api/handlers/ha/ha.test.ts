@@ -78,7 +78,7 @@ it('writes resources in the Proxmox VE format and detects the guest type', async
   );
   expect((await call(haResources, {})).map(({ sid, failback }) => [sid, failback])).toEqual([
     ['vm:100', 0],
-    ['ct:101', 1],
+    ['ct:101', undefined],
   ]);
   await expect(call(haResourceCreate, { sid: '100' })).rejects.toThrow(
     "resource ID 'vm:100' already defined",
@@ -207,4 +207,17 @@ it('shows a guest as neither started nor protected while the agent of its node i
   const row = await rowOfStartedGuest('online');
   expect(row).toMatchObject({ state: 'unknown', crm_state: 'started', protected: 0 });
   expect(row?.['unprotected-reason']).toContain("agent of node 'pve1' does not respond");
+});
+
+it('returns only the stored options of a resource', async () => {
+  await call(haResourceCreate, { sid: '100', max_restart: 1 });
+  expect(await call(haResources, {})).toEqual([
+    { sid: 'vm:100', type: 'vm', state: 'started', max_restart: 1, digest: expect.any(String) },
+  ]);
+});
+
+it('refuses to delete an unmanaged guest with the texts that both Terraform providers match', async () => {
+  await expect(call(haResourceDelete, { sid: '100' })).rejects.toThrow(
+    /^cannot delete service .*no such resource/,
+  );
 });

@@ -1,4 +1,5 @@
 /** Handlers for HA resources, rules and legacy groups. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -26,13 +27,14 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import {
+  parseSections,
   type Section,
   sectionsDigest,
   sectionValue,
 } from '../../../config-store/documents/section-document.ts';
 import { adviceFor } from '../../../ha/advice.ts';
 import { currentHaState } from '../../../ha/cluster-state.ts';
-import { haPaths, type ServiceConfig } from '../../../ha/configuration.ts';
+import { haPaths, type ServiceConfig, sidOf } from '../../../ha/configuration.ts';
 import {
   addResource,
   addRule,
@@ -63,6 +65,7 @@ import { assertGroupExists, assertHaNodeExists, assertValidRule } from '../../..
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { rewordError } from '../../reword-error.ts';
 
 export function haHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(haIndex, () => childrenOf(haIndex, 'id'));
@@ -73,11 +76,16 @@ export function haHandlers(table: HandlerTable, services: DaemonServices): void 
 
 function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, ha } = services;
-  const formatResource = (resource: ServiceConfig) => resourceRow(resource, resourcesDigest(store));
+  const formatter = () => {
+    const sections = parseSections(store.get(haPaths.resources)?.text ?? '');
+    const stored = new Map(sections.map((section) => [sidOf(section), section]));
+    const digest = resourcesDigest(store);
+    return (resource: ServiceConfig) => resourceRow(resource, stored.get(resource.sid), digest);
+  };
   table.on(haResources, ({ type }) =>
     [...ha.env.configuration().services.values()]
       .filter(({ sid }) => type === undefined || sid.startsWith(`${type}:`))
-      .map(formatResource),
+      .map(formatter()),
   );
   table.on(haAdvice, ({ sid }) =>
     adviceFor(services, existingSid(store, sid)).map((advice) => withTexts({ advice })),
@@ -85,7 +93,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(haResource, ({ sid }) => {
     const service = ha.env.configuration().services.get(configuredSid(store, sid));
     if (!service) throw new RyokanError('not-found', msg('ha.noResource')`no such resource '${sid}'`);
-    return formatResource(service);
+    return formatter()(service);
   });
   table.on(haResourceCreate, async (params, call) => {
     const { sid: given, type, 'accept-single-link': accepts, ...options } = params;
@@ -105,7 +113,11 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
     return null;
   });
   table.on(haResourceDelete, async ({ sid, purge = true }, call) => {
-    await removeResource(store, configuredSid(store, sid), purge, call.user);
+    await rewordError(
+      ['not-found'],
+      () => msg('ha.deleteUnmanaged')`cannot delete service '${sid}', not HA managed: no such resource`,
+      () => removeResource(store, configuredSid(store, sid), purge, call.user),
+    );
     return null;
   });
   table.on(haStop, async ({ sid, timeout }, call) => {
@@ -136,17 +148,23 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
 const stateValues = <O extends { readonly state?: string }>(options: O): O =>
   options.state === 'enabled' ? { ...options, state: 'started' } : options;
 
-function resourceRow(service: ServiceConfig, digest: string): ResultOf<typeof haResource> {
+/** Omits the options that are not stored, because Terraform would take their defaults for a change. */
+function resourceRow(
+  service: ServiceConfig,
+  section: Section | undefined,
+  digest: string,
+): ResultOf<typeof haResource> {
   const { sid, state, maxRestart, maxRelocate, failback, autoRebalance, group, comment } = service;
+  const has = (key: string) => section !== undefined && sectionValue(section, key) !== undefined;
   return {
     sid,
     type: sid.startsWith('ct:') ? 'ct' : 'vm',
     state,
     digest,
-    max_restart: maxRestart,
-    max_relocate: maxRelocate,
-    failback: failback ? 1 : 0,
-    'auto-rebalance': autoRebalance ? 1 : 0,
+    ...(has('max_restart') ? { max_restart: maxRestart } : {}),
+    ...(has('max_relocate') ? { max_relocate: maxRelocate } : {}),
+    ...(has('failback') ? { failback: failback ? 1 : 0 } : {}),
+    ...(has('auto-rebalance') ? { 'auto-rebalance': autoRebalance ? 1 : 0 } : {}),
     ...(group === undefined ? {} : { group }),
     ...(comment === undefined ? {} : { comment }),
   };

@@ -18,6 +18,7 @@ import { lxcDiskFree, lxcUnlock } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
+import { configResponse, pendingResponse } from '../../../guests/core/config/config-response.ts';
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
@@ -61,7 +62,8 @@ function configHandlers(table: HandlerTable, services: LxcDaemonServices): void 
   table.on(lxcSnapshotConfig, ({ vmid, snapname }) => typedValues(sectionOf(read(vmid).file, snapname)));
   table.on(lxcPending, ({ vmid }) => {
     const guest = read(vmid);
-    return pendingRows(guest, readPendingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file));
+    const reasons = readPendingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file);
+    return pendingResponse('lxc', pendingRows(guest, reasons));
   });
   table.on(lxcFeature, async ({ vmid, feature, snapname }) => {
     const { file } = read(vmid);
@@ -101,22 +103,10 @@ function configHandlers(table: HandlerTable, services: LxcDaemonServices): void 
   );
 }
 
-const numericKeys: ReadonlySet<string> = new Set(
-  'cores cpulimit cpuunits memory swap tty onboot console protection template unprivileged debug snaptime'.split(
-    ' ',
-  ),
-);
-
-/**
- * Converts config values to the types that clients expect. Numeric options become numbers, raw LXC lines
- * become key-value pairs, and all other values stay strings.
- */
+/** Like `configResponse`, but raw LXC lines become key-value pairs. */
 function typedValues(values: ConfigProperties): Record<string, unknown> {
   const { lxc, ...rest } = values;
-  const typed: Record<string, unknown> = {};
-  for (const [key, text] of Object.entries(rest)) {
-    typed[key] = numericKeys.has(key) && /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text;
-  }
+  const typed: Record<string, unknown> = configResponse('lxc', rest);
   if (lxc !== undefined) typed.lxc = lxc.split('\n').map(rawPair);
   return typed;
 }

@@ -1,4 +1,5 @@
 /** Handlers for replication jobs and their tasks. */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeReplication,
@@ -16,7 +17,7 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { withTexts } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { replicationCfg } from '../../../config-store/documents/replication-config.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
@@ -47,6 +48,7 @@ import { readTargetEndpoint, removeTargetEndpoint } from '../../../transfer/endp
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { rewordError } from '../../reword-error.ts';
 
 const authorizeReplication = (call: Call, id: string): void =>
   call.authorize(`/vms/${vmidOfJob(id)}`, ['VM.Replicate']);
@@ -123,14 +125,21 @@ function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void 
     await createReplicationJob(services, { id, type, target }, options, call.user);
     return null;
   });
+  const assertJobExists = (id: string) =>
+    rewordError(
+      ['not-found'],
+      () => msg('job.missing')`no such job '${id}'`,
+      () => requireReplicationJob(store, id),
+    );
   table.on(replicationUpdate, async ({ id, delete: removed = '', digest, ...options }, call) => {
     authorizeReplication(call, id);
+    await assertJobExists(id);
     await updateReplicationJob(store, id, { options, removed: splitList(removed), digest }, call.user);
     return null;
   });
   table.on(replicationDelete, async ({ id, keep, force }, call) => {
     authorizeReplication(call, id);
-    requireReplicationJob(store, id);
+    await assertJobExists(id);
     if (force) await deleteReplicationJob(store, id, call.user);
     else await markJobForRemoval(store, id, keep ? 'local' : 'full', call.user);
     return null;

@@ -5,12 +5,16 @@
 
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { qemuFeature, qemuMoveDisk, qemuTemplate } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { readMembers } from '../../../cluster/members-document.ts';
 import { checkMove, parseDiskMoveRequest } from '../../../guests/core/copy/move-request.ts';
 import { reassignDisk } from '../../../guests/core/copy/reassign.ts';
 import { makeTemplate, planTemplateConversion } from '../../../guests/core/copy/template.ts';
+import { readGuest } from '../../../guests/core/guest-store.ts';
+import { attachedVolumesIn } from '../../../guests/core/owned-volumes.ts';
 import { moveDisk, planMove } from '../../../guests/qemu/copy/move-disk.ts';
 import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { hasFeature } from '../../../guests/qemu/features.ts';
+import { missingStorages, onLocalStorage } from '../../../migration/storages.ts';
 import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
@@ -25,8 +29,18 @@ export function qemuCopyHandlers(table: HandlerTable, services: Services): void 
   });
   table.on(qemuFeature, async ({ vmid, feature, snapname }) => ({
     hasFeature: (await hasFeature(services, vmid, feature, snapname)) ? (1 as const) : (0 as const),
-    nodes: [services.settings.node],
+    nodes: nodesWithVolumes(services, vmid),
   }));
+}
+
+/** Returns the nodes that can reach all volumes of the VM, and so can be the target of a clone. */
+function nodesWithVolumes(services: Services, vmid: number): string[] {
+  const { node } = services.settings;
+  const { properties } = readGuest(services.store, 'qemu', node, vmid).file;
+  const volumes = attachedVolumesIn(properties, qemuDriver.config);
+  const members = Object.keys(readMembers(services.store)?.nodes ?? {});
+  if (members.length === 0 || onLocalStorage(services, volumes).length > 0) return [node];
+  return members.filter((member) => missingStorages(services, volumes, member).length === 0).sort();
 }
 
 function moveHandler(table: HandlerTable, services: Services): void {

@@ -19,12 +19,8 @@ import {
 import { qemuSnapshotConfig } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import {
-  type ConfigChange,
-  pendingRows,
-  shownValue,
-  withPending,
-} from '../../../guests/core/config/config-change.ts';
+import { type ConfigChange, pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
+import { configResponse, pendingResponse } from '../../../guests/core/config/config-response.ts';
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest, salvageGuest } from '../../../guests/core/guest-store.ts';
@@ -61,18 +57,18 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
       const saved = file.snapshots[snapshot];
       if (!saved)
         throw new RyokanError('not-found', msg('snapshot.missing')`snapshot '${snapshot}' does not exist`);
-      return { ...typedValues(saved), digest };
+      return { ...configResponse('qemu', saved), digest };
     }
     const values = current ? file.properties : withPending(file.properties, file.pending);
-    return { ...typedValues(values), digest };
+    return { ...configResponse('qemu', values), digest };
   });
-  table.on(qemuSnapshotConfig, ({ vmid, snapname }) => {
-    const section = sectionOf(read(vmid).file, snapname);
-    return Object.fromEntries(Object.entries(section).map(([key, text]) => [key, shownValue(key, text)]));
-  });
+  table.on(qemuSnapshotConfig, ({ vmid, snapname }) =>
+    configResponse('qemu', sectionOf(read(vmid).file, snapname)),
+  );
   table.on(qemuPending, ({ vmid }) => {
     const guest = read(vmid);
-    return pendingRows(guest, readPendingReasons(qemuRunPaths(services.paths, vmid).waiting, guest.file));
+    const reasons = readPendingReasons(qemuRunPaths(services.paths, vmid).waiting, guest.file);
+    return pendingResponse('qemu', pendingRows(guest, reasons));
   });
   const check = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     read(params.vmid);
@@ -117,25 +113,6 @@ interface ParamsOfSet {
   readonly skiplock?: boolean | undefined;
   readonly 'import-working-storage'?: string | undefined;
 }
-
-/**
- * Converts config values to the types that clients expect. Numeric options become numbers, and all other
- * values stay strings.
- */
-function typedValues(values: Readonly<Record<string, string>>): Record<string, string | number> {
-  const typed: Record<string, string | number> = {};
-  for (const [key, text] of Object.entries(values)) {
-    typed[key] = numericKeys.has(key) && /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : shownValue(key, text);
-  }
-  return typed;
-}
-
-const numericKeys: ReadonlySet<string> = new Set(
-  (
-    'acpi autostart balloon cores cpulimit cpuunits freeze kvm localtime migrate_downtime migrate_speed numa onboot ' +
-    'protection reboot shares smp sockets tablet tdf template vcpus ciupgrade keephugepages snaptime allow-ksm'
-  ).split(' '),
-);
 
 function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { balancer, guests, monitor, resources, settings, store } = services;

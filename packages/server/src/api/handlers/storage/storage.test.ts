@@ -168,9 +168,13 @@ describe('storage status', () => {
     expect(await list({ target: 'pve2' })).toBe(0);
     for (const params of [{}, { storage: 'local' }, { storage: 'nope' }])
       expect(await list(params, 'nobody@pve')).toBe(0);
-    expect((await bed.call('GET', `${node}/storage`, { storage: 'nope' })).reason).toBe(
-      "storage 'nope' does not exist",
-    );
+    const missing = { status: 400, errors: { storage: 'No such storage.' } };
+    expect(await bed.call('GET', `${node}/storage`, { storage: 'nope' })).toMatchObject(missing);
+    expect(await bed.call('GET', `${node}/storage/nope/status`)).toMatchObject(missing);
+    expect(await list({ target: 'localhost' })).toBe(1);
+    await bed.call('PUT', '/storage/local', { nodes: 'pve2' });
+    expect((await bed.call('GET', `${local}/status`)).data).toMatchObject({ enabled: 0 });
+    await bed.call('PUT', '/storage/local', { delete: 'nodes' });
     await bed.call('PUT', '/storage/local', { disable: 1 });
     expect(await list({})).toBe(1);
     expect(await list({ enabled: 1 })).toBe(0);
@@ -520,9 +524,10 @@ describe('uploads', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  it('are accepted with a warning if they do not look like an ISO image', async () => {
+  it('are accepted with a hint if they do not look like an ISO image', async () => {
     const task = await commit(await spooled('not an iso'));
-    expect(task.status).toBe('WARNINGS: 1');
+    expect(task.status).toBe('OK');
+    expect(task.lines.join()).toContain('does not look like an ISO image');
     expect(await volids()).toHaveLength(1);
   });
 

@@ -1,5 +1,6 @@
 /** Handlers for storage definitions and status. */
 
+import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeStorageIdentity,
@@ -14,6 +15,7 @@ import {
 } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
@@ -98,11 +100,21 @@ function withKeyFile<Values extends { readonly 'encryption-key'?: string | undef
   return { values: { ...values, 'encryption-key': key }, shown: { config: { 'encryption-key': key } } };
 }
 
+/** The CSI driver matches this text and the status 400. */
+const noSuchStorage = () => new ParameterError({ storage: msg('storage.noSuchStorage')`No such storage.` });
+
 function stateHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager } = services;
+  const { node } = services.settings;
+  /** A storage that is restricted to other nodes counts as disabled on this node. */
+  const summaryOf = async (storage: string): Promise<StorageSummary> => {
+    const summary = await manager.summary(storage);
+    return { ...summary, enabled: summary.enabled && isForNode(summary.config, node) };
+  };
 
   table.on(nodeStorageList, async (params, call) => {
-    const { storage, content, enabled, format, target } = params;
+    const { storage, content, enabled, format } = params;
+    const target = params.target === 'localhost' ? node : params.target;
     const wanted = content === undefined ? undefined : splitList(content).map(broadContentType);
     const configs = manager
       .configs()
@@ -111,12 +123,12 @@ function stateHandlers(table: HandlerTable, services: Services): void {
       .filter((config) => maySee(call, config.storage));
     // Report a missing storage only to callers with permission on it, so that others cannot learn whether it
     // exists.
-    if (storage !== undefined && configs.length === 0 && maySee(call, storage)) manager.config(storage);
-    const summaries = await Promise.all(configs.map((config) => manager.summary(config.storage)));
+    if (storage !== undefined && configs.length === 0 && maySee(call, storage)) throw noSuchStorage();
+    const summaries = await Promise.all(configs.map((config) => summaryOf(config.storage)));
     const fits = (summary: StorageSummary) =>
       (!wanted || wanted.some((type) => (summary.content as readonly string[]).includes(type))) &&
       (!enabled || summary.enabled) &&
-      (target === undefined || target === services.settings.node || summary.shared);
+      (target === undefined || target === node || summary.shared);
     return Promise.all(
       summaries.filter(fits).map(async (summary) => ({
         storage: summary.config.storage,
@@ -141,7 +153,8 @@ function stateHandlers(table: HandlerTable, services: Services): void {
   });
 
   table.on(nodeStorageStatus, async ({ storage }) => {
-    const summary = await manager.summary(storage);
+    if (!manager.configs().some((config) => config.storage === storage)) throw noSuchStorage();
+    const summary = await summaryOf(storage);
     if (!summary.active) return showState(summary);
     const { provisioned, metadata, nearlyFull } = summary;
     return {

@@ -15,7 +15,7 @@ import {
   volumeUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
-import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
@@ -237,7 +237,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
 
 const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
   source: volumeIdOf(params).volid,
-  target: params.target,
+  target: /^[^/]*:/.test(params.target) ? params.target : formatVolumeId(params.storage, params.target),
 });
 
 function incomingHandlers(table: HandlerTable, services: Services): void {

@@ -14,7 +14,7 @@ export function assertCloneTarget(
   { target, storage }: CloneRequest,
   { properties }: ClonePlan,
 ): void {
-  if (target === undefined || target === services.settings.node) return;
+  if (target === undefined || target === 'localhost' || target === services.settings.node) return;
   if (!readMembers(services.store)?.nodes[target])
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
   const attached = Object.entries(properties).filter(([key]) => !/^unused\d+$/.test(key));

@@ -77,7 +77,7 @@ export async function cloneGuest(
     const claimed = readGuest(services.store, driver.type, node, newid);
     const file = newConfigFile(withNewIdentity(services.store, properties));
     await copyFirewall(services, vmid, newid, task.user);
-    if (target === node) await writeGuest(services.store, claimed, file, task.user);
+    if (target === node || target === 'localhost') await writeGuest(services.store, claimed, file, task.user);
     else
       await handOver(
         services.store,

@@ -85,7 +85,7 @@ export async function provisionContainer(
   if (values.hookscript !== undefined && !options.restores) await approveScript(services, values.hookscript);
   const ids = idRanges(requireLxcConfig(withoutVolumes(values), vmid));
   if (ids.length === 0) {
-    context.warn(
+    context.log(
       msg(
         'lxc.createdPrivileged',
       )`the container is privileged: root in the container is also root on this node; prefer unprivileged=1`,

@@ -24,9 +24,10 @@ export function assertContainerRemovable(
   }
   assertGuestUnlocked(file.properties, 'lxc');
   if (!force && isRunning(services.paths, vmid)) {
+    // Telmate's Terraform provider stops the container and retries only if the message ends like this.
     throw new RyokanError(
       'state',
-      msg('lxc.destroyRunning')`CT ${vmid} is running - destroy failed! Stop it first, or use 'force'.`,
+      msg('lxc.destroyRunning')`unable to destroy CT ${vmid} - container is running`,
     );
   }
 }

@@ -109,7 +109,7 @@ async function makeVolume(
   // Without quota support, a subvolume has no size limit, regardless of the requested size.
   const allocated = await storage.info(volid);
   if (allocated.size < size)
-    context.warn(
+    context.log(
       msg(
         'lxc.sizeNotLimited',
       )`${key}: storage '${request.storage}' does not support quotas; the size of the volume is not limited`,

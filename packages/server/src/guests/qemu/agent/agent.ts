@@ -6,7 +6,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
-import { hasAgent, requireRunningVm } from '../lifecycle/power.ts';
+import { hasAgent } from '../lifecycle/power.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { type AgentSession, agentNotRunning, withAgentSocket } from './agent-client.ts';
@@ -26,7 +27,13 @@ export interface AgentAccess {
 
 /** Throws 'state' unless the VM is running and has a guest agent channel. */
 export function assertAgentConfigured(services: GuestServices, vmid: number): void {
-  requireRunningVm(services, vmid);
+  // Unlike the other operations, the agent says "is not running". Telmate's Terraform provider matches that.
+  if (!isRunning(services.paths, vmid)) {
+    readGuest(services.store, 'qemu', services.settings.node, vmid);
+    throw new RyokanError('state', msg('qemu.isNotRunning')`VM ${vmid} is not running`, {
+      context: { vmid },
+    });
+  }
   if (hasAgent(services, vmid)) return;
   throw new RyokanError(
     'state',

@@ -134,7 +134,7 @@ async function moveLive(
       return false;
     });
     if (!isWhole)
-      task.warn(
+      task.log(
         msg(
           'qemu.movedDiskRounded',
         )`the new volume of '${key}' is slightly larger than the old one. Restart the VM before you resize the disk or migrate the VM`,

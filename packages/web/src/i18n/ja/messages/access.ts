@@ -1,5 +1,7 @@
 /** Japanese messages about users, permissions and logins. */
 export const access = {
+  'access.deleteGroupFailed': 'グループを削除できません: {0}',
+  'access.deletePoolFailed': 'プールを削除できません: {0}',
   'access.baseDnMissing':
     'レルム「{0}」: ディレクトリからルートを取得できないため、base_dn を設定してください。',
   'access.beyondOwnRights': '{0} には、自分では付与できない権限があります',

@@ -1,5 +1,6 @@
 /** Japanese messages about high availability. */
 export const ha = {
+  'ha.deleteUnmanaged': '「{0}」は HA で管理されていないため削除できません。',
   'ha.adviceNoCluster': 'このノードはクラスタに参加していないため、ゲストを別のノードで起動できません',
   'ha.adviceOnlyNode': 'クラスタには、このゲストを実行できるほかのノードがありません',
   'ha.adviceNoTarget': 'ほかのノードではこのゲストを実行できません: {0}',

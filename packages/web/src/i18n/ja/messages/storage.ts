@@ -1,5 +1,6 @@
 /** Japanese messages about storages and volumes. */
 export const storage = {
+  'storage.noSuchStorage': 'このストレージは存在しません。',
   'storage.baseImage': '「{0}」はベースイメージなので変更できません。',
   'storage.baseInUse': 'ベースボリューム「{0}」は、リンククローン「{1}」が使用中です。',
   'storage.baseName': '「{0}」はベースイメージにできません。名前が vm-* のイメージだけが対象です。',

@@ -99,8 +99,9 @@ export default function BackupJobs() {
       key: 'next',
       title: t('backupJob.next'),
       width: 'min(12rem, 28vw)',
-      sort: (job) => job['next-run'],
-      render: (job) => (job['next-run'] ? <Time at={job['next-run']} /> : t('backupJob.disabled')),
+      sort: (job) => (job.enabled === 0 ? undefined : job['next-run']),
+      render: (job) =>
+        job.enabled !== 0 && job['next-run'] ? <Time at={job['next-run']} /> : t('backupJob.disabled'),
     },
     { key: 'comment', title: t('access.comment'), wide: true, render: (job) => job.comment },
   ];

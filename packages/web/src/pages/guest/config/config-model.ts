@@ -15,8 +15,8 @@ export type Config = Readonly<Record<string, unknown>>;
 
 export interface PendingRow {
   readonly key: string;
-  readonly value?: string | undefined;
-  readonly pending?: string | undefined;
+  readonly value?: string | number | undefined;
+  readonly pending?: string | number | undefined;
   readonly delete?: number | undefined;
   readonly reason?: string | undefined;
   readonly texts?: TextsByProperty | undefined;

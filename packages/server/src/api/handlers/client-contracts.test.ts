@@ -1,0 +1,70 @@
+/** Tests responses and error texts that the Terraform providers, the CSI driver and go-proxmox depend on. */
+import type { Method } from '@ryokan/api/method.ts';
+import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
+import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import { assertAgentConfigured } from '../../guests/qemu/agent/agent.ts';
+import { parseVmConfigChange } from '../../guests/qemu/config-change.ts';
+import { networkRows } from '../../network/host/interface-rows.ts';
+import type { DaemonServices } from '../daemon-services.ts';
+import { type Call, HandlerTable } from '../handler-table.ts';
+import { poolHandlers } from './access/pools.ts';
+import { replicationHandlers } from './migration/replication.ts';
+import { Testbed } from './storage/storage-testbed.ts';
+
+let bed: Testbed;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, 'agent: 1\n', 'test');
+  await bed.services.store.commit([], [{ path: 'user.cfg', text: 'pool:full::100:local:\n' }]);
+});
+afterEach(() => bed.cleanup());
+
+async function call(method: Method, params: Record<string, unknown>): Promise<unknown> {
+  const rows = ['pve2', 'pve1'].map((node) => ({ type: 'storage', storage: 'local', node }));
+  const services = { ...bed.services, resources: { list: () => rows } } as unknown as DaemonServices;
+  const table = new HandlerTable();
+  poolHandlers(table, services);
+  replicationHandlers(table, services);
+  const entry = table.get(method.id);
+  if (entry?.kind !== 'call') throw new Error(`${method.id} has no handler`);
+  const root = { user: 'root@pam', isRoot: true, can: () => true, authorize: () => {} };
+  return entry.handle(params, root as unknown as Call);
+}
+
+it.each([
+  [/^delete pool failed: pool 'full' is not empty/, poolDeleteByPath, { poolid: 'full' }],
+  [/^delete pool failed: pool 'none' does not exist/, poolDeleteByPath, { poolid: 'none' }],
+  [/^pool 'none' does not exist/, poolRead, { poolid: 'none' }],
+  [/no such job/, replicationDelete, { id: '100-0' }],
+] as const)('fails with %s', async (text, method, params) => {
+  await expect(call(method, params)).rejects.toThrow(text);
+});
+
+it('reports a stopped VM to a guest agent request as "is not running"', () => {
+  expect(() => assertAgentConfigured(bed.services, 100)).toThrow(/^VM 100 is not running/);
+});
+
+it('lists a storage once as a pool member, with the values of this node', async () => {
+  expect(await call(poolRead, { poolid: 'full' })).toMatchObject({ members: [{ node: 'pve1' }] });
+});
+
+it('returns the numbers of a network interface as strings', () => {
+  const vlan = { iface: 'v', type: 'vlan', families: [], mtu: 9000, 'vlan-id': 5, cidr6: 'fd00::1/64' };
+  expect(networkRows([], [vlan as never], undefined)).toMatchObject([
+    { mtu: '9000', 'vlan-id': '5', netmask6: '64', priority: 1 },
+  ]);
+});
+
+it.each(['none', 'cdrom'])('takes the drive %s for a CD-ROM drive', (file) => {
+  expect(parseVmConfigChange({ ide2: file }).set).toEqual({ ide2: `${file},media=cdrom` });
+});
+
+it('copies a volume to a target name without a storage', async () => {
+  await bed.services.storage.allocate('local', { vmid: 9999, format: 'raw', size: 1024 ** 2 });
+  const source = '/nodes/pve1/storage/local/content/9999/vm-9999-disk-0.raw';
+  expect((await bed.task('POST', source, { target: '9999/vm-9999-pvc-2.raw' })).status).toBe('OK');
+  expect(await bed.services.storage.info('local:9999/vm-9999-pvc-2.raw')).toMatchObject({ vmid: 9999 });
+});
