@@ -1,4 +1,5 @@
 /** Determines which storages a migration uses, and checks that the target node has them. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,6 +8,7 @@ import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { storagesIn } from '../guests/core/owned-volumes.ts';
 import type { Guest } from '../guests/guest.ts';
+import { foreignOwner } from '../storage/deletion/foreign-volumes.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 import { mapName, type NameMapping } from './name-mapping.ts';
 import type { ProposedMigration } from './strategy.ts';
@@ -17,6 +19,20 @@ export const onLocalStorage = <V extends GuestDisk>(
   { storage }: StorageServices,
   volumes: readonly V[],
 ): V[] => volumes.filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
+
+/** Throws 'state' for a local volume of another guest, because a migration would rename it and remove the original. */
+export function assertOwnsLocalVolumes(vmid: number, volumes: readonly GuestDisk[]): void {
+  for (const { volid } of volumes) {
+    const owner = foreignOwner(volid, vmid);
+    if (owner !== undefined)
+      throw new RyokanError(
+        'state',
+        msg(
+          'migration.foreignVolume',
+        )`can't migrate local volume '${volid}': owned by other guest (owner = ${owner}). Detach it, or move it so that this guest gets its own copy`,
+      );
+  }
+}
 
 /** Returns the source and target storages of the guest's local volumes. */
 export function involvedStorages(

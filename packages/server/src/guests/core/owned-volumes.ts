@@ -4,6 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
 import {
   findVolumeUsers,
@@ -149,8 +150,9 @@ export async function removeDroppedVolumes(
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
 ): Promise<void> {
   const own: string[] = [];
+  const candidates = new Set([...volids].filter((volid) => !isForeignVolume(volid, vmid)));
   // The guest's own config counts too, because it may still have the volume under another name.
-  for (const volid of withoutForeignReferences(services, undefined, new Set(volids), context)) {
+  for (const volid of withoutForeignReferences(services, undefined, candidates, context)) {
     const volume = await services.storage.info(volid).catch((error: unknown) => {
       const isGone = error instanceof RyokanError && error.code === 'not-found';
       context.warn(

@@ -14,6 +14,7 @@ import type { GuestServices } from './guest-services.ts';
  * path of the pool that the guest will join is checked too.
  */
 export interface GuestAclPaths {
+  readonly vmid: number;
   readonly path: string;
   readonly pool?: string | undefined;
 }

@@ -8,6 +8,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import { authorizeForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -57,6 +58,7 @@ export function authorizeLxcCreate(
 ): void {
   const { vmid, pool } = params;
   const guest: GuestAclPaths = {
+    vmid,
     path: `/vms/${vmid}`,
     pool: pool === undefined ? undefined : `/pool/${pool}`,
   };
@@ -80,7 +82,7 @@ export function authorizeLxcChange(
   authorizeOptions(
     services,
     caller,
-    { path: `/vms/${vmid}` },
+    { vmid, path: `/vms/${vmid}` },
     change,
     properties,
     isUnprivileged(properties),
@@ -107,6 +109,7 @@ function authorizeOptions(
     authorizeKey(caller, guest, key);
     if (isVolumeKey(key)) {
       authorizeVolume(services, caller, key, text, attached);
+      authorizeForeignVolume(caller, volumeOf(key, text) ?? '', guest.vmid);
       const before = present[key];
       if (before !== undefined) authorizeVolume(services, caller, key, before, attached);
     } else if (key === 'features') authorizeFeatures(text, unprivileged);

@@ -67,7 +67,7 @@ async function applyUpdate(
   assertChangeAllowed(properties, options.change);
   const running = isRunning(services.paths, vmid);
   const set = await prepareValues(services, vmid, options.change.set, properties, context);
-  const file = mergeChange(guest.file, { ...options.change, set }, running);
+  const file = mergeChange(guest.file, { ...options.change, set }, running, vmid);
   assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);
   const dropped = droppedVolumes(properties, file.properties);

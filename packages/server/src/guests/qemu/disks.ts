@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { assertAttachable, isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
@@ -170,12 +171,7 @@ async function checkVolume(
       msg('qemu.isoAsDisk')`${key}: '${drive.file}' is an ISO image; add media=cdrom`,
     );
   }
-  if (volume.content === 'images' && volume.vmid !== undefined && volume.vmid !== vmid) {
-    throw new RyokanError(
-      'parameter',
-      msg('qemu.diskOfOther')`${key}: '${drive.file}' belongs to guest ${volume.vmid}`,
-    );
-  }
+  if (volume.content !== 'iso') assertAttachable(key, volume, vmid);
   return { ...drive, size: formatSize(volume.size) };
 }
 
@@ -214,7 +210,8 @@ export function ownVolumes(
     const drive = salvageDrive(key, text);
     if (!drive || !refersToVolume(drive) || (isCdrom(drive) && !isCloudInit(drive))) continue;
     const { name } = parseVolumeId(drive.file);
-    if (new RegExp(`(^|/)(vm|base)-${vmid}-`).test(name)) found.push({ key, volid: drive.file });
+    if (new RegExp(`(^|/)(vm|base)-${vmid}-`).test(name) && !isForeignVolume(drive.file, vmid))
+      found.push({ key, volid: drive.file });
   }
   return found;
 }

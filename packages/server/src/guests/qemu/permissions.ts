@@ -17,6 +17,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import { authorizeForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import { authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
@@ -130,6 +131,7 @@ export function authorizeVmCreate(
 ): void {
   const { vmid, pool } = params;
   const guest: GuestAclPaths = {
+    vmid,
     path: `/vms/${vmid}`,
     pool: pool === undefined ? undefined : `/pool/${pool}`,
   };
@@ -149,7 +151,7 @@ export function authorizeVmConfigChange(
 ): void {
   if (caller.isRoot) return;
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  authorizeOptions(services, caller, { path: `/vms/${vmid}` }, change, properties);
+  authorizeOptions(services, caller, { vmid, path: `/vms/${vmid}` }, change, properties);
   const { tags } = change.set;
   if (tags !== undefined || change.delete.includes('tags'))
     authorizeTagChange(services, caller, properties.tags, tags);
@@ -172,8 +174,11 @@ function authorizeOptions(
     if (present[key] !== undefined) authorizeKey(caller, guest, key, present[key]);
     authorizeKey(caller, guest, key, text);
     if (isMappable(key)) authorizeMapping(caller, key, text);
-    if (isVolumeKey(key)) authorizeVolume(services, caller, key, text, attached);
-    else if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
+    if (isVolumeKey(key)) {
+      authorizeVolume(services, caller, key, text, attached);
+      const drive = parseDrive(key, text);
+      if (refersToVolume(drive)) authorizeForeignVolume(caller, drive.file, guest.vmid);
+    } else if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
     else if (key === 'vmstatestorage') caller.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
     // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
     else if (key === 'cicustom')

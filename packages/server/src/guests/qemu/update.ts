@@ -6,6 +6,7 @@ import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import { lockForConfigChange } from '../core/guest-lock.ts';
@@ -63,7 +64,10 @@ export async function updateVm(
     const guest = requireChangeableVm(services, vmid, options);
     const running = isRunning(services.paths, vmid);
     const set = await prepareValues(services, vmid, options.change.set, guest.file.properties, context);
-    const file = recordChanges(guest.file, mergeChange(guest.file, { ...options.change, set }, running));
+    const file = recordChanges(
+      guest.file,
+      mergeChange(guest.file, { ...options.change, set }, running, vmid),
+    );
     assertDistinctVolumes(applyPending(file).properties);
     await writeGuest(store, guest, file, options.author);
     const dropped = droppedVolumes(guest.file.properties, file.properties);
@@ -85,10 +89,11 @@ export async function planUpdate(
   const guest = requireChangeableVm(services, vmid, options);
   planVolumes(options.change.set);
   const running = isRunning(services.paths, vmid);
-  const file = recordChanges(guest.file, mergeChange(guest.file, options.change, running));
+  const file = recordChanges(guest.file, mergeChange(guest.file, options.change, running, vmid));
   await writeGuest(services.store, guest, file, options.author);
   for (const volid of droppedVolumes(guest.file.properties, file.properties))
-    if (!referencesVolume(file, volid)) skipInDryRun(`removes the volume '${volid}'`);
+    if (!referencesVolume(file, volid) && !isForeignVolume(volid, vmid))
+      skipInDryRun(`removes the volume '${volid}'`);
   if (running)
     skipInDryRun('changes the running guest as far as it takes it; the rest waits for its next start');
 }

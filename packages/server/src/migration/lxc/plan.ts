@@ -13,7 +13,12 @@ import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { hasUsableReplica } from '../replica.ts';
-import { assertSharedStoragesOnTarget, onLocalStorage, requireTargetStorage } from '../storages.ts';
+import {
+  assertOwnsLocalVolumes,
+  assertSharedStoragesOnTarget,
+  onLocalStorage,
+  requireTargetStorage,
+} from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
 
 /** A volume that is copied to the target node. */
@@ -53,6 +58,7 @@ export async function planContainerMigration(migration: ProposedMigration): Prom
       )`cannot migrate local ${bound.kind} mount point '${bound.key}'. Remove it, or set shared=1 if all nodes have the same content there`,
     );
   assertSharedStoragesOnTarget(migration, usedVolumes(file));
+  assertOwnsLocalVolumes(guest.vmid, localTrees(services, file));
   const inSnapshot = (volid: string) => guest.driver.config.inSnapshot(file, volid);
   const placed = await Promise.all(
     localTrees(services, file).map((tree) => planVolume(migration, tree, inSnapshot(tree.volid))),

@@ -7,7 +7,7 @@ import type { Guest } from '../../guests/guest.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
 import { hasUsableReplica } from '../replica.ts';
-import { assertSharedStoragesOnTarget, requireTargetStorage } from '../storages.ts';
+import { assertOwnsLocalVolumes, assertSharedStoragesOnTarget, requireTargetStorage } from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
 import { type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
 import { liveMigrationBlockers, localHostDisks, nodeDevices } from './node-devices.ts';
@@ -53,6 +53,7 @@ export async function planVmMigration(migration: ProposedMigration): Promise<VmM
     );
   assertSharedStoragesOnTarget(migration, volumesIn(config));
   const local = localVolumes(services, config);
+  assertOwnsLocalVolumes(vmid, local);
   for (const volume of local) assertMovable(volume, running && !hasUsableReplica(migration, volume));
   const moving = local.filter(
     (volume) => volume.kind !== 'cloudinit' && (replica?.isSeed || !hasUsableReplica(migration, volume)),

@@ -11,6 +11,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TSchema } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { ConfigRules } from '../driver.ts';
 import type { ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';
 import { configValueText } from './config-values.ts';
@@ -98,9 +99,15 @@ export function allProperties(file: GuestConfigFile): ConfigProperties[] {
 export function configChanges(keySchema: KeySchema) {
   /**
    * Merges a change into the config. For a running guest, keys that cannot take effect immediately go into
-   * [PENDING]. Does not modify any volume.
+   * [PENDING]. Does not modify any volume. Pass `vmid` if the result will be stored: a detached volume of another
+   * guest is then not kept as `unusedN`.
    */
-  function mergeChange(file: GuestConfigFile, change: ConfigChange, running: boolean): GuestConfigFile {
+  function mergeChange(
+    file: GuestConfigFile,
+    change: ConfigChange,
+    running: boolean,
+    vmid?: number,
+  ): GuestConfigFile {
     const properties: Record<string, string> = { ...file.properties };
     const pending: Record<string, string> = { ...file.pending.properties };
     const removed: Record<string, { force: boolean }> = { ...file.pending.delete };
@@ -125,14 +132,15 @@ export function configChanges(keySchema: KeySchema) {
       const volid = keySchema.volumeOf(key, value);
       if (volid !== undefined && !isReferencedIn(pending, volid)) keepUnused(properties, key, value);
     }
+    dropForeignUnused(properties, { ...change.set, ...file.properties }, vmid);
     return { ...file, properties, pending: { properties: pending, delete: removed } };
   }
 
   /**
    * Returns the config with its pending changes applied, which is the first step of a guest start. Pass
-   * `only` to apply a single key while the guest is running.
+   * `only` to apply a single key while the guest is running. `vmid` is as in `mergeChange`.
    */
-  function applyPending(file: GuestConfigFile, only?: string): GuestConfigFile {
+  function applyPending(file: GuestConfigFile, only?: string, vmid?: number): GuestConfigFile {
     const properties: Record<string, string> = { ...file.properties };
     const pending = { properties: { ...file.pending.properties }, delete: { ...file.pending.delete } };
     const due = (key: string) => only === undefined || key === only;
@@ -144,7 +152,19 @@ export function configChanges(keySchema: KeySchema) {
       assign(properties, key, value);
       delete pending.properties[key];
     }
+    dropForeignUnused(properties, file.properties, vmid);
     return { ...file, properties, pending };
+  }
+
+  /** Removes the `unusedN` entries for volumes of other guests, except those under the keys of `kept`. */
+  function dropForeignUnused(
+    properties: Record<string, string>,
+    kept: ConfigProperties,
+    vmid: number | undefined,
+  ): void {
+    if (vmid === undefined) return;
+    for (const key of keySchema.unusedKeys)
+      if (!(key in kept) && isForeignVolume(properties[key] ?? '', vmid)) delete properties[key];
   }
 
   /**

@@ -4,10 +4,12 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../../access/caller.ts';
+import { authorizeForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import type { MoveRequest } from './move.ts';
 import { planReassign, type ReassignRequest } from './reassign.ts';
+import type { CopyPlan } from './volume-copy.ts';
 
 interface MoveParams {
   readonly vmid: number;
@@ -59,14 +61,16 @@ export async function checkMove(
   driver: GuestDriver,
   moveRequest: DiskMoveRequest,
   caller: Caller,
-  planMove: (request: MoveRequest) => Promise<unknown>,
+  planMove: (request: MoveRequest) => Promise<CopyPlan>,
 ): Promise<void> {
   if (moveRequest.kind === 'reassign') {
     caller.authorize(`/vms/${moveRequest.targetVmid}`, ['VM.Config.Disk']);
     const { volid } = await planReassign(services, driver, moveRequest);
     caller.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
+    authorizeForeignVolume(caller, volid, moveRequest.vmid);
   } else {
     caller.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);
-    await planMove(moveRequest);
+    const { source } = await planMove(moveRequest);
+    authorizeForeignVolume(caller, source.volid, moveRequest.vmid);
   }
 }

@@ -3,6 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../config/disk-size.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
@@ -102,6 +103,11 @@ export async function moveVolume(
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
     // The disk has been moved to its new volume. A later failure must not roll back the move.
     task.keep();
+    if (isForeignVolume(source, vmid)) {
+      // An unused disk on a local storage would still tie the guest to this node.
+      const moved = readGuest(services.store, driver.type, services.settings.node, vmid);
+      await writeGuest(services.store, moved, dropVolume(driver.config, moved.file, source), task.user);
+    }
     if (!request.delete || withoutForeignReferences(services, undefined, [source], task).length === 0) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source, 'requested');

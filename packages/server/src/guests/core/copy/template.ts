@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
@@ -71,9 +72,24 @@ export async function planTemplateConversion(
   }
   for (const candidate of disks) {
     await assertSupportsBaseImage(services, candidate);
-    if (!isBaseVolume(candidate.volid)) assertNoOtherUser(services, vmid, candidate.volid);
+    if (isBaseVolume(candidate.volid)) continue;
+    assertNoOtherUser(services, vmid, candidate.volid);
+    assertOwnDisk(vmid, candidate);
   }
   return { guest, disks };
+}
+
+/** The conversion renames a disk and makes it read-only, which would take it away from its owner. */
+function assertOwnDisk(vmid: number, { key, volid }: GuestDisk): void {
+  const owner = foreignOwner(volid, vmid);
+  if (owner === undefined) return;
+  throw new RyokanError(
+    'unsupported',
+    msg(
+      'guest.foreignBaseImage',
+    )`'${key}' cannot become a base image: '${volid}' belongs to guest ${owner}. Detach the disk, or move it so that this guest gets its own copy`,
+    { context: { key } },
+  );
 }
 
 async function assertSupportsBaseImage(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {

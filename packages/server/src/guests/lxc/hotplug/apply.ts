@@ -41,7 +41,7 @@ export async function applyToRunning(
     const guest = readGuest(store, 'lxc', settings.node, vmid);
     const { properties, pending } = guest.file;
     if (!(key in pending.properties) && !(key in pending.delete)) continue;
-    const next = applyPending(guest.file, key);
+    const next = applyPending(guest.file, key, guest.vmid);
     const { config } = readLxcConfig(next.properties);
     const values = { before: properties[key], after: next.properties[key] };
     const outcome = await tryChange({ services, vmid, key, ...values, config, context });

@@ -2,11 +2,13 @@
  * Creates a container: allocates its volumes, unpacks the template into them, runs the initial setup and
  * stores the config.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { ConfigChange } from '../../core/config/config-change.ts';
@@ -91,6 +93,7 @@ export async function provisionContainer(
       )`the container is privileged: root in the container is also root on this node; prefer unprivileged=1`,
     );
   }
+  assertUnpacksIntoOwnVolumes(vmid, values, options.restores ? ['rootfs', ...lxcMountKeys] : ['rootfs']);
   const owner: VolumeOwner = { services, vmid, ids };
   for (const key of ['rootfs', ...lxcMountKeys]) {
     const text = values[key];
@@ -103,6 +106,25 @@ export async function provisionContainer(
     if (hasHostRoot) await discardUnpackedRoot(services.paths, vmid);
   }
   return values;
+}
+
+/** Throws 'parameter' if the template or backup would overwrite the files in a volume of another guest. */
+function assertUnpacksIntoOwnVolumes(
+  vmid: number,
+  values: Readonly<Record<string, string>>,
+  keys: readonly string[],
+): void {
+  for (const key of keys) {
+    const volid = volumeOf(key, values[key] ?? '') ?? '';
+    const owner = foreignOwner(volid, vmid);
+    if (owner !== undefined)
+      throw new RyokanError(
+        'parameter',
+        msg(
+          'lxc.foreignVolume',
+        )`${key}: '${volid}' belongs to guest ${owner}, and its files would be overwritten. Attach it after the container has been created.`,
+      );
+  }
 }
 
 /** Mounts the volumes, unpacks the template into them and runs the initial setup. */

@@ -115,7 +115,7 @@ async function configForStart(
 ): Promise<LxcConfig> {
   const { store, settings } = services;
   const stored = readGuest(store, 'lxc', settings.node, vmid);
-  const guest = await storeForStart(services, stored, applyPending(stored.file), (line) =>
+  const guest = await storeForStart(services, stored, applyPending(stored.file, undefined, vmid), (line) =>
     context.warn(line),
   );
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);

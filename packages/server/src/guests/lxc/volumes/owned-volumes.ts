@@ -1,6 +1,7 @@
 /** Lists the volumes that a container owns. */
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import { allProperties } from '../../core/config/config-change.ts';
 import type { GuestConfigFile } from '../../core/config/config-file.ts';
 import { isVolumeKey, volumeOf } from '../config-change.ts';
@@ -12,5 +13,7 @@ export function ownVolumes(vmid: number, file: GuestConfigFile): string[] {
     .filter(([key]) => isVolumeKey(key))
     .flatMap(([key, text]) => volumeOf(key, text) ?? []);
   const own = new RegExp(`(^|/)(vm|base|subvol|basevol)-${vmid}-`);
-  return [...new Set(named)].filter((volid) => own.test(parseVolumeId(volid).name));
+  return [...new Set(named)].filter(
+    (volid) => own.test(parseVolumeId(volid).name) && !isForeignVolume(volid, vmid),
+  );
 }

@@ -2,6 +2,7 @@
  * Creates, validates and mounts container volumes. A `storage:size` value allocates a new volume with a file
  * system.
  */
+
 import { statSync } from 'node:fs';
 import { chmod, chown } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -9,6 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
 import { grantGuestFolder, requireAllowedGuestFolder } from '../../../storage/allowed-directories.ts';
+import { assertAttachable } from '../../../storage/deletion/foreign-volumes.ts';
 import type { StorageCapabilities } from '../../../storage/driver.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
@@ -173,12 +175,13 @@ async function checkVolume(
       )`${key}: '${value.volume}' is a ${volume.format} image. Containers support raw images and subvolumes only.`,
     );
   }
-  if (volume.vmid !== vmid) {
+  if (volume.vmid === undefined) {
     throw new RyokanError(
       'parameter',
-      msg('lxc.foreignVolume')`${key}: '${value.volume}' belongs to guest ${volume.vmid ?? 'unknown'}.`,
+      msg('lxc.volumeWithoutOwner')`${key}: '${value.volume}' belongs to no guest.`,
     );
   }
+  assertAttachable(key, volume, vmid);
   if (value.quota && volume.format === 'subvol') throw noQuota(key, 'a subvolume');
   return { ...value, size: formatSize(volume.size) };
 }

@@ -116,7 +116,7 @@ async function applyKey(
     outcome = failed(error);
   }
   if (outcome === 'done') {
-    await commitChange(services, vmid, author, context, (stored) => applyPending(stored, key));
+    await commitChange(services, vmid, author, context, (stored) => applyPending(stored, key, vmid));
     context.log(msg('guest.changeApplied')`${key}: applied to the running guest`);
     return outcome;
   }

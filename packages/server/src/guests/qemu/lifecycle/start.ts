@@ -184,7 +184,7 @@ async function configForStart(
 ): Promise<QemuConfig> {
   const { store, settings } = services;
   const stored = readGuest(store, 'qemu', settings.node, vmid);
-  const due = applyPending(stored.file);
+  const due = applyPending(stored.file, undefined, vmid);
   // Record the hardware version at the first start, so that the VM sees the same hardware from then on.
   const pinned = { ...due, properties: withHardware(due.properties) };
   const guest = await storeForStart(services, stored, pinned, (line) => context.warn(line));

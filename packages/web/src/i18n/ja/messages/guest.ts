@@ -1,5 +1,9 @@
 /** Japanese messages about config, clones and disks that apply to both VMs and containers. */
 export const guest = {
+  'guest.foreignBaseImage':
+    '「{1}」はゲスト {2} のものであるため、「{0}」をベースイメージにできません。ディスクを切り離すか、移動してこのゲスト専用のコピーを作成してください。',
+  'guest.volumeNotShareable':
+    '{0}: 「{1}」はゲスト {2} のものです。ベースイメージ、cloud-init ドライブ、暗号化されたディスクは、ほかのゲストに接続できません。クローンするか、割り当て直してください。',
   'guest.alreadyTemplate': '{0} はすでにテンプレートです。',
   'guest.baseMade': '「{0}」をベースイメージ「{1}」に変換しました',
   'guest.bulkDone': 'ゲスト {0}: 完了しました',

@@ -1,5 +1,6 @@
 /** Japanese messages about containers. */
 export const lxc = {
+  'lxc.volumeWithoutOwner': '{0}: 「{1}」はどのゲストのボリュームでもありません。',
   'lxc.mountFolderMissing':
     '「{1}」を含むボリュームが読み取り専用でマウントされているため、マウントポイント「{0}」のディレクトリを作成できません。コンテナを一度 stop モードでバックアップすると作成されます。',
   'lxc.noFreezer': 'このノードには cgroup の freezer がないため、コンテナを一時停止できません。',
@@ -78,7 +79,8 @@ export const lxc = {
     '{0}: 「{1}」はコンテンツの種類が「{2}」なので、コンテナのディスクとして使用できません。',
   'lxc.wrongFormat':
     '{0}: 「{1}」は {2} 形式のイメージです。コンテナで使用できるのは raw イメージとサブボリュームだけです。',
-  'lxc.foreignVolume': '{0}: 「{1}」はゲスト {2} のボリュームです。',
+  'lxc.foreignVolume':
+    '{0}: 「{1}」はゲスト {2} のボリュームで、中のファイルが上書きされてしまいます。コンテナを作成してから接続してください。',
   'lxc.volumeMissing': '{0}: 「{1}」は存在しません。',
   'lxc.configOfContainer':
     'これはコンテナの設定ファイルです。「pct import-config {0} FILE」でインポートしてください。',

@@ -1,5 +1,7 @@
 /** Japanese messages about guest migration between nodes. */
 export const migration = {
+  'migration.foreignVolume':
+    'ローカルのボリューム「{0}」はゲスト {1} のものであるため、マイグレーションできません。切り離すか、移動してこのゲスト専用のコピーを作成してください。',
   'migration.boundResources':
     '仮想マシンがこのノードのデバイスを使用しているため、マイグレーションできません: {0}。先にシャットダウンするか、デバイスを切り離してください。',
   'migration.boundMount':

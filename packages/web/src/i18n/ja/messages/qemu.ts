@@ -232,7 +232,6 @@ export const qemu = {
   'qemu.importImageAsDisk':
     '{0}: 「{1}」はインポート用のイメージのため、変更できません。import-from={2} で新しいディスクを作成してください。',
   'qemu.contentNotDisk': '{0}: 「{1}」のコンテンツは「{2}」のため、ディスクとして使用できません',
-  'qemu.diskOfOther': '{0}: 「{1}」はゲスト {2} のものです',
   'qemu.notDisk': '「{0}: {1}」はディスクではありません',
   'qemu.deviceNotOpened': 'ゲストに「{0}」へのアクセスを許可できませんでした: {1}',
   'qemu.mappingUnusable': '{0}: マッピング「{1}」は使用できません: {2}',

@@ -9,7 +9,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { volumesOf } from '../config/config-model.ts';
+import { isOwnedBy, volumesOf } from '../config/config-model.ts';
 
 /**
  * Confirms the removal of a guest. Lists the volumes that will be deleted and requires the user to type the
@@ -23,7 +23,7 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
   const [typed, setTyped] = useState('');
   const [purge, setPurge] = useState(true);
   const [unreferenced, setUnreferenced] = useState(false);
-  const volumes = config.data ? volumesOf(config.data) : [];
+  const volumes = config.data ? volumesOf(config.data).filter(({ volid }) => isOwnedBy(volid, vmid)) : [];
   const confirmed =
     typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
 

@@ -2,11 +2,13 @@
  * Pure functions that convert the `config` and `pending` API responses to the model for the guest pages. The
  * model consists of drives, volumes, and devices with their current and pending values.
  */
+
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { driveAddress, qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import { type QemuDrive, scsiDriveFields } from '@ryokan/api/schema/qemu-drive.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
+import { tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { type TextsByProperty, textIn } from '@ryokan/api/text.ts';
 import { localized } from '../../../i18n/messages.ts';
 
@@ -112,7 +114,13 @@ export function readVolume(text: string): { volid: string; size: string | undefi
   return { volid, size: option('size') };
 }
 
-/** Returns the volumes that the guest owns, which are deleted when the guest is removed. */
+/** Returns false for a volume that is named after another guest, and so is kept when this guest is removed. */
+export function isOwnedBy(volid: string, vmid: number): boolean {
+  const name = tryParseVolumeName(volid.slice(volid.indexOf(':') + 1));
+  return name?.kind !== 'image' || name.vmid === vmid;
+}
+
+/** Returns the storage volumes in the guest's config. */
 export function volumesOf(config: Config): GuestVolume[] {
   const volumes: GuestVolume[] = [];
   for (const [key, value] of Object.entries(config)) {

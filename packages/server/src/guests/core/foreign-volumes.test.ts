@@ -1,0 +1,153 @@
+/**
+ * Tests volumes that are attached to another guest than their owner, as the Kubernetes CSI driver does.
+ *
+ * @module-tag safety
+ */
+
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { forbidden } from '@ryokan/api/errors.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { Caller } from '../../access/caller.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { createLogger } from '../../host/log.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { createOrphanFilter } from '../../storage/orphans.ts';
+import { defaultStorageConfig } from '../../storage/storage-config.ts';
+import { createStorageManager } from '../../storage/storage-manager.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { guestDrivers } from '../drivers.ts';
+import { updateContainer } from '../lxc/update.ts';
+import { updateVm } from '../qemu/update.ts';
+import type { ConfigChange } from './config/config-change.ts';
+import { parseConfigFile } from './config/config-file.ts';
+import { checkMove } from './copy/move-request.ts';
+import { planTemplateConversion } from './copy/template.ts';
+import { destroyGuest } from './destroy.ts';
+import type { GuestServices } from './guest-services.ts';
+import { readGuest, registerGuest } from './guest-store.ts';
+
+const volid = 'local:9999/vm-9999-pvc-1.raw';
+let folder: string;
+let services: GuestServices;
+
+const task = {
+  user: 'test',
+  signal: new AbortController().signal,
+  log() {},
+  warn: (line: unknown) => expect.fail(`warning: ${line}`),
+  undo() {},
+} as unknown as TaskContext;
+
+const allocate = (name: string) =>
+  services.storage.allocate('local', { vmid: 9999, format: 'raw', size: 1024 ** 2, name });
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-foreign-'));
+  const paths = dataPaths(folder);
+  const store = new MemoryStore();
+  const log = createLogger('test', 'silent');
+  await store.commit([], [{ path: 'storage.cfg', text: defaultStorageConfig(paths) }]);
+  await mkdir(paths.run, { recursive: true });
+  services = {
+    settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
+    paths,
+    store,
+    storage: createStorageManager({ store, paths, node: 'pve1', log }),
+    locks: { with: (_name, work) => work(), holder: () => undefined },
+    log,
+    beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
+  };
+  await allocate('vm-9999-pvc-1.raw');
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+const changeOf = (parts: Partial<ConfigChange>): ConfigChange => ({
+  set: {},
+  delete: [],
+  revert: [],
+  force: false,
+  ...parts,
+});
+
+/** Returns a user who may use the storage and has all privileges on the guests. */
+function userOf(...vmids: number[]): Caller {
+  const can = (path: string, privileges: readonly Privilege[]) =>
+    path === '/storage/local'
+      ? !privileges.includes('Datastore.Allocate')
+      : vmids.some((vmid) => path === `/vms/${vmid}`);
+  const authorize = (path: string, privileges: readonly Privilege[]) => {
+    if (!can(path, privileges)) throw forbidden(path, privileges);
+  };
+  return { isRoot: false, can, authorize } as unknown as Caller;
+}
+
+describe.each([
+  { type: 'qemu', key: 'scsi1', options: ',backup=0', update: updateVm },
+  { type: 'lxc', key: 'mp0', options: ',mp=/data', update: updateContainer },
+] as const)('a $type guest and a volume of another VMID', ({ type, key, options, update }) => {
+  const driver = guestDrivers[type];
+  const attachment = changeOf({ set: { [key]: volid + options } });
+  const apply = (change: ConfigChange) => update(services, 100, { change, author: 'test' }, task);
+  const properties = () => readGuest(services.store, type, 'pve1', 100).file.properties;
+
+  beforeEach(() => registerGuest(services.store, type, 'pve1', 100, 'cores: 1\n', 'test'));
+
+  it('requires permissions on both to attach it', () => {
+    const { authorizeChange, authorizeCreate } = driver.permissions;
+    expect(() => authorizeChange(services, userOf(100), 100, attachment)).toThrow('no access');
+    expect(() => authorizeCreate(services, userOf(101), { vmid: 101 }, attachment)).toThrow('no access');
+    authorizeChange(services, userOf(100, 9999), 100, attachment);
+  });
+
+  it('requires permissions on both to move it', async () => {
+    const request = { kind: 'move', vmid: 100, disk: key, storage: 'local', delete: true } as const;
+    const move = (user: Caller) =>
+      checkMove(services, driver, request, user, async () => ({ source: { volid } }) as never);
+    await expect(move(userOf(100))).rejects.toThrow('no access');
+    await move(userOf(100, 9999));
+  });
+
+  it.each([false, true])('detaches it without keeping or removing it (force: %s)', async (force) => {
+    await apply(attachment);
+    expect(properties()[key]).toContain(volid);
+    await apply(changeOf({ delete: [key], force }));
+    expect(properties()).toEqual({ cores: '1' });
+    await services.storage.info(volid);
+  });
+
+  it('does not offer it as an orphan while it is attached', async () => {
+    await apply(attachment);
+    const tasks = { list: () => ({ rows: [], total: 0 }) };
+    expect(createOrphanFilter({ ...services, tasks }, 'local')(await services.storage.info(volid))).toBe(
+      false,
+    );
+  });
+
+  it('keeps it when the guest is destroyed', async () => {
+    await apply(attachment);
+    const lifecycle = { ...driver.lifecycle, kill: async () => {} };
+    await destroyGuest(services, { ...driver, lifecycle }, 100, { unreferenced: true }, task);
+    await services.storage.info(volid);
+  });
+
+  it("does not count another guest's linked clone of its base image as its own", () => {
+    const text = `${key}: local:100/base-100-disk-0.raw/101/vm-101-disk-0.qcow2${options}\n`;
+    expect(driver.config.ownedVolumes(100, parseConfigFile(text, '100.conf'))).toEqual([]);
+  });
+
+  it('does not convert it to a base image', async () => {
+    await apply(attachment);
+    await expect(planTemplateConversion(services, driver, 100)).rejects.toThrow('belongs to guest 9999');
+  });
+
+  it('refuses to attach a base image', async () => {
+    const base = await services.storage.makeBase(await allocate('vm-9999-disk-0.raw'));
+    await expect(apply(changeOf({ set: { [key]: base + options } }))).rejects.toThrow(
+      'belongs to guest 9999',
+    );
+  });
+});
