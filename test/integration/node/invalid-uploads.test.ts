@@ -155,9 +155,13 @@ describe('upload', () => {
     await waitForFileCleanup(node, before);
   });
 
-  test('rejects a name that already exists and keeps the existing file', async () => {
-    const text = await uploadFailure('right.iso', { content: 'iso' });
-    expect(text).toMatch(/already exists/);
+  test('keeps the existing file when its replacement has a wrong checksum', async () => {
+    const text = await uploadFailure('right.iso', {
+      content: 'iso',
+      checksum: '0'.repeat(64),
+      'checksum-algorithm': 'sha256',
+    });
+    expect(text).toContain(isoSha256);
     await waitForFileCleanup(node, before);
     expect(await readFile(join(node.dataDir, 'storage/template/iso/right.iso'))).toEqual(isoContent);
   });

@@ -3,8 +3,10 @@ import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/stor
 import { type DragEvent, type ReactNode, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
 import { waitForTaskSuccess } from '../api/run.ts';
+import { api } from '../api/session.ts';
 import { estimateUploadSpeed, type SpeedSample, upload } from '../api/upload.ts';
 import { Dialog } from '../components/dialog.tsx';
+import { Alert } from '../components/feedback/alert.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
@@ -30,6 +32,9 @@ const accepted = {
   import: '.ova,.ovf,.qcow2,.raw,.img,.vmdk,.vdi,.vhd,.vhdx',
 } as const;
 
+/** Replaces the characters that the server would replace. */
+const sanitized = (name: string): string => name.replace(/[^-a-zA-Z0-9_.]/g, '_');
+
 type Phase = 'choose' | 'sending' | 'storing';
 
 /**
@@ -46,6 +51,10 @@ export function UploadDialog(props: UploadDialogProps) {
   const [phase, setPhase] = useState<Phase>('choose');
   const [samples, setSamples] = useState<readonly SpeedSample[]>([]);
   const [error, setError] = useState<unknown>();
+  /** ID of the existing volume about which the user was last asked. */
+  const [askedVolid, setAskedVolid] = useState<string>();
+  const volid = `${storage}:${content}/${sanitized(filename)}`;
+  const replaces = askedVolid === volid;
   const [dragOver, setDragOver] = useState(false);
   const abort = useRef<AbortController>(undefined);
   const picker = useRef<HTMLInputElement>(null);
@@ -53,7 +62,7 @@ export function UploadDialog(props: UploadDialogProps) {
   const choose = (next: File | undefined) => {
     if (!next || phase !== 'choose') return;
     setFile(next);
-    setFilename(next.name.replace(/[^-a-zA-Z0-9_.]/g, '_'));
+    setFilename(sanitized(next.name));
     setError(undefined);
   };
   const start = async () => {
@@ -64,6 +73,14 @@ export function UploadDialog(props: UploadDialogProps) {
     setError(undefined);
     setSamples([{ at: performance.now(), sent: 0 }]);
     try {
+      if (
+        !replaces &&
+        (await api.call(volumeList, { node, storage, content })).some((row) => row.volid === volid)
+      ) {
+        setAskedVolid(volid);
+        return setPhase('choose');
+      }
+      controller.signal.throwIfAborted();
       const upid = await upload({
         node,
         storage,
@@ -78,7 +95,7 @@ export function UploadDialog(props: UploadDialogProps) {
       setPhase('storing');
       if (upid) await waitForTaskSuccess(upid, controller.signal);
       void invalidate(volumeList);
-      onDone?.(`${storage}:${content}/${filename}`);
+      onDone?.(volid);
       onClose();
     } catch (failure) {
       setPhase('choose');
@@ -106,6 +123,7 @@ export function UploadDialog(props: UploadDialogProps) {
       buttons={
         <>
           <Button
+            variant={replaces ? 'danger' : 'primary'}
             onClick={start}
             isDisabled={
               phase !== 'choose' ||
@@ -115,7 +133,7 @@ export function UploadDialog(props: UploadDialogProps) {
               (algorithm !== '' && checksum === '')
             }
           >
-            {t('upload.start')}
+            {t(replaces ? 'upload.replace' : 'upload.start')}
           </Button>
           <Button variant="link" onClick={phase === 'sending' ? () => abort.current?.abort() : close}>
             {phase === 'sending' ? t('upload.cancel') : t('action.cancel')}
@@ -134,10 +152,14 @@ export function UploadDialog(props: UploadDialogProps) {
         onDrop={onDrop}
         onSubmit={(event) => {
           event.preventDefault();
-          void start();
+          // A replacement must be confirmed with the button.
+          if (!replaces) void start();
         }}
       >
         {error ? <ErrorNotice title={t('upload.failed')} error={error} /> : null}
+        {replaces && phase === 'choose' ? (
+          <Alert isInline variant="warning" title={t('upload.exists', { name: filename })} />
+        ) : null}
         {phase === 'choose' ? (
           <>
             <div className="ry-drop-zone">

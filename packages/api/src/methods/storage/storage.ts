@@ -382,7 +382,8 @@ export const storageUpload = defineMethod({
   id: 'storage.upload',
   verb: 'POST',
   path: `${base}/upload`,
-  description: 'Uploads an ISO image, a container template or a disk image (multipart/form-data, file last).',
+  description:
+    'Uploads an ISO image, a container template or a disk image (multipart/form-data, file last). With Datastore.Allocate, it replaces a file of the same name.',
   params: Type.Object({
     ...storageParams,
     content: UploadContent,

@@ -1,7 +1,8 @@
 /** Preflight checks and tasks for uploads and downloads. */
+
 import { chown, lstat, realpath, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
 import { type FileContent, formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
@@ -16,6 +17,7 @@ import { assertImportable } from '../import/importable.ts';
 import type { StorageManager, Volume } from '../manager.ts';
 import { assertDigestMatches, assertFileChecksum, expectedChecksum, startHash } from './checksum.ts';
 import { download, withoutPassword } from './download.ts';
+import { replaceFile } from './replace.ts';
 import { moveIntoStaging, stagingPath } from './staging.ts';
 import { stagedFileUndo } from './undos.ts';
 import { unpack } from './unpack.ts';
@@ -32,7 +34,7 @@ export interface IncomingServices {
 /**
  * Validates an upload before it starts. Checks that:
  * - the content type, file name and checksum format are valid
- * - the name is unused
+ * - the name is unused, unless `mayReplace` is set
  * - `length` bytes fit, if the length is known
  * - `tmpfilename`, if set, is a file in the spool directory
  */
@@ -40,8 +42,16 @@ export async function checkUpload(
   { storage, paths }: IncomingServices,
   params: UploadParams,
   length: number | undefined,
+  mayReplace: boolean,
 ): Promise<void> {
-  await checkTarget(storage, params);
+  const volid = checkTarget(storage, params);
+  if (!mayReplace && (await volumeIfPresent(storage, volid)))
+    throw new RyokanError(
+      'exists',
+      msg(
+        'upload.mayNotReplace',
+      )`volume '${volid}' already exists. Replacing it requires Datastore.Allocate on /storage/${params.storage}. Choose another name.`,
+    );
   if (params.tmpfilename !== undefined) await spooledFile(paths, params.tmpfilename);
   if (length === undefined || params.tmpfilename !== undefined) return;
   const { available } = await (await storage.driver(params.storage)).status();
@@ -57,27 +67,33 @@ export async function checkUpload(
   }
 }
 
-/** Validates a download before it starts. */
+/** Validates a download before it starts. With a checksum, the task decides whether an existing file is the wanted one. */
 export async function checkDownload({ storage }: IncomingServices, params: DownloadParams): Promise<void> {
-  await checkTarget(storage, params);
+  const volid = checkTarget(storage, params);
+  if (!expectedChecksum(params) || params.compression) await assertVolumeAbsent(storage, volid);
 }
 
-async function checkTarget(storage: StorageManager, params: UploadParams | DownloadParams): Promise<void> {
+/** Returns the ID of the volume that the request creates. */
+function checkTarget(storage: StorageManager, params: UploadParams | DownloadParams): string {
   storage.assertContentAllowed(params.storage, params.content);
   const file = uploadFileName(params.content, params.filename);
   expectedChecksum(params);
-  await assertVolumeAbsent(storage, formatVolumeId(params.storage, `${params.content}/${file}`));
+  return formatVolumeId(params.storage, `${params.content}/${file}`);
 }
 
 /** Throws 'exists' if the volume already exists. */
 export async function assertVolumeAbsent(storage: StorageManager, volid: string): Promise<void> {
-  if (await volumeIfPresent(storage, volid)) {
-    throw new RyokanError(
-      'exists',
-      msg('storage.fileExists')`volume '${volid}' already exists. Remove it first, or choose another name.`,
-    );
-  }
+  if (await volumeIfPresent(storage, volid)) throw fileExistsError(volid);
 }
+
+/** The Terraform provider of bpg matches the first words. */
+const fileExistsError = (volid: string): RyokanError =>
+  new RyokanError(
+    'exists',
+    msg(
+      'storage.fileExists',
+    )`refusing to override existing file: volume '${volid}' already exists. Remove it first, or choose another name.`,
+  );
 
 export async function volumeIfPresent(storage: StorageManager, volid: string): Promise<Volume | undefined> {
   return storage.info(volid).catch((error: unknown) => {
@@ -93,6 +109,7 @@ export async function volumeIfPresent(storage: StorageManager, volid: string): P
 export async function receiveUpload(
   { storage, paths }: IncomingServices,
   params: UploadParams,
+  mayReplace: boolean,
   task: TaskContext,
 ): Promise<void> {
   if (params.tmpfilename === undefined)
@@ -116,7 +133,7 @@ export async function receiveUpload(
       });
       task.log(msg('upload.checksumMatches')`the checksum matches`);
     }
-    await finalizeIncomingFile(storage, params, staged, task);
+    await finalizeIncomingFile(storage, params, staged, task, mayReplace);
   } finally {
     await rm(staged, { force: true });
     await rm(received, { force: true });
@@ -130,6 +147,7 @@ export async function fetchUrl(
   reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
+  if (await isAlreadyDownloaded(storage, params, task)) return;
   const driver = await storage.driver(params.storage);
   const { available } = await driver.status();
   const unpacked = await newStagingPath(storage, paths, params);
@@ -166,6 +184,26 @@ export async function fetchUrl(
   }
 }
 
+/** Returns true if the file exists and has the requested checksum. Throws 'exists' if another file has the name. */
+async function isAlreadyDownloaded(
+  storage: StorageManager,
+  params: DownloadParams,
+  task: TaskContext,
+): Promise<boolean> {
+  const volid = checkTarget(storage, params);
+  const expected = expectedChecksum(params);
+  if (!expected || !(await volumeIfPresent(storage, volid))) return false;
+  try {
+    await assertFileChecksum(await storage.path(volid), expected, { signal: task.signal });
+  } catch (error) {
+    if (!(error instanceof RyokanError)) throw error;
+    task.log(textOf(error));
+    throw fileExistsError(volid);
+  }
+  task.log(msg('upload.alreadyPresent')`'${volid}' already exists and has the requested checksum`);
+  return true;
+}
+
 function logStart(task: TaskContext, requestedUrl: string, finalUrl: string, size: number | undefined): void {
   if (finalUrl !== withoutPassword(requestedUrl))
     task.log(msg('upload.redirected')`redirected to ${finalUrl}`);
@@ -185,6 +223,7 @@ async function finalizeIncomingFile(
   params: UploadParams | DownloadParams,
   staged: string,
   task: TaskContext,
+  mayReplace = false,
 ): Promise<void> {
   const { content } = params;
   const file = uploadFileName(content, params.filename);
@@ -199,9 +238,15 @@ async function finalizeIncomingFile(
     if (problem) task.log(msg('upload.notIso')`'${file}' does not look like an ISO image: ${problem}`);
   }
   task.signal.throwIfAborted();
-  const volid = await storage.adopt(params.storage, content, file, staged, task);
+  try {
+    const volid = await storage.adopt(params.storage, content, file, staged, task);
+    task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
+  } catch (error) {
+    if (!mayReplace || !(error instanceof RyokanError) || error.code !== 'exists') throw error;
+    await replaceFile(storage, { storage: params.storage, content, file }, staged, task);
+    task.log(msg('upload.replaced')`replaced the existing file '${file}'`);
+  }
   task.progress(1);
-  task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
 }
 
 /**

@@ -99,6 +99,8 @@ export const storage = {
   'upload.noChecksum': 'None',
   'upload.open': 'Upload',
   'upload.pace': '{{sent}} of {{total}}, {{speed}}, {{left}} remaining',
+  'upload.exists': '{{name}} already exists. Replace it, or enter another file name.',
+  'upload.replace': 'Replace',
   'upload.start': 'Upload',
   'upload.storing': 'Verifying and storing the file…',
   'upload.title': 'Upload file',

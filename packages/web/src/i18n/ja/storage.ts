@@ -100,6 +100,8 @@ export const storage = {
   'upload.noChecksum': 'なし',
   'upload.open': 'アップロード',
   'upload.pace': '{{sent}} / {{total}}、{{speed}}、残り {{left}}',
+  'upload.exists': '{{name}} はすでにあります。置き換えるか、別のファイル名を入力してください。',
+  'upload.replace': '置き換える',
   'upload.start': 'アップロード',
   'upload.storing': 'ファイルを検証して保存しています…',
   'upload.title': 'ファイルをアップロード',

@@ -48,7 +48,17 @@ describe('download-url', () => {
     expect(task.lines.join('\n')).toMatch(/redirected to .*\/good.iso/);
     expect(await names()).toEqual(['x.iso']);
     expect((await stat(join(bed.root, 'storage/template/iso/x.iso'))).size).toBe(file.length);
-    expect((await bed.call('POST', path, params('/good.iso'))).reason).toMatch(/already exists/);
+  });
+
+  it('accepts an existing file only if it has the requested checksum', async () => {
+    const withChecksum = (checksum: string) =>
+      params('/good.iso', { checksum, 'checksum-algorithm': 'sha256' });
+    const refusal = /^refusing to override existing file.*already exists/;
+    await bed.task('POST', path, params('/good.iso'));
+    expect((await bed.call('POST', path, params('/good.iso'))).reason).toMatch(refusal);
+    expect((await bed.task('POST', path, withChecksum('0'.repeat(64)))).status).toMatch(refusal);
+    expect((await bed.task('POST', path, withChecksum(sha256))).status).toBe('OK');
+    expect(await names()).toEqual(['x.iso']);
   });
 
   it('decompresses the download', async () => {

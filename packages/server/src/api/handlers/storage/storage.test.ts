@@ -11,6 +11,7 @@ const content = `${local}/content`;
 let bed: Testbed;
 beforeEach(async () => {
   bed = await Testbed.make({
+    'uploader@pve': { '/storage/local': ['Datastore.AllocateTemplate'] },
     'looker@pve': { '/storage/local': ['Datastore.Audit'] },
     'user@pve': {
       '/storage/local': ['Datastore.Audit', 'Datastore.AllocateSpace', 'Datastore.AllocateTemplate'],
@@ -492,7 +493,22 @@ describe('uploads', () => {
     const path = await bed.services.storage.path('local:iso/My_installer.iso');
     expect((await stat(path)).mode & 0o777).toBe(0o644);
     expect(await leftovers()).toEqual([]);
-    expect((await begin()).reason).toMatch(/already exists/);
+  });
+
+  it('replace a file of the same name, but only if the new file is valid', async () => {
+    await commit(await spooled('old'));
+    const path = await bed.services.storage.path('local:iso/My_installer.iso');
+    await commit(await spooled('damaged'), { checksum: '0'.repeat(32), 'checksum-algorithm': 'md5' });
+    expect(await readFile(path, 'utf8')).toBe('old');
+    expect((await commit(await spooled('new'))).status).toBe('OK');
+    expect(await readFile(path, 'utf8')).toBe('new');
+    expect((await stat(path)).mode & 0o777).toBe(0o644);
+    expect(await leftovers()).toEqual([]);
+  });
+
+  it('do not replace a file that the user may not remove', async () => {
+    await commit(await spooled());
+    expect((await begin({}, 10, 'uploader@pve')).reason).toMatch(/already exists.*Datastore.Allocate/);
   });
 
   it('are validated before any data is received', async () => {
@@ -568,11 +584,11 @@ describe('uploads', () => {
     expect(bed.tasks).toEqual([]);
   });
 
-  it('succeed only once when run concurrently with the same name', async () => {
+  it('leave one whole file when run concurrently with the same name', async () => {
     const paths = await Promise.all([spooled(), spooled(), spooled()]);
     const tasks = await Promise.all(paths.map((path) => commit(path)));
-    expect(tasks.filter((task) => task.status === 'OK')).toHaveLength(1);
-    expect(tasks.filter((task) => /already exists/.test(task.status ?? ''))).toHaveLength(2);
+    expect(tasks.map((task) => task.status)).toEqual(['OK', 'OK', 'OK']);
+    expect(await readFile(await bed.services.storage.path('local:iso/My_installer.iso'))).toEqual(isoLike());
     expect(await leftovers()).toEqual([]);
   });
 });

@@ -241,6 +241,9 @@ const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
 });
 
 function incomingHandlers(table: HandlerTable, services: Services): void {
+  // Replacing a file takes the privilege to remove it.
+  const mayReplace = (user: string, storage: string) =>
+    user === 'root@pam' || services.access.privileges(user, `/storage/${storage}`).has('Datastore.Allocate');
   table.onTask(storageUpload, {
     async check(params, call) {
       if (call.uploadSize === undefined) {
@@ -250,12 +253,12 @@ function incomingHandlers(table: HandlerTable, services: Services): void {
           filename: msg('storage.notMultipart')`upload the file as multipart/form-data`,
         });
       }
-      await checkUpload(services, params, call.uploadSize);
+      await checkUpload(services, params, call.uploadSize, mayReplace(call.user, params.storage));
       // The task now owns the received file and must remove it, even if its worker never starts.
       const path = params.tmpfilename;
       return path === undefined ? [] : [{ name: stagedFileUndo, args: { path } }];
     },
-    run: (params, task) => receiveUpload(services, params, task),
+    run: (params, task) => receiveUpload(services, params, mayReplace(task.user, params.storage), task),
   });
 
   table.onTask(storageDownload, {

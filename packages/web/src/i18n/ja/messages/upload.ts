@@ -1,5 +1,9 @@
 /** Japanese messages about file uploads and downloads. */
 export const upload = {
+  'upload.alreadyPresent': '「{0}」はすでにあり、チェックサムも一致しています',
+  'upload.replaced': '既存のファイル「{0}」を置き換えました',
+  'upload.mayNotReplace':
+    'ボリューム「{0}」はすでにあります。置き換えるには /storage/{1} の Datastore.Allocate が必要です。別の名前を指定してください。',
   'upload.malformed': 'アップロードのデータが multipart/form-data として正しくありません。',
   'upload.timeout': 'ファイルが送信される前にタイムアウトしました。もう一度アップロードしてください。',
   'upload.noFile': 'アップロードにファイルが含まれていません。',
