@@ -14,6 +14,7 @@ import type { HealthCheck } from '../host/health-check.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
+import type { MetricExport } from '../status/metric-export.ts';
 import type { Peers } from '../status/peers.ts';
 import type { ResourceTable } from '../status/resources.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
@@ -32,6 +33,7 @@ export interface DaemonServices extends Services {
   readonly quorum: QuorumWatch;
   readonly ha: HighAvailability;
   readonly sampler: Sampler;
+  readonly metricExport: MetricExport;
   readonly consoles: ConsoleSessions;
   /** Rolls back a change made inside the daemon. See tasks/undo.ts. */
   readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;

@@ -94,6 +94,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     monitor: live.monitor,
     containers: live.containers,
     sampler: live.sampler,
+    metricExport: live.metricExport,
     resources: live.resources,
     etcdMaintenance,
     peers,

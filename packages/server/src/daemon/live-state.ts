@@ -1,4 +1,5 @@
 /** The daemon's live view of the node, covering guests, their processes, metrics and the resource table. */
+
 import { availableParallelism } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -13,11 +14,13 @@ import { LxcMonitor } from '../guests/lxc/monitor.ts';
 import { withGuestAgent } from '../guests/qemu/agent/agent.ts';
 import { Balancer } from '../guests/qemu/balloon/balancer.ts';
 import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
+import { guestPressure } from '../host/process/pressure.ts';
 import { memoryInfo } from '../host/process/procfs.ts';
 import { MetricsArchive } from '../metrics/archive.ts';
 import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
+import { MetricExport } from '../status/metric-export.ts';
 import { ResourceTable } from '../status/resources.ts';
 
 /** Work that queries guests or runs commands is done only every ten seconds. */
@@ -28,6 +31,7 @@ export interface LiveState {
   readonly monitor: QemuMonitor;
   readonly containers: LxcMonitor;
   readonly sampler: Sampler;
+  readonly metricExport: MetricExport;
   readonly resources: ResourceTable;
   readonly balancer: Balancer;
   /** Discovers running guests and starts collecting metrics. */
@@ -96,7 +100,11 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     cpuCount,
     (vmid, resident) => balancer.usedMemory(vmid) ?? Math.min(resident, guests.get(vmid)?.maxmem ?? resident),
     new MetricsArchive(services.paths.metricsDb),
+    (vmid) => guestPressure(vmid, services.settings.controlGroup),
   );
+  const metricExport = new MetricExport();
+  const recordExport = () =>
+    metricExport.record(Math.floor(Date.now() / 1000), resources.own(), sampler.node());
   const refreshStorages = storageRefresher(services, resources, sampler);
   const refreshPools = () => resources.setPools(readUserConfig(store).pools);
   const stopPools = store.watch(userCfg, refreshPools);
@@ -105,6 +113,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     monitor,
     containers,
     sampler,
+    metricExport,
     resources,
     balancer,
     async open() {
@@ -114,10 +123,15 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       refreshPools();
       resources.updateAllGuests();
       await refreshStorages();
+      recordExport();
       let samples = 0;
       const onSample = () => {
         resources.updateMetrics();
         if (samples++ % samplesPerRound > 0) return;
+        recordExport();
+        void sampler.rootUsage.refresh(
+          new Map([...containers.all()].map(({ vmid, process }) => [vmid, process.pid])),
+        );
         void balancer.round();
         if (events.active) void addresses.refreshStale();
         void refreshStorages();

@@ -2,8 +2,10 @@
  * Samples CPU, memory, network and disk usage of the node and its running guests every two seconds. All data
  * is read from /proc in one pass without spawning processes, which is cheap enough to keep lists current.
  */
+
 import { statfsSync } from 'node:fs';
 import type { GuestMonitor, GuestReading, RunningGuest } from '../guests/core/running-guests.ts';
+import { nodePressure, type Pressure } from '../host/process/pressure.ts';
 import {
   type CpuTimes,
   cpuTimes,
@@ -16,6 +18,7 @@ import {
   ticksPerSecond,
 } from '../host/process/procfs.ts';
 import type { MetricsArchive } from './archive.ts';
+import { RootUsage } from './root-usage.ts';
 import { Series } from './series.ts';
 
 export const sampleSeconds = 2;
@@ -31,6 +34,7 @@ export interface GuestSample {
   readonly netout: number;
   readonly diskread: number;
   readonly diskwrite: number;
+  readonly pressure?: Pressure;
 }
 
 export interface NodeSample {
@@ -53,6 +57,7 @@ interface Reading {
 
 export class Sampler {
   readonly nodeSeries: Series;
+  readonly rootUsage = new RootUsage();
   private readonly guestSeries = new Map<number, Series>();
   private readonly storageSeries = new Map<string, Series>();
   private readonly guests = new Map<number, GuestSample>();
@@ -74,6 +79,7 @@ export class Sampler {
     private readonly usedOf: (vmid: number, resident: number) => number,
     /** If omitted, metrics are not persisted. */
     private readonly archive?: MetricsArchive,
+    private readonly pressureOf: (vmid: number) => Pressure = () => ({}),
   ) {
     this.nodeSeries = this.open('node');
     this.lastCpu = cpuTimes();
@@ -185,6 +191,8 @@ export class Sampler {
       loadavg: loadAverage()[0],
       memtotal: memory.total,
       memused: memory.total - memory.available,
+      memavailable: memory.available,
+      ...nodePressure(),
       swaptotal: memory.swapTotal,
       swapused: memory.swapTotal - memory.swapFree,
       roottotal: root.total,
@@ -206,7 +214,10 @@ export class Sampler {
     const before = previous?.pid === pid ? previous : undefined;
     const seconds = before ? Math.max(0.001, (time - before.time) / 1000) : sampleSeconds;
     const network = guestTraffic(vmid, traffic);
+    // The kernel averages pressure over ten seconds, so reading it with every sample would add nothing.
+    const isPressureCurrent = before && Math.floor(before.time / 10_000) === Math.floor(time / 10_000);
     const sample: GuestSample = {
+      pressure: (isPressureCurrent && before.sample.pressure) || this.pressureOf(vmid),
       cpus: before ? Math.max(0, ticks - before.ticks) / ticksPerSecond / seconds : 0,
       memory: reading.memory,
       ...(reading.swap === undefined ? {} : { swap: reading.swap }),
@@ -223,6 +234,7 @@ export class Sampler {
       cpu: sample.cpus,
       mem: this.usedOf(vmid, sample.memory),
       memhost: sample.memory,
+      ...sample.pressure,
       netin: rate('netin'),
       netout: rate('netout'),
       diskread: rate('diskread'),

@@ -366,7 +366,7 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     mem: running ? sources.sampler().usedMemory(guest.vmid) : 0,
     memhost: running ? sample.memory : 0,
     maxmem: guest.maxmem,
-    disk: 0,
+    disk: running ? sources.sampler().rootUsage.get(guest.vmid) : 0,
     maxdisk: guest.maxdisk,
     netin: running ? sample.netin : 0,
     netout: running ? sample.netout : 0,

@@ -1,4 +1,5 @@
 /** API methods for the lifecycle and config of containers. */
+
 import { defineMethod } from '../../method.ts';
 import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import {
@@ -15,6 +16,7 @@ import {
   Vmid,
 } from '../../schema/types.ts';
 import { PendingRows, pendingColumns } from '../guests/pending-rows.ts';
+import { pressureFields } from '../guests/pressure.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
@@ -53,6 +55,7 @@ const status = {
   maxdisk: Optional(Bytes()),
   diskread: Optional(Bytes()),
   diskwrite: Optional(Bytes()),
+  ...pressureFields,
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   error: Optional(Type.String({ description: 'Why the configuration cannot be read.' })),

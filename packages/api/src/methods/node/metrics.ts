@@ -158,3 +158,30 @@ export const nodeGuestMetrics = defineMethod({
   proxyTo: 'node',
   extension: true,
 });
+
+export const clusterMetricsExport = defineMethod({
+  id: 'cluster.metrics.export',
+  verb: 'GET',
+  path: '/cluster/metrics/export',
+  description: 'Metrics of the online nodes and of their guests and storages, sorted by time.',
+  params: Type.Object({
+    history: Optional(Type.Boolean({ default: false, description: 'Include the last 30 minutes.' })),
+    'start-time': Optional(
+      Type.Integer({ description: 'Only metrics after this time, in seconds since 1970.' }),
+    ),
+    'local-only': Optional(Type.Boolean({ default: false, description: 'Only metrics of this node.' })),
+    'node-list': Optional(Type.String({ description: 'Only metrics of these nodes, separated by commas.' })),
+  }),
+  returns: Type.Object({
+    data: Type.Array(
+      Type.Object({
+        id: Type.String({ description: 'For example node/pve1, qemu/100 or storage/pve1/local.' }),
+        metric: Type.String(),
+        timestamp: Type.Integer(),
+        type: Enum(['gauge', 'counter', 'derive']),
+        value: Type.Number(),
+      }),
+    ),
+  }),
+  permission: { perm: '/', privs: ['Sys.Audit'] },
+});

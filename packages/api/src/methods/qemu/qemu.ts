@@ -19,6 +19,7 @@ import {
   Vmid,
 } from '../../schema/types.ts';
 import { PendingRows, pendingColumns } from '../guests/pending-rows.ts';
+import { pressureFields } from '../guests/pressure.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
@@ -62,6 +63,7 @@ const status = {
   maxdisk: Optional(Bytes()),
   diskread: Optional(Bytes()),
   diskwrite: Optional(Bytes()),
+  ...pressureFields,
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   'running-machine': Optional(Type.String()),

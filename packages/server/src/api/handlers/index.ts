@@ -31,6 +31,7 @@ import { replicationHandlers } from './migration/replication.ts';
 import { nodeNetworkHandlers } from './network/node-network.ts';
 import { trialHandlers } from './network/node-network-trial.ts';
 import { metricsHandlers } from './node/metrics.ts';
+import { monitoringHandlers } from './node/monitoring.ts';
 import { hardwareHandlers } from './node/node-hardware.ts';
 import { nodeOptionHandlers } from './node/node-options.ts';
 import { powerHandlers } from './node/node-power.ts';
@@ -62,6 +63,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   auditHandlers(table, services);
   nodeHandlers(table, services);
   metricsHandlers(table, services);
+  monitoringHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);
   nodeOptionHandlers(table, services);

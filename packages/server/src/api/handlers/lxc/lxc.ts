@@ -157,7 +157,7 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),
       ...(texts === undefined ? {} : { texts }),
-      ...(running ? { pid: running.process.pid } : {}),
+      ...(running ? { pid: running.process.pid, ...sampler.guest(vmid).pressure } : {}),
       ...(running?.frozen?.() ? { frozen: 1 as const } : {}),
     };
   };

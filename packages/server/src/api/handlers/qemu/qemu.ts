@@ -172,7 +172,7 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       ...(warning === undefined ? {} : { warning }),
       ...(texts === undefined ? {} : { texts }),
       ...(guest?.serial ? { serial: 1 as const } : {}),
-      ...(running ? { pid: running.process.pid } : {}),
+      ...(running ? { pid: running.process.pid, ...services.sampler.guest(vmid).pressure } : {}),
       ...(running?.watch
         ? { 'running-qemu': running.watch.qemuVersion, 'running-machine': running.watch.machine }
         : {}),

@@ -1,0 +1,52 @@
+import { expect, it } from 'vitest';
+import { Packages } from './packages.ts';
+
+const outputs: Readonly<Record<string, string>> = {
+  '--simulate': `Calculating upgrade...
+Inst lxc [1:5.0.2-1] (1:5.0.2-2 Debian:12.9/stable, Debian-Security:12/stable-security [amd64]) []
+Inst libnew:i386 (2 localhost [i386])
+Conf lxc (1:5.0.2-2 Debian:12.9/stable [amd64])
+`,
+  show: 'Package: lxc\nDescription-en: Linux Containers\n First.\n .\n Second: more.\nSection: admin\nPriority: optional\n\n',
+  '--show': 'bash bash\nlxc lxc\novmf ovmf\n',
+  '--status':
+    'Package: lxc\nStatus: install ok installed\nVersion: 1:5.0.2-1\n\nPackage: ovmf\nStatus: deinstall ok config-files\n',
+};
+const fakeRun = async (_program: string, [first = '']: readonly string[]) => ({
+  code: 0,
+  stdout: outputs[first] ?? '',
+  stderr: '',
+});
+
+it('lists upgrades and the new packages that they need', async () => {
+  const [upgrade, added] = await new Packages(fakeRun).updates();
+  expect(upgrade).toEqual({
+    Package: 'lxc',
+    OldVersion: '1:5.0.2-1',
+    Version: '1:5.0.2-2',
+    Arch: 'amd64',
+    Origin: 'Debian',
+    Priority: 'optional',
+    Section: 'admin',
+    Title: 'Linux Containers',
+    Description: 'First.\n\nSecond: more.',
+  });
+  expect(added).toMatchObject({ Package: 'libnew', Arch: 'i386', Origin: 'unknown' });
+  expect(added).not.toHaveProperty('OldVersion');
+});
+
+it('reports a failure of apt instead of an empty list, and does not cache it', async () => {
+  let isBroken = true;
+  const packages = new Packages((program, args) =>
+    isBroken ? Promise.reject(new Error('broken')) : fakeRun(program, args),
+  );
+  await expect(packages.updates()).rejects.toThrow('broken');
+  isBroken = false;
+  expect(await packages.updates()).toHaveLength(2);
+});
+
+it('lists the installed key packages with their newest versions', async () => {
+  expect(await new Packages(fakeRun).versions()).toMatchObject([
+    { Package: 'lxc', CurrentState: 'Installed', OldVersion: '1:5.0.2-1', Version: '1:5.0.2-2' },
+  ]);
+});

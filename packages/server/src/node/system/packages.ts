@@ -1,0 +1,124 @@
+/** Lists installed Debian packages and their pending updates. Nothing is downloaded or installed. */
+import { statSync } from 'node:fs';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
+import { run } from '../../host/process/exec.ts';
+
+type Update = ResultOf<typeof nodeAptUpdates>[number];
+type Installed = ResultOf<typeof nodeAptVersions>[number];
+type Stanza = Readonly<Record<string, string | undefined>>;
+
+const keyPackages =
+  /^(?:ryokan(?:-.+)?|linux-image-.+|qemu-(?:system-x86|utils)|ovmf|swtpm|lxc|lxcfs|nodejs|etcd-server|nftables|ifupdown2|lvm2|btrfs-progs|zfsutils-linux|ceph-common)$/;
+
+/** Current states by dpkg's name. Packages in the other states are not installed. */
+const states: Readonly<Record<string, Installed['CurrentState']>> = {
+  installed: 'Installed',
+  'triggers-awaited': 'Installed',
+  'triggers-pending': 'Installed',
+  unpacked: 'UnPacked',
+  'half-configured': 'HalfConfigured',
+  'half-installed': 'HalfInstalled',
+};
+
+/** The list of updates depends on these paths. apt and dpkg replace files by renaming, which changes the directory. */
+const inputs = [
+  '/var/lib/dpkg/status',
+  '/var/lib/apt/lists',
+  '/etc/apt',
+  '/etc/apt/sources.list.d',
+  '/etc/apt/preferences.d',
+];
+
+/** Files that are edited in place do not change their directory, so the cache also expires. */
+const maxCacheAgeMs = 3600_000;
+
+export class Packages {
+  private cached: { readonly key: string; readonly updates: Promise<Update[]> } | undefined;
+
+  constructor(private readonly runProgram: typeof run = run) {}
+
+  /** Rejects if apt fails, because an empty list would mean that the node is up to date. */
+  updates(): Promise<Update[]> {
+    const times = inputs.map((path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs);
+    const key = [...times, Math.floor(Date.now() / maxCacheAgeMs)].join();
+    if (this.cached?.key !== key) {
+      const updates = this.simulateUpgrade();
+      this.cached = { key, updates };
+      updates.catch(() => {
+        if (this.cached?.updates === updates) this.cached = undefined;
+      });
+    }
+    return this.cached.updates;
+  }
+
+  async versions(): Promise<Installed[]> {
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query expands the fields
+    const format = '--showformat=${Package} ${binary:Package}\n';
+    const names = (await this.output('dpkg-query', ['--show', format]))
+      .split('\n')
+      .map((line) => line.split(' '))
+      .flatMap(([name = '', qualified = '']) => (keyPackages.test(name) ? qualified : []));
+    if (names.length === 0) return [];
+    // The installed versions matter most when apt is broken.
+    const updates = await this.updates().catch(() => []);
+    return parseStanzas(await this.output('dpkg-query', ['--status', ...names])).flatMap((stanza) => {
+      const CurrentState = states[stanza.Status?.split(' ')[2] ?? ''];
+      if (!CurrentState) return [];
+      const row = packageRow(stanza);
+      const { Version, Origin } = updates.find((update) => update.Package === row.Package) ?? row;
+      return [{ ...row, Version, Origin, OldVersion: row.Version, CurrentState }];
+    });
+  }
+
+  private async simulateUpgrade(): Promise<Update[]> {
+    const plan = await this.output('apt-get', ['--simulate', '-o', 'Debug::NoLocking=1', 'dist-upgrade']);
+    // Example: Inst libc6 [2.36-9] (2.36-9+deb12u1 Debian:12.1/stable, Debian-Security:12/stable-security [amd64])
+    const steps = [...plan.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ([^[\n]*)\[(\S+)\]\)/gm)];
+    if (steps.length === 0) return [];
+    const wanted = steps.map(([, name, , version]) => `${name}=${version}`);
+    const stanzas = parseStanzas(await this.output('apt-cache', ['show', ...wanted]));
+    return steps.map(([, qualified = '', OldVersion, Version = '', sources = '', Arch = '']) => {
+      const [Package = ''] = qualified.split(':');
+      return {
+        ...packageRow(stanzas.find((stanza) => stanza.Package === Package) ?? {}),
+        Package,
+        Version,
+        Arch,
+        Origin: /^([^:,]+):/.exec(sources)?.[1] ?? 'unknown',
+        ...(OldVersion === undefined ? {} : { OldVersion }),
+      };
+    });
+  }
+
+  private async output(program: string, args: readonly string[]): Promise<string> {
+    return (await this.runProgram(program, args, { timeout: 120_000, env: { ...process.env, LC_ALL: 'C' } }))
+      .stdout;
+  }
+}
+
+function packageRow(stanza: Stanza): Update {
+  const [Title = '', ...lines] = (stanza.Description ?? stanza['Description-en'] ?? '').split('\n');
+  return {
+    Package: stanza.Package ?? '',
+    Version: stanza.Version ?? '',
+    Arch: stanza.Architecture ?? '',
+    Origin: stanza.Origin ?? 'unknown',
+    Priority: stanza.Priority ?? 'unknown',
+    Section: stanza.Section ?? 'unknown',
+    Title,
+    Description: lines.map((line) => (line === ' .' ? '' : line.slice(1))).join('\n'),
+  };
+}
+
+/** Parses the control format of deb822(5), in which an indented line continues a field. */
+const parseStanzas = (text: string): Stanza[] =>
+  text
+    .split('\n\n')
+    .map((stanza) =>
+      Object.fromEntries(
+        stanza
+          .split(/\n(?! )/)
+          .map((field) => [field.split(':', 1)[0], field.slice(field.indexOf(':') + 1).trim()]),
+      ),
+    );
