@@ -15,7 +15,6 @@ import type { GuestIndex } from '../guests/guest-index.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { StorageSummary } from '../storage/manager.ts';
-import { isForNode } from '../storage/storage-config.ts';
 import type { EventHub } from './events.ts';
 import type { OfflineReason } from './offline-reason.ts';
 
@@ -238,8 +237,7 @@ export class ResourceTable {
     });
   }
 
-  setStorages(all: readonly StorageSummary[]): void {
-    const storages = all.filter(({ config }) => isForNode(config, this.sources.node));
+  setStorages(storages: readonly StorageSummary[]): void {
     const present = new Set(storages.map((summary) => this.storageId(summary.config.storage)));
     for (const row of [...this.rows.values()]) {
       const isOwn = row.type === 'storage' && row.node === this.sources.node;

@@ -49,7 +49,7 @@ export async function checkRestore(
   const owner = guestOwner(store, vmid);
   const replaces = owner !== undefined && force === true;
   if (!(replaces && call.can(`/vms/${vmid}`, ['VM.Backup']))) {
-    const aclPaths = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
+    const aclPaths = { vmid, path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
     authorizeOnGuest(call, aclPaths, ['VM.Allocate']);
   }
   authorizePoolUse(services, call, pool);

@@ -103,7 +103,7 @@ describe.each([
     authorizeChange(services, userOf(100, 9999), 100, attachment);
   });
 
-  it('requires permissions on both to move it', async () => {
+  it('requires permissions on both to remove it in a move', async () => {
     const request = { kind: 'move', vmid: 100, disk: key, storage: 'local', delete: true } as const;
     const move = (user: Caller) =>
       checkMove(services, driver, request, user, async () => ({ source: { volid } }) as never);

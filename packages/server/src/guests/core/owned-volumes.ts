@@ -13,7 +13,6 @@ import {
   volumeInUseError,
 } from '../../storage/deletion/volume-users.ts';
 import type { Volume } from '../../storage/manager.ts';
-import { isForNode } from '../../storage/storage-config.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
@@ -24,7 +23,7 @@ import type { ChangeContext, GuestServices } from './guest-services.ts';
  * each storage that cannot be listed.
  */
 export async function volumesOfGuest(
-  { storage, settings }: Pick<GuestServices, 'storage' | 'settings'>,
+  { storage }: Pick<GuestServices, 'storage'>,
   { volumes: { content } }: GuestDriver,
   vmid: number,
   context: Pick<ChangeContext, 'warn'>,
@@ -33,8 +32,7 @@ export async function volumesOfGuest(
   for (const config of storage.configs()) {
     try {
       const summary = await storage.summary(config.storage);
-      if (!summary.content.includes(content) || !summary.enabled || !isForNode(config, settings.node))
-        continue;
+      if (!summary.content.includes(content) || !summary.enabled) continue;
       found.push(...(await storage.list(config.storage, { content, vmid })));
     } catch (error) {
       context.warn(msg('storage.skipped')`storage '${config.storage}' was skipped: ${textOf(error)}`);

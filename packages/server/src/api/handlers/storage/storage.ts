@@ -106,10 +106,9 @@ const noSuchStorage = () => new ParameterError({ storage: msg('storage.noSuchSto
 function stateHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager } = services;
   const { node } = services.settings;
-  /** A storage that is restricted to other nodes counts as disabled on this node. */
-  const summaryOf = async (storage: string): Promise<StorageSummary> => {
-    const summary = await manager.summary(storage);
-    return { ...summary, enabled: summary.enabled && isForNode(summary.config, node) };
+  const assertDefined = (storage: string) => {
+    if (!listDefinitions(services).definitions.some((config) => config.storage === storage))
+      throw noSuchStorage();
   };
 
   table.on(nodeStorageList, async (params, call) => {
@@ -123,8 +122,8 @@ function stateHandlers(table: HandlerTable, services: Services): void {
       .filter((config) => maySee(call, config.storage));
     // Report a missing storage only to callers with permission on it, so that others cannot learn whether it
     // exists.
-    if (storage !== undefined && configs.length === 0 && maySee(call, storage)) throw noSuchStorage();
-    const summaries = await Promise.all(configs.map((config) => summaryOf(config.storage)));
+    if (storage !== undefined && configs.length === 0 && maySee(call, storage)) assertDefined(storage);
+    const summaries = await Promise.all(configs.map((config) => manager.summary(config.storage)));
     const fits = (summary: StorageSummary) =>
       (!wanted || wanted.some((type) => (summary.content as readonly string[]).includes(type))) &&
       (!enabled || summary.enabled) &&
@@ -153,8 +152,9 @@ function stateHandlers(table: HandlerTable, services: Services): void {
   });
 
   table.on(nodeStorageStatus, async ({ storage }) => {
-    if (!manager.configs().some((config) => config.storage === storage)) throw noSuchStorage();
-    const summary = await summaryOf(storage);
+    assertDefined(storage);
+    const summary = await manager.summary(storage);
+    if (!isForNode(summary.config, node)) return showState({ ...summary, enabled: false });
     if (!summary.active) return showState(summary);
     const { provisioned, metadata, nearlyFull } = summary;
     return {

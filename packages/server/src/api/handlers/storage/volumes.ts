@@ -237,7 +237,9 @@ function removalHandlers(table: HandlerTable, services: Services): void {
 
 const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
   source: volumeIdOf(params).volid,
-  target: /^[^/]*:/.test(params.target) ? params.target : formatVolumeId(params.storage, params.target),
+  target: /^[^/]*:/.test(params.target)
+    ? params.target
+    : formatVolumeId(volumeIdOf(params).storage, params.target),
 });
 
 function incomingHandlers(table: HandlerTable, services: Services): void {

@@ -71,6 +71,6 @@ export async function checkMove(
   } else {
     caller.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);
     const { source } = await planMove(moveRequest);
-    authorizeForeignVolume(caller, source.volid, moveRequest.vmid);
+    if (moveRequest.delete) authorizeForeignVolume(caller, source.volid, moveRequest.vmid);
   }
 }
