@@ -151,3 +151,26 @@ describe.each([
     );
   });
 });
+
+describe.each([
+  { type: 'qemu', key: 'scsi1', value: volid, update: updateVm },
+  { type: 'lxc', key: 'mp0', value: `${volid},mp=/data`, update: updateContainer },
+] as const)(
+  'a $type guest and the local replica of a disk on another node',
+  ({ type, key, value, update }) => {
+    const set = (text: string) =>
+      update(services, 100, { change: changeOf({ set: { [key]: text } }), author: 'test' }, task);
+
+    beforeEach(() => registerGuest(services.store, type, 'pve2', 9999, `${key}: ${value}\n`, 'test'));
+
+    it('refuses to attach it', async () => {
+      await registerGuest(services.store, type, 'pve1', 100, 'cores: 1\n', 'test');
+      await expect(set(value)).rejects.toThrow("on node 'pve2'");
+    });
+
+    it('changes its options if it was attached before its owner migrated', async () => {
+      await registerGuest(services.store, type, 'pve1', 100, `${key}: ${value}\n`, 'test');
+      await set(`${value},backup=0`);
+    });
+  },
+);

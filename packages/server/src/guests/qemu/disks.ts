@@ -171,7 +171,7 @@ async function checkVolume(
       msg('qemu.isoAsDisk')`${key}: '${drive.file}' is an ISO image; add media=cdrom`,
     );
   }
-  if (volume.content !== 'iso') assertAttachable(key, volume, vmid);
+  if (volume.content !== 'iso') assertAttachable(services, key, volume, vmid);
   return { ...drive, size: formatSize(volume.size) };
 }
 

@@ -8,6 +8,7 @@ import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.
 import { msg } from '@ryokan/api/text.ts';
 import type { Volume } from '../manager.ts';
 import { authorizeVolumeRead, type VolumeCaller } from '../volume-access.ts';
+import { findVolumeUsers, type VolumeUserServices } from './volume-users.ts';
 
 /** Returns the VMID in the name of a disk image, if it is not `vmid`. */
 export function foreignOwner(volid: string, vmid: number): number | undefined {
@@ -26,20 +27,49 @@ export function authorizeForeignVolume(caller: VolumeCaller, volid: string, vmid
 }
 
 /**
- * Throws 'parameter' for the volumes of other guests that cannot be attached: base images, cloud-init drives and
- * encrypted disks, whose key is per guest. Permissions are checked by name, so the name must also show the owner.
+ * Throws 'parameter' for the volumes of other guests that cannot be attached: base images, cloud-init drives, replicas
+ * and encrypted disks, whose key is per guest. Permissions are checked by name, so the name must also show the owner.
  */
-export function assertAttachable(key: string, volume: Volume, vmid: number): void {
+export function assertAttachable(
+  services: VolumeUserServices,
+  key: string,
+  volume: Volume,
+  vmid: number,
+): void {
   const { volid, format, vmid: owner } = volume;
   if (owner === undefined || owner === vmid) return;
   const name = tryParseVolumeName(parseVolumeId(volid).name);
   const isPlainDisk =
     name?.kind === 'image' && name.vmid === owner && !name.isBase && !/-cloudinit(?:\.\w+)?$/.test(name.file);
-  if (isPlainDisk && format !== 'luks') return;
+  if (isPlainDisk && format !== 'luks') {
+    if (!volume.setAside) assertNotReplica(services, key, volid, { owner, vmid });
+    return;
+  }
   throw new RyokanError(
     'parameter',
     msg(
       'guest.volumeNotShareable',
     )`${key}: '${volid}' belongs to guest ${owner}. Base images, cloud-init drives and encrypted disks cannot be attached to another guest. Clone or reassign it instead`,
+  );
+}
+
+/**
+ * A local volume is a replica if its owner uses the same name on another node. Replication does not notice writes to a
+ * block device, and would apply its next increment to the changed data.
+ */
+function assertNotReplica(
+  services: VolumeUserServices,
+  key: string,
+  volid: string,
+  { owner, vmid }: { readonly owner: number; readonly vmid: number },
+): void {
+  const users = findVolumeUsers(services, volid);
+  const original = users.find((user) => user.vmid === owner && !user.isSameVolume);
+  if (!original || users.some((user) => user.vmid === vmid)) return;
+  throw new RyokanError(
+    'parameter',
+    msg(
+      'guest.replicaNotAttachable',
+    )`${key}: '${volid}' is only a copy of the disk that guest ${owner} uses on node '${original.node}'. Migrate that guest to this node first, or copy the disk with import-from`,
   );
 }

@@ -181,7 +181,7 @@ async function checkVolume(
       msg('lxc.volumeWithoutOwner')`${key}: '${value.volume}' belongs to no guest.`,
     );
   }
-  assertAttachable(key, volume, vmid);
+  assertAttachable(services, key, volume, vmid);
   if (value.quota && volume.format === 'subvol') throw noQuota(key, 'a subvolume');
   return { ...value, size: formatSize(volume.size) };
 }
