@@ -12,6 +12,7 @@ import { attachedVolumesIn, removeVolumeIfExists, volumeExists } from '../owned-
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
+import { findRemovalConflict } from './shared-disks.ts';
 
 /**
  * Removes a snapshot from every disk and then from the config. If removal fails partway, the snapshot stays
@@ -29,6 +30,12 @@ export async function removeSnapshot(
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     assertGuestUnlocked(file.properties, driver.type);
     const disks = driver.config.disksOf(sectionOf(file, name));
+    const conflicts = new Map<string, Error>();
+    for (const { volid } of disks) {
+      const conflict = await findRemovalConflict(services, volid);
+      if (conflict && !force) throw conflict;
+      if (conflict) conflicts.set(volid, conflict);
+    }
     // If the snapshot is already incomplete, use -1 so that the undo step never marks it as complete.
     const parts =
       sectionOf(file, name).snapstate === undefined ? countSnapshotVolumes(driver, file, name) : -1;
@@ -40,7 +47,8 @@ export async function removeSnapshot(
     await driver.snapshots.withDisks(services, vmid, task.signal, async ({ remove }) => {
       for (const disk of currentKeys(driver, file, disks)) {
         task.signal.throwIfAborted();
-        await remove(disk.now, name).catch((error: unknown) => {
+        const conflict = conflicts.get(disk.then.volid);
+        await (conflict ? Promise.reject(conflict) : remove(disk.now, name)).catch((error: unknown) => {
           if (!force) throw error;
           task.warn(
             msg('snapshot.kept')`failed to remove the snapshot of '${disk.then.volid}': ${textOf(error)}`,

@@ -22,6 +22,7 @@ import { volumeExists, volumesIn } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
+import { assertRollbackAffectsNoOther } from './shared-disks.ts';
 
 /** Throws if the guest cannot be rolled back. Runs before the task is created. */
 export async function assertCanRollBack(
@@ -51,6 +52,7 @@ export async function assertCanRollBack(
   }
   for (const { key, volid } of disksOf(section)) {
     if (await hasSnapshot(services, volid, name)) {
+      assertRollbackAffectsNoOther(services, vmid, volid);
       const { driver: storageDriver, name: volume } = await driverOf(services, volid);
       await assertNewestSnapshot(storageDriver, volume, name);
       // Checked here, because a refusal by the driver would leave the guest locked and partly rolled back.

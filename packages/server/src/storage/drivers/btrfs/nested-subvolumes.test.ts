@@ -58,7 +58,9 @@ async function checkRollback(): Promise<void> {
   const store = new MemoryStore();
   const rootfs = `rootfs: pool:${volume}\n`;
   await registerGuest(store, 'lxc', 'one', 100, `${rootfs}\n[one]\n${rootfs}`, 'test');
-  const services = { store, settings: { node: 'one' }, storage: { driver: async () => driver } };
+  const config = { storage: 'pool', type: 'btrfs', properties: { path: root } };
+  const storage = { driver: async () => driver, config: () => config, configs: () => [config] };
+  const services = { store, settings: { node: 'one' }, storage };
   await assertCanRollBack(services as never, lxcDriver, 100, 'one');
 }
 

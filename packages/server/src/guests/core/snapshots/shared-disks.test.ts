@@ -1,0 +1,72 @@
+/** @module-tag safety */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { run } from '../../../host/process/exec.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { guestDrivers } from '../../drivers.ts';
+import { readGuest, registerGuest } from '../guest-store.ts';
+import { driverOf, hasSnapshot } from './operations.ts';
+import { removeSnapshot } from './removal.ts';
+import { rollbackGuest } from './rollback.ts';
+
+const { qemu } = guestDrivers;
+const signal = new AbortController().signal;
+const task = { log() {}, warn() {}, keep() {}, undo() {}, user: 'test', signal } as unknown as TaskContext;
+let bed: Testbed;
+let volid: string;
+let disk: string;
+let snapshot: string;
+
+const io = async (command: string) =>
+  run('qemu-io', ['-f', 'qcow2', '-c', command, await bed.services.storage.path(volid)]);
+
+/** Creates a disk of VMID 100 on a shared storage, with data that is newer than its snapshot. */
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const text = `dir: chain\n\tpath ${bed.services.paths.storage}\n\tcontent images\n\tshared 1\n\tsnapshot-as-volume-chain 1\n`;
+  await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+  volid = await bed.services.storage.allocate('chain', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+  disk = `scsi0: ${volid}\n`;
+  snapshot = `\n[one]\n${disk}`;
+  const { driver, name } = await driverOf(bed.services, volid);
+  await driver.snapshotCreate(name, 'one');
+  await io('write -P 2 0 4k');
+});
+afterEach(() => bed.cleanup());
+
+const register = (vmid: number, text: string, node = 'pve1') =>
+  registerGuest(bed.services.store, 'qemu', node, vmid, text, 'test');
+const rollBack = (vmid: number) => rollbackGuest(bed.services, qemu, vmid, 'one', task);
+const remove = (vmid: number, force = false) =>
+  removeSnapshot(bed.services, qemu, vmid, { name: 'one', force }, task);
+const config = (vmid: number) => readGuest(bed.services.store, 'qemu', 'pve1', vmid).file;
+
+test("does not roll back the guest's own disk while another guest has it attached", async () => {
+  await register(100, `unused0: ${volid}\n${snapshot}`);
+  await register(101, disk, 'pve2');
+  await expect(rollBack(100)).rejects.toThrow('used by guest 101');
+  await io('read -P 2 0 4k');
+});
+
+test('does not roll back a disk of another VMID that has been detached', async () => {
+  await register(101, `cores: 1\n${snapshot}`);
+  await expect(rollBack(101)).rejects.toThrow('no longer attached');
+  await io('read -P 2 0 4k');
+});
+
+test('rolls back an attached disk that other guests only list as unused or in a snapshot', async () => {
+  await register(100, `unused0: ${volid}\n\n[other]\n${disk}`);
+  await register(101, disk + snapshot);
+  await rollBack(101);
+  await io('read -P 0 0 4k');
+});
+
+test('does not merge the snapshot of a qcow2 image that is attached on another node', async () => {
+  await register(101, `cores: 1\n${snapshot}`);
+  await register(102, disk, 'pve2');
+  await expect(remove(101)).rejects.toThrow('used by guest 102');
+  expect(config(101).properties.lock).toBeUndefined();
+  await remove(101, true);
+  expect(config(101).snapshots).toEqual({});
+  expect(await hasSnapshot(bed.services, volid, 'one')).toBe(true);
+});
