@@ -37,3 +37,4 @@ process.stdin.on('end', end).on('error', end).resume();
 process.on('SIGTERM', end);
 process.on('SIGINT', () => {});
 serveFuse(mount.device, files, end);
+process.stdout.on('error', () => {}).write('mounted\n');

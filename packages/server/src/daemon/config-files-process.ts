@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { Logger } from '../host/log.ts';
 import { readMounts } from '../host/mount-table.ts';
@@ -17,9 +18,19 @@ export interface ConfigFilesOptions {
 }
 
 const restartDelayMs = 5000;
+/** A mount that hangs must not keep the node from starting. */
+const mountTimeoutMs = 15_000;
 
-/** Returns a function that stops the process. */
-export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptions): () => void {
+/**
+ * Resolves when the files are there or the first attempt has failed, because scripts use them as soon as the node is
+ * ready. Returns a function that stops the process.
+ */
+export async function showConfigFiles({
+  program,
+  data,
+  folder,
+  log,
+}: ConfigFilesOptions): Promise<() => void> {
   if (folder === undefined) return () => {};
   let child: ChildProcess | undefined;
   let timer: NodeJS.Timeout | undefined;
@@ -31,18 +42,22 @@ export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptio
       return log.warn({ folder, reason: blockingReason }, 'the configuration is not shown as files');
     // The child detects that the daemon has exited when its stdin closes.
     child = spawn(process.execPath, ['--max-semi-space-size=2', program, data, folder], {
-      stdio: ['pipe', 'ignore', 'pipe'],
+      stdio: ['pipe', 'pipe', 'pipe'],
       cwd: '/',
     });
     child.stdin?.on('error', () => {});
     if (child.stderr) createInterface(child.stderr).on('line', (line) => log.warn({ line }, 'config files'));
     child.once('error', (err) => log.error({ err }, 'the configuration is not shown as files'));
     child.once('exit', () => {
-      timer = setTimeout(begin, restartDelayMs);
+      timer = setTimeout(() => void begin(), restartDelayMs);
+    });
+    // The child prints a line once it has mounted the folder.
+    await new Promise((resolve) => {
+      child?.once('error', resolve).once('exit', resolve).stdout?.once('data', resolve);
     });
   };
-  const begin = () => void start().catch((error: unknown) => recordUnexpected(error, 'the config files'));
-  begin();
+  const begin = () => start().catch((error: unknown) => recordUnexpected(error, 'the config files'));
+  await Promise.race([begin(), sleep(mountTimeoutMs, undefined, { ref: false })]);
   return () => {
     isStopped = true;
     clearTimeout(timer);
