@@ -177,9 +177,3 @@ export type BackupOptions = Partial<{
 }>;
 
 export const isBackupFlag = (key: string): boolean => backupOptions[key as 'all']?.type === 'boolean';
-
-/** Converts the words that vzdump.conf and vzdump.cron allow for a boolean. Returns undefined for any other word. */
-export function flagValue(word: string): '0' | '1' | undefined {
-  if (/^(?:1|yes|on|true)$/i.test(word)) return '1';
-  return /^(?:0|no|off|false)$/i.test(word) ? '0' : undefined;
-}

@@ -3,11 +3,11 @@
  * a crontab line such as `30 2 * * 6 root vzdump 100 --storage nas`. A `#` before `vzdump` disables the job.
  */
 import { createHash } from 'node:crypto';
-import { backupOptions, flagValue, isBackupFlag } from '@ryokan/api/schema/backup-options.ts';
+import { backupOptions, isBackupFlag } from '@ryokan/api/schema/backup-options.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
-import type { LineProblem } from '../config-store/documents/file-text.ts';
+import { type LineProblem, normalizeBoolean } from '../config-store/documents/file-text.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import { splitWords } from '../util/split-words.ts';
 
@@ -77,8 +77,8 @@ function optionsIn(args: readonly string[]): Record<string, string | string[]> {
     if (key === undefined) add('vmid', word);
     else if (!isBackupFlag(key)) add(key, attached ?? rest.shift() ?? '');
     else {
-      const given = attached ?? (flagValue(rest[0] ?? '') === undefined ? '1' : rest.shift()) ?? '';
-      add(key, flagValue(given) ?? given);
+      const hasValue = attached === undefined && /^[01]$/.test(normalizeBoolean(rest[0] ?? ''));
+      add(key, normalizeBoolean((hasValue ? rest.shift() : attached) ?? '1'));
     }
   }
   return Object.fromEntries(

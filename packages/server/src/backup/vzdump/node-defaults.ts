@@ -1,13 +1,9 @@
 /** Reads /etc/vzdump.conf, which holds this node's defaults for backups as `option: value` lines. */
-import {
-  type BackupOptions,
-  backupOptions,
-  flagValue,
-  isBackupFlag,
-} from '@ryokan/api/schema/backup-options.ts';
+import { type BackupOptions, backupOptions, isBackupFlag } from '@ryokan/api/schema/backup-options.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
+import { normalizeBoolean } from '../../config-store/documents/file-text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { finding, type HealthCheck } from '../../host/health-check.ts';
 import { systemFile } from '../../host/system-files.ts';
@@ -54,8 +50,7 @@ function parseLine(line: string): BackupOptions | { readonly reason: AnyText } {
   if (requestOnly.has(key))
     return { reason: msg('backup.defaultsRequestOnly')`'${key}' can only be set for a backup or a job` };
   const text = rest.trim();
-  const value =
-    key === 'exclude-path' ? splitWords(text) : ((isBackupFlag(key) ? flagValue(text) : undefined) ?? text);
+  const value = key === 'exclude-path' ? splitWords(text) : isBackupFlag(key) ? normalizeBoolean(text) : text;
   if (value === undefined) return { reason: msg('backup.unclosedQuote')`a quote is not closed` };
   // Some options require a storage, which may come from another line or from the request.
   const { value: valid, errors } = validate(schema, { storage: 'local', [key]: value });
