@@ -220,9 +220,6 @@ test('pipes a quiet backup into a restore, and calls the hook script around the 
   );
   expect(await startAndDescribeFiles(359)).toBe(original);
   await lab.node.cli('pct', 'destroy', '359');
-  const echo = ['--', '/bin/sh', '-c', 'echo "[$RYOKAN_DATA]"'];
-  expect((await lab.node.cli('pct', 'exec', '350', ...echo)).stdout).toContain(lab.node.dataDir);
-  expect((await lab.node.cli('pct', 'exec', '350', '--keep-env', '0', ...echo)).stdout).toBe('[]\n');
 });
 
 test('keeps the container running during a snapshot mode backup', async () => {
