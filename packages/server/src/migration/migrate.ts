@@ -113,12 +113,24 @@ export async function startMigration(
   const strategy = migrationStrategies[type];
   const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === target);
   if (strategy.alwaysNeedsTask || isReplicated) return strategy.startTask(services, vmid, target, user);
-  // Without replication, HA accepts a target only if all volumes are on shared storage.
-  await handOver(store, { type, vmid, from: settings.node, to: target }, user, (file) => {
-    assertGuestUnlocked(file.properties, type);
-    return file;
-  });
-  return undefined;
+  // A reboot or rollback may be starting the guest, which counts as running only at the end of that start.
+  const hasMoved = await guestLock(
+    services,
+    type,
+    vmid,
+    { signal: new AbortController().signal },
+    async () => {
+      if (loadLocalGuest(services, type, vmid).isRunning()) return false;
+      // Without replication, HA accepts a target only if all volumes are on shared storage.
+      await handOver(store, { type, vmid, from: settings.node, to: target }, user, (file) => {
+        assertGuestUnlocked(file.properties, type);
+        return file;
+      });
+      return true;
+    },
+  );
+  // The task reports why a running guest cannot move.
+  return hasMoved ? undefined : strategy.startTask(services, vmid, target, user);
 }
 
 /** The datacenter option `migration`, such as `type=insecure,network=10.0.0.0/24`. */
