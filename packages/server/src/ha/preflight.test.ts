@@ -65,6 +65,41 @@ describe('preflight', () => {
     expect(await reasonFor(config)).toContain(reason);
   });
 
+  it.each([
+    ['sata0: own:100/vm-100-disk-1.raw\n', 'its disk sata0'],
+    ['hostpci0: 0000:01:00.0\n', 'the device hostpci0'],
+    ['memory: 2048\n', 'it needs 2048 MiB'],
+    ['net1: virtio=BC:24:11:00:00:02,bridge=vmbr1\n', "the bridge 'vmbr1'"],
+  ])('refuses to recover a VM whose start would apply the pending change %j', async (change, reason) => {
+    const pending = `\n[PENDING]\n${change}`;
+    expect(await reasonFor(pending)).toMatch(new RegExp(`pending changes.*${reason}`));
+    expect(await reasonFor(pending, {}, 'migration')).toBeUndefined();
+    expect(await reasonFor(`lock: suspended\nvmstate: nas:100/state.raw\n${pending}`)).toBeUndefined();
+  });
+
+  it('accepts pending changes that the node can apply', async () => {
+    expect(await reasonFor('\n[PENDING]\nsata0: nas:100/vm-100-disk-1.raw\ndelete: net0\n')).toBeUndefined();
+  });
+
+  it('refuses only the nodes that lack a device of a container', async () => {
+    const text = 'rootfs: nas:200/vm-200-disk-0.raw\ndev0: /dev/null\ndev1: /dev/ryokan-absent,mode=0660\n';
+    await store.commit(
+      [],
+      [
+        { path: 'vmlist/200', text: 'lxc pve1\n' },
+        { path: 'nodes/pve1/lxc/200.conf', text },
+      ],
+    );
+    const paths = dataPaths('/nonexistent');
+    const storage = createStorageManager({ store, paths, node: 'pve1', log: createLogger('test', 'silent') });
+    const reason = (unavailable: string[]) => {
+      const target = { node: 'pve2', isAgentDown: false, readiness: { ...ready, unavailable } };
+      return preflight({ store, storage, paths }, 200, target, 'recovery')?.toString();
+    };
+    expect(reason([])).toBeUndefined();
+    expect(reason(['/dev/ryokan-absent'])).toBe("node 'pve2' does not have the device '/dev/ryokan-absent'");
+  });
+
   it('lets a local disc prevent a migration, but not a recovery', async () => {
     const disc = 'ide2: own:iso/installer.iso,media=cdrom\n';
     expect(await reasonFor(disc)).toBeUndefined();

@@ -4,6 +4,8 @@
  * never blocks: it reads only the config and what the node's agent has reported.
  */
 import { textOf } from '@ryokan/api/errors.ts';
+import { deviceFields, lxcDeviceKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import { unconfirmedRestoreReason } from '../cluster/unconfirmed-nodes.ts';
@@ -45,17 +47,39 @@ export function preflight(
   if (!owner || owner.node === target.node) return undefined;
   try {
     const guest = loadGuest(services, vmid);
-    return (
+    const problem =
       unconfirmedRestoreReason(services.store) ??
       permanentLockReason(guest) ??
-      deviceProblem(services, guest, target.node) ??
-      volumeProblem(services, guest, target.node, kind) ??
-      (kind === 'migration' ? discProblem(services, guest) : undefined) ??
-      nodeProblem(guest, target)
-    );
+      targetProblem(services, guest, target, kind);
+    // A migrated VM keeps running, so its changes stay pending.
+    if (problem || (kind === 'migration' && guest.driver.type === 'qemu')) return problem;
+    const changed = withPendingChanges(guest);
+    const later = changed && targetProblem(services, changed, target, kind);
+    return later && msg('ha.pendingProblem')`a start would apply its pending changes, and then ${later}`;
   } catch (error) {
     return textOf(error);
   }
+}
+
+const targetProblem = (
+  services: PreflightServices,
+  guest: Guest,
+  target: Target,
+  kind: MoveKind,
+): AnyText | undefined =>
+  deviceProblem(services, guest, target.node) ??
+  volumeProblem(services, guest, target.node, kind) ??
+  (kind === 'migration' ? discProblem(services, guest) : undefined) ??
+  nodeProblem(guest, target);
+
+/** Returns the guest as its next start would run it, or undefined if that start applies no new values. */
+export function withPendingChanges(guest: Guest): Guest | undefined {
+  const { properties: present, pending } = guest.config;
+  if (present.lock === 'suspended' || Object.keys(pending.properties).length === 0) return undefined;
+  const kept = Object.entries(present).filter(([key]) => !(key in pending.delete));
+  const properties = { ...Object.fromEntries(kept), ...pending.properties };
+  const disks = () => guest.driver.config.disksOf(properties);
+  return { ...guest, config: { ...guest.config, properties }, disks };
 }
 
 /**
@@ -87,6 +111,8 @@ function nodeProblem(guest: Guest, { node, isAgentDown, readiness }: Target): An
   if (bridge) return msg('ha.noBridge')`node '${node}' does not have the bridge '${bridge}'`;
   const snippet = snippetsOf(guest).find((volid) => readiness.unavailable.includes(volid));
   if (snippet) return msg('ha.noSnippet')`node '${node}' does not have the snippet '${snippet}'`;
+  const device = devicePathsOf(guest).find((path) => readiness.unavailable.includes(path));
+  if (device) return msg('ha.noDevice')`node '${node}' does not have the device '${device}'`;
   // A container's memory is only a limit, so it may exceed the node's memory.
   if (guest.driver.type !== 'qemu') return undefined;
   const needed = guest.driver.config.summarize(guest.vmid, properties).maxmem;
@@ -117,6 +143,15 @@ export function snippetsOf({ config }: Guest): string[] {
   const { hookscript, cicustom = '' } = config.properties;
   const custom = cicustom.split(',').map((part) => part.slice(part.indexOf('=') + 1));
   return [hookscript ?? '', ...custom].filter(Boolean);
+}
+
+/** Returns the host devices that must exist before a container's start. A hook script may create them itself. */
+export function devicePathsOf({ config: { properties } }: Guest): string[] {
+  if (properties.hookscript) return [];
+  return lxcDeviceKeys.flatMap((key) => {
+    const text = properties[key];
+    return (text === undefined ? undefined : readPropertyString(deviceFields, text).value?.path) ?? [];
+  });
 }
 
 /** Returns the volumes whose contents the guest needs: its disks, and its memory if it is hibernated. */

@@ -123,7 +123,7 @@ export interface NodeReadiness {
   /** Total memory in bytes. */
   readonly memory: number;
   readonly bridges: readonly string[];
-  /** Names of inactive storages and volume IDs of missing snippets, among those that HA guests use. */
+  /** Inactive storages, missing snippets and missing container devices, among those that HA guests use. */
   readonly unavailable: readonly string[];
 }
 

@@ -1,14 +1,14 @@
 /** Collects what this node offers to HA guests. The agent publishes it for the preflight on other nodes. */
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
-import { loadGuest } from '../../guests/guest.ts';
+import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { isBridge } from '../../network/bridge.ts';
 import { isOvsBridge } from '../../network/open-vswitch.ts';
 import { isForNode, isOn } from '../../storage/storage-config.ts';
-import { snippetsOf, storagesOf } from '../preflight.ts';
+import { devicePathsOf, snippetsOf, storagesOf, withPendingChanges } from '../preflight.ts';
 import type { NodeReadiness } from '../status.ts';
 
 const probeIntervalMs = 5000;
@@ -16,7 +16,7 @@ const probeIntervalMs = 5000;
 const guestDevice = /^(?:tap|veth|fwbr|fwln|fwpr)\d/;
 
 export class ReadinessProbe {
-  /** Storages and snippets whose last probe failed. */
+  /** Storages, snippets and container devices whose last probe failed. */
   private readonly unavailable = new Set<string>();
   private readonly probing = new Set<string>();
   private probedAt = Number.NEGATIVE_INFINITY;
@@ -49,14 +49,16 @@ export class ReadinessProbe {
       const config = storage.config(name);
       return isForNode(config, settings.node) && !isOn(config.properties.disable);
     };
+    const probesFor = (guest: Guest) => [
+      ...storagesOf(guest)
+        .filter(isEnabled)
+        .map((name) => [name, async () => (await storage.summary(name)).active] as const),
+      ...snippetsOf(guest).map((volid) => [volid, () => storage.info(volid).then(() => true)] as const),
+      ...devicePathsOf(guest).map((path) => [path, async () => existsSync(path)] as const),
+    ];
     try {
       const guest = loadGuest(this.services, vmid);
-      return [
-        ...storagesOf(guest)
-          .filter(isEnabled)
-          .map((name) => [name, async () => (await storage.summary(name)).active] as const),
-        ...snippetsOf(guest).map((volid) => [volid, () => storage.info(volid).then(() => true)] as const),
-      ];
+      return [guest, withPendingChanges(guest) ?? []].flat().flatMap(probesFor);
     } catch {
       // The preflight reads the same config and reports the error.
       return [];

@@ -72,6 +72,8 @@ export const ha = {
   'ha.requestUnfinished':
     'HA は要求を実行していません (状態: {0}、ノード「{1}」)。ha-manager status で確認してください。',
   'ha.noBridge': 'ノード「{0}」にブリッジ「{1}」がありません',
+  'ha.noDevice': 'ノード「{0}」にデバイス「{1}」がありません',
+  'ha.pendingProblem': '起動すると保留中の変更が適用され、次の問題が生じます: {0}',
   'ha.noSnippet': 'ノード「{0}」にスニペット「{1}」がありません',
   'ha.tooLittleMemory': '{0} MiB のメモリが必要ですが、ノード「{1}」には {2} MiB しかありません',
   'ha.storageInactive': 'ストレージ「{0}」はノード「{1}」でアクティブではありません',

@@ -1,0 +1,26 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import * as members from '../../cluster/members-document.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { ReadinessProbe } from './readiness.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+it('reports the missing devices of HA containers, including pending ones', async () => {
+  vi.spyOn(members, 'readMembers').mockReturnValue({ nodes: {} } as never);
+  const store = new MemoryStore();
+  const text = 'dev0: /dev/null\ndev1: /dev/ryokan-a,mode=0660\n\n[pve:pending]\ndev2: /dev/ryokan-b\n';
+  await store.commit(
+    [],
+    [
+      { path: 'ha/resources.cfg', text: 'ct: 200\n' },
+      { path: 'vmlist/200', text: 'lxc pve1\n' },
+      { path: 'nodes/pve1/lxc/200.conf', text },
+    ],
+  );
+  const services = { store, paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
+  const probe = new ReadinessProbe(services as never);
+  probe.current(undefined);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(probe.current(undefined).unavailable).toEqual(['/dev/ryokan-a', '/dev/ryokan-b']);
+});
