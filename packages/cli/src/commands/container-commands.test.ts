@@ -17,9 +17,9 @@ it.each([
     vi.unstubAllEnvs();
     rmSync(folder, { recursive: true });
   });
-  writeFileSync(join(folder, 'lxc-attach'), `#!/bin/sh\necho "$@" >${folder}/args\n`, { mode: 0o755 });
+  writeFileSync(join(folder, 'lxc-attach'), `#!/bin/sh\necho "$@ $PATH" >${folder}/args\n`, { mode: 0o755 });
   vi.stubEnv('PATH', folder);
   daemon.handle = () => ({ body: { data: { status: 'running' } } });
   expect((await runTest(line.split(' '), { socket: daemon.socket })).code).toBe(0);
-  expect(readFileSync(join(folder, 'args'), 'utf8')).toContain(option);
+  expect(readFileSync(join(folder, 'args'), 'utf8')).toMatch(new RegExp(`${option} .*:/bin\n$`));
 });

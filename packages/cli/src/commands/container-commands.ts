@@ -221,7 +221,16 @@ async function runTool(
   if (!/^\d+$/.test(id)) throw new UsageError(`'${id}' is no VMID`);
   await assertRunning(session, id);
   const name = ['--name', id, '--lxcpath', `${session.dataDir}/run/lxc`];
-  return runProgram(program, [...name, ...args], stdio);
+  return runProgram(program, [...name, ...args], stdio, {
+    ...process.env,
+    PATH: withStandardFolders(process.env.PATH),
+  });
+}
+
+/** The PATH of a service on Debian 13 lacks /bin and /sbin, where containers such as Alpine have their programs. */
+function withStandardFolders(path = ''): string {
+  const standard = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+  return [...new Set([...path.split(':').filter(Boolean), ...standard])].join(':');
 }
 
 /** Runs a program and resolves with its exit code. */
@@ -229,9 +238,10 @@ function runProgram(
   program: string,
   args: readonly string[],
   stdio: StdioOptions = 'inherit',
+  env = process.env,
 ): Promise<number> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio });
+    const child = spawn(program, args, { stdio, env });
     child.once('error', (cause) =>
       reject(new LocalError(`${program} cannot be run (${cause.message}): is it installed?`, { cause })),
     );
