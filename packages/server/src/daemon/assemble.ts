@@ -1,4 +1,5 @@
 /** Opens the databases and creates the components of the daemon. start.ts starts them. */
+
 import { join } from 'node:path';
 import { AuditLog } from '../access/audit/audit-log.ts';
 import { initializeAccess } from '../access/initialize.ts';
@@ -7,6 +8,7 @@ import { daemonHandlers } from '../api/handlers/index.ts';
 import type { LxcDaemonServices } from '../api/handlers/lxc/services.ts';
 import type { QemuDaemonServices } from '../api/handlers/qemu/services.ts';
 import { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { ServedCertificate } from '../cluster/pki/served-certificate.ts';
 import { QuorumWatch } from '../cluster/quorum.ts';
@@ -55,7 +57,9 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const space = new SpaceWatch(paths.root, paths.reserve, warningsChanged);
   const live = createLiveState(core.services, events);
   const firewall = new FirewallWatch(core.services, log, warningsChanged);
-  const certificate = await ServedCertificate.open(paths.pki, settings.node);
+  const certificate = await ServedCertificate.open(paths.pki, settings.node, {
+    isMember: readMembers(store) !== undefined,
+  });
   const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
   const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
   const etcdMaintenance = new EtcdMaintenance({

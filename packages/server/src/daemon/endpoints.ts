@@ -2,6 +2,7 @@
  * Opens the daemon's sockets, starts the gateway, and writes the ready file that signals that clients can
  * connect.
  */
+
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasInitialPassword } from '../access/auth/initial-password.ts';
@@ -14,6 +15,7 @@ import { haRedirection } from '../api/ha-redirect.ts';
 import { spiceTunnel } from '../api/handlers/qemu/spice.ts';
 import { IdempotentCalls } from '../api/idempotency.ts';
 import { serveGateway, serveLocal } from '../api/servers.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
 import type { Daemon } from './assemble.ts';
 import { type BackgroundService, fromStarter, type Stop } from './background-service.ts';
@@ -77,6 +79,8 @@ export async function runGateway({ core, services, certificate }: Daemon): Promi
   const stopUpdates = store.watch(datacenterOptionsPath, () => gateway.update());
   const stopRenewals = certificate.watch({
     canChange: () => services.quorum.hadQuorum && !hasPeerTask(services),
+    areAllNodesOnline: () =>
+      Object.keys(readMembers(store)?.nodes ?? {}).every((node) => services.peers.isOnline(node)),
     reload: () => gateway.update(),
     announce: () => services.membership.announce(),
   });

@@ -40,11 +40,13 @@ export function readStoredCertificate(folder: string): NodeCertificate | undefin
 }
 
 /** A certificate that the user has installed is never due, because the node cannot renew it. */
-export function isDueForRenewal(folder: string): boolean {
-  const files = filesIn(folder);
-  const certificate = new X509Certificate(readFileSync(files.cert));
-  const authority = new X509Certificate(readFileSync(files.ca));
-  return expiresWithin(certificate, renewBeforeMs) && certificate.issuer === authority.subject;
+export const isDueForRenewal = (folder: string): boolean =>
+  isIssuedByNode(folder) &&
+  expiresWithin(new X509Certificate(readFileSync(filesIn(folder).cert)), renewBeforeMs);
+
+export function isIssuedByNode(folder: string): boolean {
+  const { cert, ca } = filesIn(folder);
+  return new X509Certificate(readFileSync(cert)).issuer === new X509Certificate(readFileSync(ca)).subject;
 }
 
 export function readCertificateFiles(folder: string): NodeCertificate {

@@ -14,7 +14,12 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const read = (name: string) => readFileSync(join(folder, name), 'utf8');
 const published = () => readServedCertificate(folder).fingerprint;
-const users = (canChange = true) => ({ canChange: () => canChange, reload: vi.fn(), announce: vi.fn() });
+const users = (canChange = true, areAllOnline = true) => ({
+  canChange: () => canChange,
+  areAllNodesOnline: () => areAllOnline,
+  reload: vi.fn(),
+  announce: vi.fn(),
+});
 
 async function installExpiring(authority = { cert: read('ca.pem'), key: read('ca.key') }): Promise<void> {
   const key = createKey();
@@ -36,7 +41,7 @@ test('reloads a renewed certificate before it publishes and announces it', async
   const expiring = read('node.pem');
   const seen: string[] = [];
   await served.reconcile({
-    canChange: () => true,
+    ...users(),
     reload: () => void seen.push(published()),
     announce: async () => void seen.push(published()),
   });
@@ -54,10 +59,20 @@ test('keeps the published certificate while the other nodes could not learn a ne
   expect([served.fingerprint, published()]).toEqual([old, old]);
 });
 
+test('a cluster member renews neither at its start nor while another node is offline', async () => {
+  const old = (await ServedCertificate.open(folder, 'pve1')).fingerprint;
+  await installExpiring();
+  const served = await ServedCertificate.open(folder, 'pve1', { isMember: true });
+  await served.reconcile(users(true, false));
+  expect([served.fingerprint, published()]).toEqual([old, old]);
+  await served.reconcile(users());
+  expect(published()).not.toBe(old);
+});
+
 test('waits until a user has replaced both the certificate and its key', async () => {
   const served = await ServedCertificate.open(folder, 'pve1');
   const own = await loadCertificate(join(folder, 'own'), 'www');
-  const gateway = users();
+  const gateway = users(true, false);
   copyFileSync(join(folder, 'own/node.pem'), join(folder, 'node.pem'));
   await served.reconcile(gateway);
   expect(gateway.reload).not.toHaveBeenCalled();

@@ -10,6 +10,7 @@ import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { expiresWithin } from './issuing.ts';
 import {
   isDueForRenewal,
+  isIssuedByNode,
   loadCertificate,
   type NodeCertificate,
   readCertificateFiles,
@@ -19,6 +20,8 @@ import {
 const checkIntervalMs = 10_000;
 /** From this time before its expiry, a certificate is replaced even if that makes a task fail. */
 const urgentBeforeExpiryMs = 2 * 24 * 3600_000;
+const isUrgent = ({ cert }: NodeCertificate): boolean =>
+  expiresWithin(new X509Certificate(cert), urgentBeforeExpiryMs);
 const servedFile = (folder: string): string => join(folder, 'served.pem');
 
 export function readServedCertificate(folder: string): NodeCertificate {
@@ -36,6 +39,11 @@ export interface CertificateUsers {
    * fingerprint, which takes a moment and needs quorum.
    */
   canChange(): boolean;
+  /**
+   * Returns whether all nodes respond. A renewal waits for that, because the restore of a cluster's config reaches
+   * the other nodes through the API, so neither side could learn a new fingerprint.
+   */
+  areAllNodesOnline(): boolean;
   /** Makes the gateway present the current certificate. */
   reload(): void;
   /** Tells the other nodes the current fingerprint. */
@@ -49,8 +57,11 @@ export class ServedCertificate implements NodeCertificate {
     private current: NodeCertificate,
   ) {}
 
-  static async open(folder: string, node: string): Promise<ServedCertificate> {
-    const served = new ServedCertificate(folder, node, await loadCertificate(folder, node));
+  /** A cluster member starts with the certificate that the other nodes know, and leaves a change to `reconcile`. */
+  static async open(folder: string, node: string, { isMember = false } = {}): Promise<ServedCertificate> {
+    const known = isMember && readStoredCertificate(folder) ? readServedCertificate(folder) : undefined;
+    const current = known && !isUrgent(known) ? known : await loadCertificate(folder, node);
+    const served = new ServedCertificate(folder, node, current);
     await served.publish();
     return served;
   }
@@ -87,8 +98,8 @@ export class ServedCertificate implements NodeCertificate {
     if (!stored) return;
     const isDue = isDueForRenewal(this.folder);
     if (isDue || stored.cert !== this.cert) {
-      const isUrgent = expiresWithin(new X509Certificate(this.cert), urgentBeforeExpiryMs);
-      if (!isUrgent && !users.canChange()) return;
+      const isGoodTime = users.canChange() && (!isIssuedByNode(this.folder) || users.areAllNodesOnline());
+      if (!isUrgent(this.current) && !isGoodTime) return;
       this.current = isDue ? await loadCertificate(this.folder, this.node) : stored;
       users.reload();
     }
