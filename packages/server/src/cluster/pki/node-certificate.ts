@@ -46,7 +46,7 @@ export const isDueForRenewal = (folder: string): boolean =>
 
 export function isIssuedByNode(folder: string): boolean {
   const { cert, ca } = filesIn(folder);
-  return new X509Certificate(readFileSync(cert)).issuer === new X509Certificate(readFileSync(ca)).subject;
+  return new X509Certificate(readFileSync(cert)).verify(new X509Certificate(readFileSync(ca)).publicKey);
 }
 
 export function readCertificateFiles(folder: string): NodeCertificate {
