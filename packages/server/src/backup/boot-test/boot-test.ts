@@ -5,7 +5,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
-import { claimGuest, guestOwner } from '../../guests/core/guest-store.ts';
+import { claimTemporaryGuest, guestOwner } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -59,7 +59,7 @@ async function testGuest(
     (path) => /^\/vms\/(\d+)$/.exec(path)?.[1] ?? [],
   );
   const vmid = await new VmidAssigner(services).assign(async (free) => {
-    await claimGuest(store, driver.type, settings.node, free, task.user);
+    await claimTemporaryGuest(store, driver.type, settings.node, free, task.user);
     return free;
   }, granted.map(Number));
   task.undo('guest.remove-claim', { vmid });

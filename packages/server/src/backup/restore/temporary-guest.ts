@@ -53,6 +53,6 @@ export async function dropGuest(
     const volumes = driver.config.ownedVolumes(vmid, file);
     for (const volid of volumes)
       if (undo && (await volumeExists(services, volid))) await assertUnused(services, volid, undo, { vmid });
-    await removeWithVolumes(services, driver, vmid, new Set(volumes), context);
+    await removeWithVolumes(services, driver, vmid, new Set(volumes), context, { isTemporary: true });
   });
 }

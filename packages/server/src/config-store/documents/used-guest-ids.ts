@@ -60,17 +60,17 @@ export const usedBeforeReason = (store: ConfigStore, vmid: number): Text | undef
       )`guest ID ${vmid} was used before, and the datacenter option next-id forbids reusing it. Choose another VMID`
     : undefined;
 
-/** Commits a transaction that claims or releases a VMID, and records the VMID as used. */
+/** Commits a transaction that claims or releases a VMID, and records the VMID as used unless the guest is temporary. */
 export async function commitWithUsedId(
   store: ConfigStore,
   vmid: number,
   conditions: readonly Condition[],
   writes: readonly Write[],
-  options: { readonly author: string },
+  { isTemporary = false, ...options }: { readonly author: string; readonly isTemporary?: boolean },
 ): Promise<void> {
   const path = usedGuestIdsPath;
   const { text = '', revision = 0 } = store.get(path) ?? {};
-  const recorded = withId(text, vmid);
+  const recorded = isTemporary ? text : withId(text, vmid);
   if (recorded !== text) {
     try {
       await store.commit([...conditions, { path, revision }], [...writes, { path, text: recorded }], options);

@@ -155,6 +155,18 @@ export function claimGuest(
   return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
 }
 
+/** Like `claimGuest`, but does not record the VMID as used. Remove the guest with `isTemporary`. */
+export const claimTemporaryGuest = (
+  store: ConfigStore,
+  type: GuestType,
+  node: string,
+  vmid: number,
+  author: string,
+): Promise<void> =>
+  registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock: 'create' })), author, {
+    isTemporary: true,
+  });
+
 /** Registers a guest with the given config text, stored verbatim. Throws 'exists' if a guest or a leftover replication job has the VMID. */
 export async function registerGuest(
   store: ConfigStore,
@@ -163,6 +175,7 @@ export async function registerGuest(
   vmid: number,
   text: string,
   author: string,
+  { isTemporary = false } = {},
 ): Promise<void> {
   const path = guestPath(type, node, vmid);
   const reason = guestOwner(store, vmid)
@@ -181,7 +194,7 @@ export async function registerGuest(
         { path: claimPath(vmid), text: `${type} ${node}\n` },
         { path, text },
       ],
-      { author },
+      { author, isTemporary },
     );
   } catch (error) {
     if (!(error instanceof ConflictError)) throw error;
@@ -204,7 +217,10 @@ export async function removeGuest(
   node: string,
   vmid: number,
   author: string,
+  { isTemporary = false } = {},
 ): Promise<void> {
+  // A claim has recorded its VMID already, unless it was made for a temporary guest.
+  const isClaim = /^lock: create$/m.test(store.get(guestPath(type, node, vmid))?.text ?? '');
   await commitWithUsedId(
     store,
     vmid,
@@ -215,7 +231,7 @@ export async function removeGuest(
       { path: guestFirewall(vmid), text: null },
       { path: backupStatePath(vmid), text: null },
     ],
-    { author },
+    { author, isTemporary: isTemporary || isClaim },
   );
 }
 

@@ -6,6 +6,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import { assertNoLinkedClones } from '../../storage/volumes.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
@@ -25,8 +26,8 @@ import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 export const settleRemovalUndo = 'guest.settle-removal';
 
 /**
- * Removes a guest's volumes, except those that another guest uses, and then the guest. The caller must hold the
- * guest lock and must have checked that the removal is allowed.
+ * Removes a guest's volumes, except those that another guest owns or uses, and then the guest. The caller must hold
+ * the guest lock and must have checked that the removal is allowed.
  */
 export async function removeWithVolumes(
   services: GuestServices,
@@ -34,8 +35,10 @@ export async function removeWithVolumes(
   vmid: number,
   volumes: ReadonlySet<string>,
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
+  options: { readonly isTemporary?: boolean } = {},
 ): Promise<void> {
-  const removable = withoutForeignReferences(services, vmid, volumes, context);
+  const own = [...volumes].filter((volid) => !isForeignVolume(volid, vmid));
+  const removable = withoutForeignReferences(services, vmid, own, context);
   // Check all base images first, so that a refused removal leaves the template whole.
   for (const volid of removable.filter(isBaseVolume)) {
     const { driver: storageDriver, name } = await driverOf(services, volid);
@@ -48,7 +51,7 @@ export async function removeWithVolumes(
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
   await services.beforeConfigRemoval(vmid, context.user);
-  await removeGuest(services.store, driver.type, services.settings.node, vmid, context.user);
+  await removeGuest(services.store, driver.type, services.settings.node, vmid, context.user, options);
 }
 
 /** Completes an interrupted removal if any volume is already gone. */
