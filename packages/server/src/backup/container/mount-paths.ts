@@ -22,7 +22,7 @@ export interface MountsInBackup {
 
 /**
  * Reads the backup only until it has seen a file of each volume, or has passed the directory of a mount point that has
- * none. Without mount points, nothing is read: a backup that excludes all files fails.
+ * none.
  */
 export async function findMounts(
   backup: BackupSource,
@@ -30,7 +30,6 @@ export async function findMounts(
   signal: AbortSignal,
 ): Promise<MountsInBackup> {
   const mounts = containerVolumes(values).flatMap(({ key, value: { mp } }) => (mp ? [{ key, mp }] : []));
-  if (mounts.length === 0) return { paths: {}, withoutFiles: [] };
   const configured = mounts.map(({ mp }) => posix.resolve('/', mp));
   const unseen = new Set(configured);
   const withoutFileYet = new Set(['/', ...configured]);

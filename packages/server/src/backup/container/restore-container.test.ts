@@ -49,6 +49,8 @@ async function restore(
 ) {
   const storage = {
     assertContentAllowed() {},
+    configs: () => [],
+    config: () => ({ storage: 'tank', type: 'zfspool', properties: { pool: 'tank' } }),
     mustWait: async () => false,
     driver: async () => ({ capabilities: { localPath: true, imageFormats: [format] } }),
     async allocate(_storage: string, { size }: { size: number }) {
@@ -100,6 +102,21 @@ test.skipIf(process.getuid?.() !== 0)(
     expect(Object.keys(backedUp)).toEqual(['mp0']);
   },
 );
+
+test.skipIf(process.getuid?.() !== 0)('keeps an excluded mount point of another VMID attached', async () => {
+  const mp0 = 'tank:subvol-9999-disk-5,mp=/data,size=1G';
+  const config = `rootfs: tank:subvol-100-disk-0,size=1G\nmp0: ${mp0}\n`;
+  await bed.services.store.commit([], [{ path: 'nodes/pve1/lxc/100.conf', text: config }]);
+  expect((await restore(config, 'subvol')).config.properties.mp0).toBe(mp0);
+});
+
+test.each([
+  [['/lib', '/srv', '/usr', '/var'], ['rootfs']],
+  [['/lib', '/srv', '/usr'], []],
+])('without mount points and with %j excluded, the volumes without files are %j', async (exclude, keys) => {
+  const found = await findMounts(await archiveWith('', exclude), {}, new AbortController().signal);
+  expect(found.withoutFiles).toEqual(keys);
+});
 
 test.each([
   ['a file in a subdirectory', ['/var'], [], []],

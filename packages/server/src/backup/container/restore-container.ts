@@ -27,7 +27,7 @@ import {
 } from '../../guests/lxc/volumes/volume-value.ts';
 import { containerFormat } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { isOwnedBy, volumesIn } from '../restore/replaced-volumes.ts';
+import { volumesIn } from '../restore/replaced-volumes.ts';
 import { noConfig } from '../restore/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { volumesInBackup } from './archive-container.ts';
@@ -66,7 +66,7 @@ async function restoreVolumes(
   const properties = options.isolated ? isolatedContainerConfig(file.properties) : file.properties;
   const restored = restoredMounts(properties, changes);
   const current = loadLocalGuest(services, 'lxc', vmid);
-  const retained = retainedMounts(vmid, current.config.properties, properties, changes);
+  const retained = retainedMounts(current.config.properties, properties, changes);
   for (const key of Object.keys(retained))
     task.log(
       msg(
@@ -167,7 +167,6 @@ function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigPropert
  * would start as if the data were lost.
  */
 function retainedMounts(
-  vmid: number,
   current: ConfigProperties,
   backup: ConfigProperties,
   changes: ConfigProperties,
@@ -178,7 +177,7 @@ function retainedMounts(
     const text = current[key];
     if (text === undefined || key in changes) continue;
     const volid = lxcDriver.config.volumeOf(key, text);
-    if (volid === undefined || !isOwnedBy(volid, vmid) || reassigned.includes(volid)) continue;
+    if (volid === undefined || reassigned.includes(volid)) continue;
     if (salvageVolume(key, text)?.mp === value.mp) retained[key] = text;
   }
   return retained;
