@@ -6,10 +6,12 @@
  * start and is removed once the guest is unlocked. By then, either the guest has moved or the copy is no
  * longer needed.
  */
+
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { assertNoOtherUser } from '../guests/core/owned-volumes.ts';
 import type { Guest } from '../guests/guest.ts';
 import { changeReplicationState } from '../replication/job-state.ts';
 import { isFirstRun, type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
@@ -45,6 +47,8 @@ export async function planReplica(
   if (!hasWorked && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
   const isSeed = own === undefined;
   const { volumes } = await replicaContents(services, guest, isSeed);
+  // The volumes on this node become the replica, which later runs overwrite.
+  if (!isSeed) for (const { volid } of volumes) assertNoOtherUser(services, guest.vmid, volid);
   const job = own ?? seedJob(services, guest.vmid, target);
   return { job, isSeed, volids: volumes.map(({ volid }) => volid) };
 }

@@ -1,4 +1,5 @@
 /** Maintenance of a container's file systems: trimming, checking and mounting on the host. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type MountedSpace, mountedSpace } from '../../host/mounted-space.ts';
@@ -14,6 +15,7 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../core/guest-store.ts';
+import { assertNoWriteConflict } from '../core/snapshots/shared-disks.ts';
 import { stagePath } from './host-input.ts';
 import { containerLock } from './lifecycle/power.ts';
 import { isRunning, monitorProcess } from './lifecycle/process.ts';
@@ -98,6 +100,7 @@ export async function checkTarget(
       context: { key: 'device' },
     });
   }
+  await assertNoWriteConflict(services, volume.value.volume, { vmid, type: 'lxc', format: 'raw', isRunning });
   const { format } = await services.storage.info(volume.value.volume);
   if (format === 'raw') return volume;
   throw new RyokanError(

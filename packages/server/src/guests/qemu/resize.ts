@@ -7,6 +7,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { formatSize, parseSize } from '../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
+import { assertNoWriteConflict } from '../core/snapshots/shared-disks.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
   type DriveValue,
@@ -95,6 +96,8 @@ export async function resizeTarget(
       msg('qemu.shrinkDisk')`shrinking disks is not supported: '${request.disk}' has ${formatSize(present)}`,
     );
   }
+  if (wanted > present && !isRunning(services.paths, vmid))
+    await assertNoWriteConflict(services, drive.file, { vmid, type: 'qemu', format: 'qcow2', isRunning });
   const { available } = await services.storage.summary(storage);
   const growth = wanted - present;
   if (growth > available) throw noSpaceError(`growing '${request.disk}' by`, storage, growth, available);

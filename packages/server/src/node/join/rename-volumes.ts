@@ -1,10 +1,12 @@
 /** Renames a guest's volumes to match its new VMID. The guest works with the old names until then. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { update } from '../../config-store/store.ts';
 import { settleRenameUndo } from '../../guests/core/copy/undo-names.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import { guestOwner, guestPath } from '../../guests/core/guest-store.ts';
+import { assertNoOtherUser } from '../../guests/core/owned-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { Services } from '../services.ts';
 
@@ -28,6 +30,7 @@ export async function renameVolumes(
   await guestLock(services, owner.type, to, task, async () => {
     for (const volid of volumesNamedAfter(store.get(path)?.text ?? '', from)) {
       try {
+        assertNoOtherUser(services, to, volid);
         const name = volid.split('/').at(-1)?.split(':').at(-1)?.replace(`-${from}-`, `-${to}-`);
         const renamed = await storage.rename(volid, to, {
           ...(name === undefined ? {} : { name }),

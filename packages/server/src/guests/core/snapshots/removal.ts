@@ -12,7 +12,7 @@ import { attachedVolumesIn, removeVolumeIfExists, volumeExists } from '../owned-
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
-import { findRemovalConflict } from './shared-disks.ts';
+import { findWriteConflict, imageAccess } from './shared-disks.ts';
 
 /**
  * Removes a snapshot from every disk and then from the config. If removal fails partway, the snapshot stays
@@ -32,7 +32,7 @@ export async function removeSnapshot(
     const disks = driver.config.disksOf(sectionOf(file, name));
     const conflicts = new Map<string, Error>();
     for (const { volid } of disks) {
-      const conflict = await findRemovalConflict(services, volid);
+      const conflict = await findWriteConflict(services, volid, imageAccess(driver, vmid));
       if (conflict && !force) throw conflict;
       if (conflict) conflicts.set(volid, conflict);
     }
@@ -55,7 +55,7 @@ export async function removeSnapshot(
           );
         });
         await updateGuestConfigFile(services, vmid, task.user, (now) =>
-          withoutParts(driver, now, name, [disk.then.key]),
+          withoutParts(driver, vmid, now, name, [disk.then.key]),
         );
       }
     });
@@ -90,7 +90,7 @@ export async function recoverSnapshotRemoval(
     const gone = await removedParts(services, driver, sectionOf(file, name), name);
     const mayBeChanged = await hasVolumeChain(services, driver.config.disksOf(sectionOf(file, name)));
     await updateGuestConfigFile(services, vmid, 'undo', (now) => {
-      const rest = withoutParts(driver, now, name, gone);
+      const rest = withoutParts(driver, vmid, now, name, gone);
       const left = countSnapshotVolumes(driver, rest, name);
       if (left === parts && !mayBeChanged)
         return withoutConfigLock(withSection(rest, name, { snapstate: undefined }));
@@ -135,6 +135,7 @@ async function removedParts(
 /** Removes the given keys from a snapshot section. The guest keeps the volumes of the removed disks. */
 function withoutParts(
   driver: GuestDriver,
+  vmid: number,
   file: GuestConfigFile,
   name: string,
   keys: readonly string[],
@@ -142,7 +143,7 @@ function withoutParts(
   const section = sectionOf(file, name);
   const disks = driver.config.disksOf(section).filter(({ key }) => keys.includes(key));
   const without = Object.fromEntries(keys.map((key) => [key, undefined]));
-  return keepUnreferencedAsUnused(driver, disks, withSection(file, name, without));
+  return keepUnreferencedAsUnused(driver, vmid, disks, withSection(file, name, without));
 }
 
 /**

@@ -135,6 +135,6 @@ async function applyRollback(
     volumesIn(section, driver.config),
   );
   await updateGuestConfigFile(services, vmid, author, (now) =>
-    keepUnreferencedAsUnused(driver, before, withoutConfigLock(rolledBack(now, name, randomUUID()))),
+    keepUnreferencedAsUnused(driver, vmid, before, withoutConfigLock(rolledBack(now, name, randomUUID()))),
   );
 }

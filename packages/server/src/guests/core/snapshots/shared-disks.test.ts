@@ -1,13 +1,21 @@
 /** @module-tag safety */
+
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { guestDrivers } from '../../drivers.ts';
+import { checkTarget } from '../../lxc/maintenance.ts';
+import { resizeTarget } from '../../lxc/volumes/resize.ts';
+import { mountVolumes } from '../../lxc/volumes/task-mount.ts';
+import { resizeDisk } from '../../qemu/resize.ts';
 import { readGuest, registerGuest } from '../guest-store.ts';
+import { volumeExists } from '../owned-volumes.ts';
+import { removeWithVolumes } from '../removal.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { removeSnapshot } from './removal.ts';
 import { rollbackGuest } from './rollback.ts';
+import { takeSnapshot } from './snapshot.ts';
 
 const { qemu } = guestDrivers;
 const signal = new AbortController().signal;
@@ -69,4 +77,50 @@ test('does not merge the snapshot of a qcow2 image that is attached on another n
   await remove(101, true);
   expect(config(101).snapshots).toEqual({});
   expect(await hasSnapshot(bed.services, volid, 'one')).toBe(true);
+});
+
+test('does not list a disk of another VMID as unused after a rollback or a snapshot removal', async () => {
+  await register(101, `${disk}\n[one]\ncores: 1\n`);
+  await rollBack(101);
+  expect(config(101).properties.unused0).toBeUndefined();
+  await register(102, `cores: 1\n${snapshot}`);
+  await remove(102);
+  expect(config(102).properties.unused0).toBeUndefined();
+});
+
+test('does not snapshot or resize a qcow2 image that is attached on another node', async () => {
+  await register(100, disk);
+  await register(101, disk, 'pve2');
+  await expect(takeSnapshot(bed.services, qemu, 100, { name: 'two' }, task)).rejects.toThrow(
+    'used by guest 101',
+  );
+  await expect(resizeDisk(bed.services, 100, { disk: 'scsi0', size: '+1M' }, task)).rejects.toThrow(
+    'used by guest 101',
+  );
+});
+
+test('snapshots an image that a stopped VM on this node has attached', async () => {
+  await register(100, disk);
+  await register(101, disk);
+  await takeSnapshot(bed.services, qemu, 100, { name: 'two' }, task);
+  expect(await hasSnapshot(bed.services, volid, 'two')).toBe(true);
+});
+
+test('keeps a disk of another VMID even if the caller lists it for removal with the guest', async () => {
+  await register(101, disk);
+  await removeWithVolumes(bed.services, qemu, 101, new Set([volid]), task);
+  expect(await volumeExists(bed.services, volid)).toBe(true);
+});
+
+test('does not check, resize or mount a file system that is attached on another node', async () => {
+  const { services } = bed;
+  const volume = await services.storage.allocate('chain', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await registerGuest(services.store, 'lxc', 'pve1', 100, `rootfs: ${volume}\n`, 'test');
+  await registerGuest(services.store, 'lxc', 'pve2', 101, `mp0: ${volume},mp=/data\n`, 'test');
+  for (const operation of [
+    () => checkTarget(services, 100, 'rootfs'),
+    () => resizeTarget(services, 100, { disk: 'rootfs', size: '+1M' }),
+    () => mountVolumes({ services, vmid: 100, ids: [] }, [{ key: 'rootfs', value: { volume } }], task),
+  ])
+    await expect(operation()).rejects.toThrow('used by guest 101');
 });

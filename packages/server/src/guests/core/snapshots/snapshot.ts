@@ -17,6 +17,7 @@ import {
   withPrepared,
   withSection,
 } from './section.ts';
+import { assertNoWriteConflict, imageAccess } from './shared-disks.ts';
 
 /** Throws if the snapshot cannot be taken. Runs before the task is created. */
 export async function assertCanSnapshot(
@@ -33,6 +34,10 @@ export async function assertCanSnapshot(
   }
   assertSnapshotNameAvailable(file, name);
   await driver.snapshots.assertSnapshotsSupported(services, vmid, file.properties);
+  // A running guest has its images open, and changes them itself.
+  if (driver.lifecycle.isRunning(services.paths, vmid)) return;
+  for (const { volid } of driver.config.disksOf(file.properties))
+    await assertNoWriteConflict(services, volid, imageAccess(driver, vmid));
 }
 
 /** Adds a snapshot to the config, snapshots the disks, and then marks the snapshot as complete. */

@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
@@ -17,6 +17,7 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
 import { withNewIdentity } from '../../core/identity.ts';
+import { assertNoOtherUser } from '../../core/owned-volumes.ts';
 import { requireLxcConfig } from '../config.ts';
 import { volumeOf } from '../config-change.ts';
 import { idRanges } from '../ids.ts';
@@ -93,7 +94,12 @@ export async function provisionContainer(
       )`the container is privileged: root in the container is also root on this node; prefer unprivileged=1`,
     );
   }
-  assertUnpacksIntoOwnVolumes(vmid, values, options.restores ? ['rootfs', ...lxcMountKeys] : ['rootfs']);
+  assertUnpacksIntoOwnVolumes(
+    services,
+    vmid,
+    values,
+    options.restores ? ['rootfs', ...lxcMountKeys] : ['rootfs'],
+  );
   const owner: VolumeOwner = { services, vmid, ids };
   for (const key of ['rootfs', ...lxcMountKeys]) {
     const text = values[key];
@@ -108,8 +114,9 @@ export async function provisionContainer(
   return values;
 }
 
-/** Throws 'parameter' if the template or backup would overwrite the files in a volume of another guest. */
+/** Throws if the template or backup would overwrite the files in a volume that another guest owns or has attached. */
 function assertUnpacksIntoOwnVolumes(
+  services: GuestServices,
   vmid: number,
   values: Readonly<Record<string, string>>,
   keys: readonly string[],
@@ -124,6 +131,8 @@ function assertUnpacksIntoOwnVolumes(
           'lxc.foreignVolume',
         )`${key}: '${volid}' belongs to guest ${owner}, and its files would be overwritten. Attach it after the container has been created.`,
       );
+    const isExisting = volid !== '' && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image';
+    if (isExisting) assertNoOtherUser(services, vmid, volid);
   }
 }
 

@@ -9,9 +9,10 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize, parseSize } from '../../core/config/disk-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../../core/guest-store.ts';
+import { assertNoWriteConflict } from '../../core/snapshots/shared-disks.ts';
 import { stagePath } from '../host-input.ts';
 import { containerLock } from '../lifecycle/power.ts';
-import { monitorProcess } from '../lifecycle/process.ts';
+import { isRunning, monitorProcess } from '../lifecycle/process.ts';
 import { fileSystemOf, growMounted, growUnmounted } from './file-system.ts';
 import { type ContainerVolume, withVolume } from './task-mount.ts';
 import { volumeOwner } from './volume-owner.ts';
@@ -71,6 +72,8 @@ export async function resizeTarget(
       msg('lxc.shrinkUnsupported')`${disk} has ${formatSize(info.size)}; shrinking is not supported.`,
     );
   }
+  if (!isRunning(services.paths, vmid))
+    await assertNoWriteConflict(services, value.volume, { vmid, type: 'lxc', format: 'raw', isRunning });
   return { value, storage: value.volume.slice(0, value.volume.indexOf(':')), present: info.size, wanted };
 }
 

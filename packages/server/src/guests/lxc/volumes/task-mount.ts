@@ -11,6 +11,7 @@ import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
+import { assertNoWriteConflict } from '../../core/snapshots/shared-disks.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { translateOwners } from './idmapped-mounts.ts';
@@ -94,8 +95,12 @@ export async function mountVolumes(
   { services, vmid, ids }: VolumeOwner,
   volumes: readonly ContainerVolume[],
   context: Pick<ChangeContext, 'undo'>,
-  mountArgs: MountArgsProvider = ({ key, value }, target) =>
-    mountArguments({ services }, key, { ...value, ro: false }, target),
+  mountArgs: MountArgsProvider = async ({ key, value }, target) => {
+    // A second mount replays the journal. On the same node it is safe, because the kernel shares the superblock.
+    const isRunning = () => false;
+    await assertNoWriteConflict(services, value.volume, { vmid, type: 'lxc', format: 'raw', isRunning });
+    return mountArguments({ services }, key, { ...value, ro: false }, target);
+  },
 ): Promise<string> {
   const { mount: root } = lxcRunPaths(services.paths, vmid);
   await unmountAll(services.paths, vmid);

@@ -3,8 +3,10 @@
  * variables, such as boot entries and Secure Boot keys, are copied to a new volume. The old volume is never
  * written to, so snapshots and the previous release can still use it.
  */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { VolumeFormat } from '../../../storage/driver.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
@@ -75,7 +77,10 @@ export async function upgradeEfiDisk(
     );
   const value = formatDrive('efidisk0', { ...drive, file: volid, size: formatSize(size) });
   const changed = { ...guest.file, properties: { ...guest.file.properties, efidisk0: value } };
-  const file = referencesVolume(changed, old.file) ? changed : addUnused(vmConfigRules, changed, old.file);
+  const file =
+    isForeignVolume(old.file, vmid) || referencesVolume(changed, old.file)
+      ? changed
+      : addUnused(vmConfigRules, changed, old.file);
   await writeGuest(services.store, guest, file, 'start');
   context.log(
     msg(
