@@ -103,6 +103,7 @@ export const cluster = {
   'ha.maintenance': 'Maintenance mode',
   'ha.maintenanceAbout':
     'Its highly available guests are migrated to other nodes. They return when maintenance mode ends.',
+  'ha.maintenanceBlocked': '{{name}} cannot leave {{node}} for maintenance',
   'ha.maintenanceTitle': 'Put {{node}} into maintenance mode?',
   'ha.manager': 'Manager',
   'ha.noGuests': 'No guests',

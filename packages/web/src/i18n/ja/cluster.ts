@@ -105,6 +105,7 @@ export const cluster = {
   'ha.maintenance': 'メンテナンスモード',
   'ha.maintenanceAbout':
     '高可用性 (HA) のゲストはほかのノードにマイグレーションされます。メンテナンスモードが終わると元のノードに戻ります。',
+  'ha.maintenanceBlocked': '{{name}} をメンテナンス中の {{node}} から移動できません',
   'ha.maintenanceTitle': '{{node}} をメンテナンスモードにしますか?',
   'ha.manager': 'マネージャ',
   'ha.noGuests': 'ゲストはありません',

@@ -24,6 +24,7 @@ import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { Arming } from './arming.tsx';
 import { BalancePlan } from './balance-plan.tsx';
+import { maintenanceBlockers } from './maintenance-blockers.ts';
 import { ResourceDialog } from './resource-dialog.tsx';
 import { Rules } from './rules.tsx';
 import { sidOf } from './sid.ts';
@@ -75,6 +76,16 @@ export default function HighAvailabilityPage() {
             <Resources rows={all.filter(({ type }) => type === 'service')} guests={guests} onOpen={setOpen} />
           </Panel>
           <Panel title={t('summary.nodes')} className="ry-span" actions={<Arming />}>
+            {maintenanceBlockers(all).map(({ row, reason }) => (
+              <Alert
+                key={row.id}
+                isInline
+                variant="warning"
+                title={t('ha.maintenanceBlocked', { name: labelOf(row, guests), node: row.node })}
+              >
+                {localized(reason)}
+              </Alert>
+            ))}
             <Nodes rows={all} onOpen={setOpen} />
           </Panel>
           <Rules />
