@@ -2,12 +2,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { loadGuest } from '../guests/guest.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import { withoutStaleLock } from './failover-locks.ts';
 import { type MoveKind, preflight, type Target } from './preflight.ts';
 import { AgentLiveness } from './runtime/agent-liveness.ts';
+import { startChecks } from './runtime/start-checks.ts';
 import type { NodeReadiness } from './status.ts';
 
 const ready: NodeReadiness = { memory: 2 ** 30, bridges: ['vmbr0'], unavailable: [] };
@@ -49,6 +51,24 @@ describe('preflight', () => {
   ])('refuses a node that reports %j', async (report, reason) => {
     const readiness = { ...ready, ...report };
     expect(await reasonFor('hookscript: own:snippets/hook.sh\n', { readiness })).toContain(reason);
+  });
+
+  it('applies a failed start check only to the config that was checked', async () => {
+    await reasonFor('cores: 8\n');
+    const [check] = startChecks(loadGuest({ store, paths: dataPaths('/nonexistent') } as never, 100));
+    const readiness = { ...ready, refusals: { [check?.name ?? '']: { reason: 'too few CPUs' } } };
+    expect(await reasonFor('cores: 8\n', { readiness })).toBe("it cannot start on node 'pve2': too few CPUs");
+    expect(await reasonFor('cores: 8\nlock: backup\n', { readiness })).toContain('too few CPUs');
+    expect(await reasonFor('cores: 2\n', { readiness })).toBeUndefined();
+    for (const change of ['cores: 2', 'delete: cores'])
+      expect(await reasonFor(`cores: 8\n\n[PENDING]\n${change}\n`, { readiness })).toBeUndefined();
+  });
+
+  it('lets an unapproved hook script prevent a recovery, but not the migration of a VM', async () => {
+    const readiness = { ...ready, refusals: { 'hook:own:snippets/a.sh': { reason: 'not approved' } } };
+    const config = 'hookscript: own:snippets/a.sh\n';
+    expect(await reasonFor(config, { readiness })).toContain('not approved');
+    expect(await reasonFor(config, { readiness }, 'migration')).toBeUndefined();
   });
 
   it('refuses a node whose agent is down', async () => {

@@ -19,6 +19,7 @@ import { hasDevice, nodeDevices } from '../migration/qemu/node-devices.ts';
 import { replicaBlockingReason, replicationJobs } from '../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 import { permanentLockReason } from './failover-locks.ts';
+import { startChecks } from './runtime/start-checks.ts';
 import type { NodeReadiness } from './status.ts';
 
 type PreflightServices = Pick<GuestServices, 'store' | 'storage' | 'paths'>;
@@ -52,9 +53,11 @@ export function preflight(
       permanentLockReason(guest) ??
       targetProblem(services, guest, target, kind);
     // A migrated VM keeps running, so its changes stay pending.
-    if (problem || (kind === 'migration' && guest.driver.type === 'qemu')) return problem;
-    const changed = withPendingChanges(guest);
-    const later = changed && targetProblem(services, changed, target, kind);
+    if (problem) return problem;
+    const changed =
+      kind === 'migration' && guest.driver.type === 'qemu' ? undefined : withPendingChanges(guest);
+    if (!changed) return failedStartCheck(guest, target, kind);
+    const later = targetProblem(services, changed, target, kind) ?? failedStartCheck(changed, target, kind);
     return later && msg('ha.pendingProblem')`a start would apply its pending changes, and then ${later}`;
   } catch (error) {
     return textOf(error);
@@ -72,10 +75,21 @@ const targetProblem = (
   (kind === 'migration' ? discProblem(services, guest) : undefined) ??
   nodeProblem(guest, target);
 
-/** Returns the guest as its next start would run it, or undefined if that start applies no new values. */
+function failedStartCheck(guest: Guest, { node, readiness }: Target, kind: MoveKind): AnyText | undefined {
+  const refusals = readiness?.refusals;
+  if (!refusals) return undefined;
+  const keepsRunning = kind === 'migration' && guest.driver.type === 'qemu';
+  const checks = startChecks(guest).filter(({ isColdStartOnly }) => !(keepsRunning && isColdStartOnly));
+  const refusal = checks.map(({ name }) => refusals[name]).find(Boolean);
+  const reason = refusal && textIn(refusal, 'reason');
+  return reason && msg('ha.startRefused')`it cannot start on node '${node}': ${reason}`;
+}
+
+/** Returns the guest as its next start would run it, or undefined if that start changes nothing. */
 export function withPendingChanges(guest: Guest): Guest | undefined {
   const { properties: present, pending } = guest.config;
-  if (present.lock === 'suspended' || Object.keys(pending.properties).length === 0) return undefined;
+  if (present.lock === 'suspended' || Object.keys({ ...pending.properties, ...pending.delete }).length === 0)
+    return undefined;
   const kept = Object.entries(present).filter(([key]) => !(key in pending.delete));
   const properties = { ...Object.fromEntries(kept), ...pending.properties };
   const disks = () => guest.driver.config.disksOf(properties);

@@ -125,6 +125,8 @@ export interface NodeReadiness {
   readonly bridges: readonly string[];
   /** Inactive storages, missing snippets and missing container devices, among those that HA guests use. */
   readonly unavailable: readonly string[];
+  /** Failed checks of runtime/start-checks.ts by name. Absent if there are none, and on earlier releases. */
+  readonly refusals?: Readonly<Record<string, { readonly reason: string; readonly texts?: TextsByProperty }>>;
 }
 
 export interface AgentResult {

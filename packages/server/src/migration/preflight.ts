@@ -3,7 +3,7 @@
  * migration starts.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
@@ -21,6 +21,15 @@ export interface HardwareRequirements {
   }[];
   /** Undefined if any processor will do. */
   readonly cpu: { readonly accelerator: string; readonly flags: readonly string[] } | undefined;
+}
+
+/** A check that only the node that would start the guest can run. */
+export interface StartCheck {
+  readonly name: string;
+  /** True if a VM that arrives by migration does not depend on the check. */
+  readonly isColdStartOnly?: boolean;
+  /** Returns why the start would fail on this node. Rejects if that cannot be determined. */
+  run(services: GuestServices): Promise<AnyText | undefined>;
 }
 
 interface GuestRequirements extends HardwareRequirements {

@@ -19,7 +19,7 @@ import type { GuestServices } from './guest-services.ts';
 import { claimPath, type GuestType, guestLabel, readGuest } from './guest-store.ts';
 import { fenceDisks } from './storage-fencing.ts';
 
-const resourcesPath = 'ha/resources.cfg';
+export const resourcesPath = 'ha/resources.cfg';
 const managerStatusPath = 'ha/manager_status';
 
 /** Returns the VMID and type of every HA-managed guest in the cluster. */

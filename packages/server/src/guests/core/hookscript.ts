@@ -52,6 +52,15 @@ export async function scriptDigest(services: GuestServices, volid: string): Prom
   return script?.sha256;
 }
 
+/** Returns whether this node's copy of a hook script lacks an approval. Rejects if it cannot be read. */
+export async function isScriptRefused(services: GuestServices, volid: string): Promise<boolean> {
+  const { sha256 } = await readScript(services, volid);
+  const approval = readApprovals(services.store)?.hookscripts[volid];
+  // `assertApproved` records the digest of such a script at its first run.
+  if (approval?.review && approval.sha256 === undefined) return false;
+  return approval?.sha256 !== sha256;
+}
+
 /** Runs the pre-start hook. Throws 'failed' if the script fails. */
 export async function preStart(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
   const volid = hookscriptOf(services, vmid);

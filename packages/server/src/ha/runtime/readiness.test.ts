@@ -24,3 +24,22 @@ it('reports the missing devices of HA containers, including pending ones', async
   await new Promise((resolve) => setImmediate(resolve));
   expect(probe.current(undefined).unavailable).toEqual(['/dev/ryokan-a', '/dev/ryokan-b']);
 });
+
+it('reports a missing host disk of a started VM, but not of a stopped one', async () => {
+  vi.spyOn(members, 'readMembers').mockReturnValue({ nodes: {} } as never);
+  const store = new MemoryStore();
+  const vms = [101, 100].flatMap((vmid) => [
+    { path: `vmlist/${vmid}`, text: 'qemu pve1\n' },
+    { path: `nodes/pve1/qemu-server/${vmid}.conf`, text: `scsi0: /dev/ryokan-${vmid},shared=1\n` },
+  ]);
+  await store.commit(
+    [],
+    [{ path: 'ha/resources.cfg', text: 'vm: 101\n\tstate stopped\n\nvm: 100\n' }, ...vms],
+  );
+  const services = { store, paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
+  const probe = new ReadinessProbe(services as never);
+  const paths = () =>
+    Object.keys(probe.current(undefined).refusals ?? {}).filter((name) => /^path/.test(name));
+  while (paths().length === 0) await new Promise((resolve) => setImmediate(resolve));
+  expect(paths()).toEqual(['path:/dev/ryokan-100']);
+});

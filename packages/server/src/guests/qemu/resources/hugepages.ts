@@ -71,7 +71,7 @@ export async function hugepages(start: VmStartContext): Promise<Partial<QemuHost
  */
 type MemoryPerNode = ReadonlyMap<number | undefined, number>;
 
-function memoryByNode({ config }: VmStartContext): MemoryPerNode {
+function memoryByNode({ config }: Pick<VmStartContext, 'config'>): MemoryPerNode {
   const needs = new Map<number | undefined, number>();
   const add = (node: number | undefined, size: number) => needs.set(node, (needs.get(node) ?? 0) + size);
   const nodes = config.numa ? qemuNumaKeys.map((key) => optionOf(config, key, numaFields)) : [];
@@ -136,19 +136,30 @@ export function allocateHugepages(size: PageSize, needs: MemoryPerNode, sys = '/
   }
 }
 
+const unsupportedSize = (size: PageSize) =>
+  new RyokanError(
+    'unsupported',
+    msg(
+      'qemu.noHugepagesOfSize',
+    )`hugepages: the CPU or kernel of this node does not support huge pages of ${size} MiB`,
+    {
+      context: { key: 'hugepages' },
+    },
+  );
+
+/** Throws if the node has no pool for any page size that the VM can use. Free pages are not counted. */
+export function assertHugepagesSupported(config: VmStartContext['config']): void {
+  if (config.hugepages === undefined) return;
+  const needs = memoryByNode({ config });
+  const sizes = candidatePageSizes(config.hugepages, needs);
+  const hasPools = (size: PageSize) =>
+    [...needs.keys()].every((node) => existsSync(poolFolder(size, node, '/sys')));
+  if (!sizes.some(hasPools)) throw unsupportedSize(sizes.at(-1) ?? 2);
+}
+
 function growPool(size: PageSize, node: number | undefined, wanted: number, sys: string): number {
   const folder = poolFolder(size, node, sys);
-  if (!existsSync(folder)) {
-    throw new RyokanError(
-      'unsupported',
-      msg(
-        'qemu.noHugepagesOfSize',
-      )`hugepages: the CPU or kernel of this node does not support huge pages of ${size} MiB`,
-      {
-        context: { key: 'hugepages' },
-      },
-    );
-  }
+  if (!existsSync(folder)) throw unsupportedSize(size);
   const free = read(folder, 'free_hugepages') - read(folder, 'resv_hugepages');
   const missing = wanted - free;
   if (missing <= 0) return 0;

@@ -35,14 +35,18 @@ const setupTimeoutMs = 60_000;
 /** Magic bytes at the start of an initialized state volume (SWTPM_NVSTORE_LINEAR_MAGIC, little-endian). */
 const stateMagic = 'nilmptws';
 
-/** Starts swtpm if the VM has a TPM. A new state volume is first initialized with keys and certificates. */
-export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
-  const { services, vmid, config } = start;
-  if (config.tpmstate0 === undefined) return {};
+export function assertTpmInstalled(): void {
   for (const program of [swtpmProgram, setupProgram]) {
     if (!existsSync(program))
       throw tpmError(`'${program}' is missing; install the Debian packages swtpm and swtpm-tools`);
   }
+}
+
+/** Starts swtpm if the VM has a TPM. A new state volume is first initialized with keys and certificates. */
+export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
+  const { services, vmid, config } = start;
+  if (config.tpmstate0 === undefined) return {};
+  assertTpmInstalled();
   const state = await statePath(start, config.tpmstate0);
   const version = optionOf(config, 'tpmstate0', tpmstateFields)?.version ?? 'v1.2';
   // An incoming migration brings its own TPM state.

@@ -74,6 +74,12 @@ export const ha = {
   'ha.noBridge': 'ノード「{0}」にブリッジ「{1}」がありません',
   'ha.noDevice': 'ノード「{0}」にデバイス「{1}」がありません',
   'ha.pendingProblem': '起動すると保留中の変更が適用され、次の問題が生じます: {0}',
+  'ha.startRefused': 'ノード「{0}」では起動できません: {1}',
+  'ha.hookRefused': 'フックスクリプト「{0}」が、root@pam の承認した内容と異なります',
+  'ha.pathMissing': '「{0}」が存在しません',
+  'ha.optionsUnused': 'HA は次のオプションを使用しません: {0}',
+  'ha.optionsUnmet':
+    'HA は次のオプションを適用せずに要求を実行します: {0}。適用するには、先にゲストの要求された状態を「ignored」にしてください',
   'ha.noSnippet': 'ノード「{0}」にスニペット「{1}」がありません',
   'ha.tooLittleMemory': '{0} MiB のメモリが必要ですが、ノード「{1}」には {2} MiB しかありません',
   'ha.storageInactive': 'ストレージ「{0}」はノード「{1}」でアクティブではありません',

@@ -317,6 +317,8 @@ export const qemu = {
     'hugepages: ゲストには {1} MiB のページが {0} 個必要ですが、使用できるのは {2} 個だけです。ノードのメモリが使用中か断片化しています。ほかのゲストを停止するか、小さいページを使用するか、起動時にページを予約してください (カーネルオプション hugepages=)',
   'qemu.diskOf': '{0}: ディスク',
   'qemu.deviceUnusable': '「{0}」は使用できません: {1}',
+  'qemu.hardwareRefused': 'QEMU がオプション cpu、kvm、machine のいずれかを受け付けません: {0}',
+  'qemu.noRenderDevice': 'virtio-gl には GPU が必要ですが、/dev/dri に GPU がありません',
   'qemu.noVirtiofsd': '「{0}」がありません。Debian パッケージ virtiofsd をインストールしてください。',
   'qemu.helperNotStarted': '{0} が起動しませんでした: {1}',
   'qemu.startsWithEmptyDrive':
