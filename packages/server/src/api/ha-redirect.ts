@@ -8,11 +8,17 @@ import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
+import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
+import { loadGuest } from '../guests/guest.ts';
 import { vmidOf } from '../ha/configuration.ts';
 import { assertMovePossible, assertStartPossible, assertStopPossible } from '../ha/request-checks.ts';
 import { assertMigrationAllowed } from '../ha/validation.ts';
+import { migrationStrategies } from '../migration/strategies.ts';
+import { isShared } from '../storage/storage-config.ts';
 import type { DaemonServices } from './daemon-services.ts';
+import { lostOptions } from './ha-options.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -68,5 +74,18 @@ export function haRedirection(
     assertMovePossible(services, service.sid, target);
   } else if (redirection.method.id === haRequestStart.id) assertStartPossible(services, service.sid);
   else assertStopPossible(services, service.sid);
-  return redirection;
+  const lost = lostOptions(method, params, redirection.params, {
+    localStorages: () => localStorages(services, vmidOf(service.sid)),
+    migrationDefaults: datacenterOption(services.store, 'migration'),
+  });
+  return { ...redirection, params: { ...redirection.params, ...lost } };
+}
+
+function localStorages(services: DaemonServices, vmid: number): string[] {
+  const { driver, config } = loadGuest(services, vmid);
+  const shared = services.storage.configs().filter(isShared);
+  return migrationStrategies[driver.type]
+    .volumesIn(config)
+    .map(({ volid }) => parseVolumeId(volid).storage)
+    .filter((name) => !shared.some(({ storage }) => storage === name));
 }

@@ -5,7 +5,15 @@
 import { defineMethod } from '../../method.ts';
 import { Format, Node, Type, Vmid } from '../../schema/types.ts';
 
-const guest = { node: Node(), vmid: Vmid() };
+const optionList = (description: string) => Type.Optional(Type.String({ maxLength: 256, description }));
+const guest = {
+  node: Node(),
+  vmid: Vmid(),
+  'unused-options': optionList('Options of the original call that HA does not use. The task log names them.'),
+  'unmet-options': optionList(
+    'Options of the original call without which the result differs. The task warns.',
+  ),
+};
 const request = <const A extends string, const T extends string>(
   action: A,
   type: T,
