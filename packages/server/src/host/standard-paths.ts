@@ -12,7 +12,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { readDirOrEmpty } from './files.ts';
 import { ownsMachine } from './node-settings.ts';
 import type { DataPaths } from './paths.ts';
@@ -29,6 +29,20 @@ const isTaken = (path: string): boolean => lstatSync(path, { throwIfNoEntry: fal
 export function linkStorageFolder(paths: DataPaths, root = '/'): void {
   const link = join(root, standardStorageFolder);
   if (ownsMachine(paths) && !isTaken(link)) symlinkSync(paths.storage, link);
+}
+
+/**
+ * Returns a function that replaces /var/lib/vz in an absolute path with the target of that link, if it is one. Other
+ * links are not followed, because a path may be on a server that does not respond.
+ */
+export function storageLinkResolver(root = '/'): (path: string) => string {
+  const link = join(root, standardStorageFolder);
+  const isLink = lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink();
+  const target = isLink ? resolve(dirname(link), readlinkSync(link)) : standardStorageFolder;
+  return (path) =>
+    `${path}/`.startsWith(`${standardStorageFolder}/`)
+      ? resolve(target + path.slice(standardStorageFolder.length))
+      : path;
 }
 
 /**

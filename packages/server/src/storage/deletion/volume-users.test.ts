@@ -1,4 +1,6 @@
 /** @module-tag safety */
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { withUndo } from '../../api/inline-change.ts';
@@ -10,7 +12,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { updateVm } from '../../guests/qemu/update.ts';
 import { createOrphanFilter } from '../orphans.ts';
 import { assertVolumeUnused } from '../volume-requests.ts';
-import { findVolumeUsers } from './volume-users.ts';
+import { findVolumeUsers, indexVolumeUsers } from './volume-users.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
 let bed: Testbed;
@@ -21,6 +23,7 @@ beforeEach(async () => {
   const text = [
     store.get('storage.cfg')?.text,
     `dir: alias\n\tpath ${paths.storage}\n\tcontent images\n`,
+    'dir: vz\n\tpath /var/lib/vz/\n\tcontent images\n',
     'lvm: lvm\n\tvgname my-vg\n',
     'zfspool: zfs\n\tpool tank/data\n',
     'btrfs: btrfs\n\tpath /mnt/btrfs\n',
@@ -48,6 +51,20 @@ test.each([
 ])('counts the users of %s in the value %s as %i', async (id, value, count) => {
   await place(200, `#${id}\nscsi0: ${value}`);
   expect(findVolumeUsers(bed.services, id)).toHaveLength(count);
+});
+
+test.each([
+  [volid, '/var/lib/vz/images/100/vm-100-disk-0.raw'],
+  [volid, 'vz:100/vm-100-disk-0.raw'],
+  ['vz:100/vm-100-disk-0.raw', volid],
+])('finds the user of %s in the value %s only if /var/lib/vz links to the storage', async (id, value) => {
+  await place(200, `scsi0: ${value}`);
+  const root = join(bed.services.paths.root, 'host');
+  const users = () => indexVolumeUsers(bed.services, id.split(':')[0] ?? '', root)(id);
+  mkdirSync(join(root, 'var/lib'), { recursive: true });
+  expect(users()).toHaveLength(0);
+  symlinkSync(bed.services.paths.storage, join(root, 'var/lib/vz'));
+  expect(users()).toHaveLength(1);
 });
 
 test('neither lists as an orphan, frees nor renames a volume that a guest uses by its path', async () => {

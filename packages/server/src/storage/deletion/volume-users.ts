@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { storageLinkResolver } from '../../host/standard-paths.ts';
 import type { StorageConfig } from '../driver.ts';
 import type { StorageManager } from '../manager.ts';
 import { backendId, isShared, mountPointOf, mountsItself } from '../storage-config.ts';
@@ -49,13 +50,24 @@ export const volumeInUseError = (volid: string, user: VolumeUser): RyokanError =
 export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>
   indexVolumeUsers(services, parseVolumeId(volid).storage)(volid);
 
-/** Reads all configs once, and returns a function that looks up the users of a volume of the storage. */
+/**
+ * Reads all configs once, and returns a function that looks up the users of a volume of the storage. Tests pass their own
+ * `root` of the host.
+ */
 export function indexVolumeUsers(
   { store, storage, settings }: VolumeUserServices,
   storageId: string,
+  root = '/',
 ): (volid: string) => VolumeUser[] {
-  const own = storage.config(storageId);
-  const aliases = storage.configs().filter((config) => locationOf(config) === locationOf(own));
+  const resolveLink = storageLinkResolver(root);
+  const resolved = (config: StorageConfig): StorageConfig => {
+    const { path } = config.properties;
+    return path === undefined
+      ? config
+      : { ...config, properties: { ...config.properties, path: resolveLink(path) } };
+  };
+  const own = resolved(storage.config(storageId));
+  const aliases = storage.configs().filter((config) => locationOf(resolved(config)) === locationOf(own));
   const ids = new Set([storageId, ...aliases.map((config) => config.storage)]);
   const shared = [own, ...aliases].some(isShared);
   const byName = new Map<string, VolumeUser[]>();
@@ -69,7 +81,8 @@ export function indexVolumeUsers(
     if (user.key === undefined) damaged.push({ line, user });
     for (const word of line.split(/[\s,="']+/)) {
       const colon = word.indexOf(':');
-      if (word.startsWith('/') && mayBeOn(own, word)) for (const name of namesInPath(word)) add(name, user);
+      if (word.startsWith('/') && mayBeOn(own, resolveLink(word)))
+        for (const name of namesInPath(word)) add(name, user);
       else if (colon > 0 && ids.has(word.slice(0, colon)))
         for (const [i, name] of imageNames(word.slice(colon + 1))
           .reverse()
