@@ -18,7 +18,14 @@ import { joinApiVersion } from './preflight.ts';
  * Cluster documents that a joining node compares with its own config to find conflicts. None of these
  * documents contains secrets.
  */
-const previewDocumentPrefixes = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
+const previewDocumentPrefixes = [
+  'cluster.json',
+  'jobs.cfg',
+  'storage.cfg',
+  'user.cfg',
+  'vmlist/',
+  'vzdump.cron',
+];
 
 /** Returns what an applicant needs for its preflight checks. `port` is its API port, or 0 for a witness. */
 export async function previewForApplicant(

@@ -202,3 +202,32 @@ it('keeps the default storage on all nodes of a cluster that has no storage.cfg 
   expect(text).toContain('dir: local\n');
   expect(text).not.toMatch(/dir: local\n(\t.*\n)*\tnodes/);
 });
+
+describe('joining with a line in vzdump.cron that the cluster also has', () => {
+  const cron = '0 2 * * * root vzdump --all 1 --storage local\n';
+  const join = (node: string, theirs: Readonly<Record<string, string>>) => {
+    const both = { node, own: documents({ 'vzdump.cron': cron }), cluster: documents(theirs) };
+    const { renames } = planJoin({ ...both, isRunning: () => false });
+    return sharedDocuments(both, renames).find(({ path }) => path === 'jobs.cfg')?.text ?? '';
+  };
+
+  it('does not restrict the job of the cluster to the joining node', () => {
+    expect(join('pve2', { 'vzdump.cron': cron })).toBe('');
+  });
+
+  it('keeps a job of its own for a guest that gets another VMID', () => {
+    const line = { 'vzdump.cron': '0 2 * * * root vzdump 100\n' };
+    const both = {
+      node: 'pve2',
+      own: documents({ ...line, 'vmlist/100': 'qemu pve2\n' }),
+      cluster: documents({ ...line, 'vmlist/100': 'qemu pve1\n' }),
+    };
+    const writes = sharedDocuments(both, planJoin({ ...both, isRunning: () => false }).renames);
+    expect(writes.find(({ path }) => path === 'jobs.cfg')?.text).toContain('vmid 101\n\tnode pve2');
+  });
+
+  it('keeps the job of each node that joins', () => {
+    const text = join('pve3', { 'jobs.cfg': join('pve2', {}) });
+    expect(text.match(/node pve\d/g)).toEqual(['node pve2', 'node pve3']);
+  });
+});

@@ -7,12 +7,13 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
 import { readMembers } from '../../cluster/members-document.ts';
-import { parseSections } from '../../config-store/documents/section-document.ts';
+import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
+import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 
 export type Documents = Pick<ConfigStore, 'get' | 'list'>;
@@ -68,10 +69,11 @@ export function planJoin(parts: PlanParts): JoinPlan {
   const users = usersOf(own);
   const theirs = usersOf(cluster);
   const storages = planStorages(parts, conflicts);
+  const guests = planGuests(parts, storages, blockers, conflicts);
   const renames: Renames = {
-    ...planGuests(parts, storages, blockers, conflicts),
+    ...guests,
     storages,
-    jobs: planJobs(parts, conflicts),
+    jobs: planJobs(parts, { ...guests, storages }, conflicts),
     groups: planGroups(node, users, theirs, conflicts),
     roles: planRoles(node, users, theirs, conflicts),
   };
@@ -252,14 +254,33 @@ function freeName(name: string, node: string, taken: Set<string>): string {
   return free;
 }
 
-function planJobs({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
-  const jobs = (store: Documents) => parseSections(store.get('jobs.cfg')?.text ?? '');
-  const theirs = new Map(jobs(cluster).map((clusterJob) => [clusterJob.id, JSON.stringify(clusterJob)]));
-  const names = new Set([...theirs.keys(), ...jobs(own).map(({ id }) => id)]);
+/** Returns the jobs of `jobs.cfg`, and those of `vzdump.cron` that it does not override. */
+export function jobsOf(store: Documents): Section[] {
+  const stored = parseSections(store.get('jobs.cfg')?.text ?? '');
+  const { jobs } = parseVzdumpCron(store.get(vzdumpCron)?.text ?? '');
+  return [...stored, ...jobs.filter((job) => !stored.some(({ id }) => id === job.id))];
+}
+
+function planJobs(
+  parts: PlanParts,
+  { vmids, storages }: Pick<Renames, 'vmids' | 'storages'>,
+  conflicts: Text[],
+): Map<string, string> {
+  const { node, own, cluster } = parts;
+  // On unrelated nodes, the same text is another job if it names a guest or storage that is renamed.
+  const namesRenamed = ({ lines }: Section) =>
+    !isRejoin(parts) &&
+    lines.some(([key, value]) =>
+      key === 'storage'
+        ? storages.has(value)
+        : key === 'vmid' && value.split(/[,;\s]+/).some((vmid) => vmids.has(Number(vmid))),
+    );
+  const theirs = new Map(jobsOf(cluster).map((clusterJob) => [clusterJob.id, JSON.stringify(clusterJob)]));
+  const names = new Set([...theirs.keys(), ...jobsOf(own).map(({ id }) => id)]);
   const renames = new Map<string, string>();
-  for (const job of jobs(own)) {
+  for (const job of jobsOf(own)) {
     const inCluster = theirs.get(job.id);
-    if (inCluster === undefined || inCluster === JSON.stringify(job)) continue;
+    if (inCluster === undefined || (inCluster === JSON.stringify(job) && !namesRenamed(job))) continue;
     const name = freeName(job.id, node, names);
     renames.set(job.id, name);
     conflicts.push(

@@ -18,11 +18,11 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import type { Write } from '../../config-store/store.ts';
 import { formatStorageConfig } from '../../storage/storage-config.ts';
-import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import {
   type Documents,
   isRejoin,
   isWithinNode,
+  jobsOf,
   ownStoragesOf,
   type PlanParts,
   type Renames,
@@ -122,8 +122,7 @@ export function mergeStorages({ node, own, cluster }: Parts, { storages }: Renam
 }
 
 function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | undefined {
-  const { jobs: fromCron } = parseVzdumpCron(own.get(vzdumpCron)?.text ?? '');
-  const mine = [...sectionsOf(own, 'jobs.cfg'), ...fromCron].map((job): Section => {
+  const mine = jobsOf(own).map((job): Section => {
     const lines = job.lines.map(([key, value]): [string, string] => {
       if (key === 'storage') return [key, renames.storages.get(value) ?? value];
       if (key !== 'vmid' && key !== 'exclude') return [key, value];
@@ -137,7 +136,10 @@ function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | un
       lines: onNode ? lines : [...lines, ['node', node]],
     };
   });
-  return addSections(sectionsOf(cluster, 'jobs.cfg'), mine, cluster.get('jobs.cfg')?.text);
+  // A section with the ID of a job in the cluster's vzdump.cron would override that job on all nodes.
+  const known = new Set(jobsOf(cluster).map(({ id }) => id));
+  const added = mine.filter(({ id }) => !known.has(id));
+  return addSections(sectionsOf(cluster, 'jobs.cfg'), added, cluster.get('jobs.cfg')?.text);
 }
 
 const sectionsOf = (store: Documents, path: string): Section[] => parseSections(store.get(path)?.text ?? '');
