@@ -1,5 +1,6 @@
 import { Button, Form, Progress } from '@patternfly/react-core';
 import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { sanitizeFileName } from '@ryokan/api/schema/volume-id.ts';
 import { type DragEvent, type ReactNode, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
 import { waitForTaskSuccess } from '../api/run.ts';
@@ -32,7 +33,7 @@ const accepted = {
   import: '.ova,.ovf,.qcow2,.raw,.img,.vmdk,.vdi,.vhd,.vhdx',
 } as const;
 
-/** Replaces the characters that the server would replace. */
+/** Suggests a name that the server accepts unchanged. */
 const sanitized = (name: string): string => name.replace(/[^-a-zA-Z0-9_.]/g, '_');
 
 type Phase = 'choose' | 'sending' | 'storing';
@@ -53,7 +54,7 @@ export function UploadDialog(props: UploadDialogProps) {
   const [error, setError] = useState<unknown>();
   /** ID of the existing volume about which the user was last asked. */
   const [askedVolid, setAskedVolid] = useState<string>();
-  const volid = `${storage}:${content}/${sanitized(filename)}`;
+  const volid = `${storage}:${content}/${sanitizeFileName(filename)}`;
   const replaces = askedVolid === volid;
   const [dragOver, setDragOver] = useState(false);
   const abort = useRef<AbortController>(undefined);
