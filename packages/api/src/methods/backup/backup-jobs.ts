@@ -43,6 +43,7 @@ const Job = Type.Object(
     schedule: Optional(Type.String()),
     comment: Optional(Type.String()),
     storage: Optional(Type.String()),
+    dumpdir: Optional(Type.String()),
     vmid: Optional(Type.String()),
     pool: Optional(Type.String()),
     tags: Optional(Type.String()),

@@ -77,6 +77,8 @@ export const backups = {
   'backupJob.others': 'All except selected guests',
   'backupJob.pool': 'Pool',
   'backupJob.poolGuests': 'Guests of a pool',
+  'backupJob.nodeDefault': 'Default of the node',
+  'backupJob.nodeDefaultMode': 'The mode in /etc/vzdump.conf applies. Without one, guests keep running.',
   'backupJob.preview':
     'These settings remove {{removed}} of the {{all}} backups that are on the storage now.',
   'backupJob.removeBody': 'The backups that it has made are kept.',

@@ -81,6 +81,9 @@ export const backups = {
   'backupJob.others': '選択したゲスト以外のすべて',
   'backupJob.pool': 'プール',
   'backupJob.poolGuests': 'プールのゲスト',
+  'backupJob.nodeDefault': 'ノードのデフォルト',
+  'backupJob.nodeDefaultMode':
+    '/etc/vzdump.conf のモードが適用されます。指定がない場合、ゲストは実行を続けます。',
   'backupJob.preview':
     'この設定では、現在ストレージにあるバックアップ {{all}} 個のうち {{removed}} 個が削除されます。',
   'backupJob.removeBody': '作成済みのバックアップは残ります。',

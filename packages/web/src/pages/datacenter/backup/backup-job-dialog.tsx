@@ -42,10 +42,15 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
   const { job, onClose } = props;
   const [node = ''] = useNodeNames();
   const { storages } = useStorages(node, 'backup');
-  const [chosen, setStorage] = useState(job && String(job.storage ?? 'local'));
+  const [chosen, setStorage] = useState(job && String(job.storage ?? ''));
+  // A job without a storage writes to its `dumpdir`, or to the default destination of each node.
+  const otherDestination =
+    job && job.storage === undefined
+      ? [{ value: '', label: String(job.dumpdir ?? t('backupJob.nodeDefault')) }]
+      : [];
   const [schedule, setSchedule] = useState(job?.schedule ?? '22:00');
   const [guests, setGuests] = useState(() => selectionOf(job));
-  const [mode, setMode] = useState<BackupMode>((job?.mode as BackupMode | undefined) ?? 'snapshot');
+  const [mode, setMode] = useState(job ? (job.mode as BackupMode | undefined) : 'snapshot');
   const [comment, setComment] = useState(job?.comment ?? '');
   const [enabled, setEnabled] = useState(job?.enabled !== 0);
   const [repeats, setRepeats] = useState(job ? job['repeat-missed'] === 1 : true);
@@ -71,7 +76,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
     <FormDialog
       title={t(job ? 'backupJob.editTitle' : 'backupJob.add')}
       submit={t(job ? 'action.save' : 'backupJob.submit')}
-      ready={storage !== '' && isSchedule(schedule) && isSelectionComplete(guests)}
+      ready={
+        (storage !== '' || otherDestination.length > 0) && isSchedule(schedule) && isSelectionComplete(guests)
+      }
       onClose={onClose}
       onSubmit={async () => {
         const run = {
@@ -80,12 +87,18 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
           'repeat-missed': repeats,
           'boot-test': test,
           'test-only': offersTestsOnly && testsOnly,
-          mode,
+          ...(mode === undefined ? {} : { mode }),
         };
         const { params, gone: formerGuests } = selectionParams(guests);
         const commentParams = comment.trim() ? { comment: comment.trim() } : {};
         const copies = copyTo ? { 'copy-to': copyTo } : {};
-        const values = { storage, ...run, ...params, ...copies, ...commentParams };
+        const values = {
+          ...(storage === '' ? {} : { storage }),
+          ...run,
+          ...params,
+          ...copies,
+          ...commentParams,
+        };
         const rule = retention ? { 'prune-backups': retention } : {};
         if (job) {
           const gone = [
@@ -105,17 +118,23 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         label={t('column.storage')}
         value={storage}
         onChange={setStorage}
-        choices={storages.map((entry) => ({ value: entry.storage, label: entry.storage }))}
+        choices={[
+          ...otherDestination,
+          ...storages.map((entry) => ({ value: entry.storage, label: entry.storage })),
+        ]}
       />
       <ScheduleField id="schedule" value={schedule} onChange={setSchedule} suggestions={schedules} />
       <GuestSelectionFields value={guests} onChange={setGuests} />
       <SelectField
         id="mode"
         label={t('backup.mode')}
-        help={t(modeHelp[mode])}
-        value={mode}
-        onChange={(value) => setMode(value as BackupMode)}
-        choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
+        help={mode === undefined ? t('backupJob.nodeDefaultMode') : t(modeHelp[mode])}
+        value={mode ?? ''}
+        onChange={(value) => setMode(backupModes.find((option) => option === value))}
+        choices={[
+          ...(job && job.mode === undefined ? [{ value: '', label: t('backupJob.nodeDefault') }] : []),
+          ...backupModes.map((option) => ({ value: option, label: t(modeNames[option]) })),
+        ]}
       />
       <div className="ry-form-grid ry-form-pairs">
         <RetentionFields

@@ -92,8 +92,8 @@ export default function BackupJobs() {
       title: t('column.storage'),
       width: '10rem',
       wide: true,
-      sort: (job) => String(job.storage ?? 'local'),
-      render: (job) => String(job.storage ?? 'local'),
+      sort: (job) => String(job.storage ?? job.dumpdir ?? t('backupJob.nodeDefault')),
+      render: (job) => String(job.storage ?? job.dumpdir ?? t('backupJob.nodeDefault')),
     },
     {
       key: 'next',
