@@ -14,6 +14,7 @@ import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guest
 import { handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../guests/drivers.ts';
+import { disksToMove } from '../migration/shared-host-paths.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 import { withoutStaleLock } from './failover-locks.ts';
@@ -101,7 +102,7 @@ async function assertDisksAvailable(
   vmid: number,
 ): Promise<void> {
   const { properties } = readGuest(services.store, type, node, vmid).file;
-  for (const { key, volid } of guestDrivers[type].config.disksOf(properties)) {
+  for (const { key, volid } of disksToMove(guestDrivers[type], properties)) {
     const name = volid.split(':')[0] ?? '';
     const { shared, active } = await services.storage.summary(name);
     const hasCopy = replicaAge(services.store, vmid, services.settings.node, [volid]) !== undefined;

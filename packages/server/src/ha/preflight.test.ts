@@ -101,8 +101,17 @@ describe('preflight', () => {
     expect(await reasonFor('\n[PENDING]\nsata0: nas:100/vm-100-disk-1.raw\ndelete: net0\n')).toBeUndefined();
   });
 
-  it('refuses only the nodes that lack a device of a container', async () => {
-    const text = 'rootfs: nas:200/vm-200-disk-0.raw\ndev0: /dev/null\ndev1: /dev/ryokan-absent,mode=0660\n';
+  it('accepts a host disk only if all nodes have it', async () => {
+    expect(await reasonFor('scsi1: /dev/sdb,shared=1\n')).toBeUndefined();
+    expect(await reasonFor('scsi1: /dev/disk/by-id/wwn-0x5000\n')).toBeUndefined();
+    expect(await reasonFor('scsi1: /dev/sdb\n')).toContain('scsi1');
+  });
+
+  it.each([
+    'dev0: /dev/null\ndev1: /dev/ryokan-absent,mode=0660',
+    'mp0: /dev/ryokan-absent,mp=/data,shared=1',
+  ])('refuses only the nodes that lack the host path of a container with %j', async (lines) => {
+    const text = `rootfs: nas:200/vm-200-disk-0.raw\n${lines}\n`;
     await store.commit(
       [],
       [

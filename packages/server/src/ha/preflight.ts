@@ -16,6 +16,7 @@ import { type Guest, loadGuest } from '../guests/guest.ts';
 import { bridgesOf } from '../migration/preflight.ts';
 import { localVolumes, volumesIn } from '../migration/qemu/local-volumes.ts';
 import { hasDevice, nodeDevices } from '../migration/qemu/node-devices.ts';
+import { disksToMove, sharedMounts } from '../migration/shared-host-paths.ts';
 import { replicaBlockingReason, replicationJobs } from '../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 import { permanentLockReason } from './failover-locks.ts';
@@ -159,20 +160,21 @@ export function snippetsOf({ config }: Guest): string[] {
   return [hookscript ?? '', ...custom].filter(Boolean);
 }
 
-/** Returns the host devices that must exist before a container's start. A hook script may create them itself. */
-export function devicePathsOf({ config: { properties } }: Guest): string[] {
-  if (properties.hookscript) return [];
-  return lxcDeviceKeys.flatMap((key) => {
+/** Returns the host devices and shared mounts that must exist before a container's start. A hook script may create them itself. */
+export function devicePathsOf({ driver, config: { properties } }: Guest): string[] {
+  if (driver.type !== 'lxc' || properties.hookscript) return [];
+  const devices = lxcDeviceKeys.flatMap((key) => {
     const text = properties[key];
     return (text === undefined ? undefined : readPropertyString(deviceFields, text).value?.path) ?? [];
   });
+  return [...devices, ...sharedMounts(properties).map(({ path }) => path)];
 }
 
 /** Returns the volumes whose contents the guest needs: its disks, and its memory if it is hibernated. */
 function volumesToKeep(guest: Guest): GuestDisk[] {
   const { lock, vmstate } = guest.config.properties;
   const memory = lock === 'suspended' && vmstate !== undefined ? [{ key: 'vmstate', volid: vmstate }] : [];
-  return [...guest.disks(), ...memory];
+  return [...disksToMove(guest.driver, guest.config.properties), ...memory];
 }
 
 /** Returns the volumes that are written again at every start. */

@@ -20,9 +20,8 @@ it('reports the missing devices of HA containers, including pending ones', async
   );
   const services = { store, paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
   const probe = new ReadinessProbe(services as never);
-  probe.current(undefined);
-  await new Promise((resolve) => setImmediate(resolve));
-  expect(probe.current(undefined).unavailable).toEqual(['/dev/ryokan-a', '/dev/ryokan-b']);
+  const unavailable = () => [...probe.current(undefined).unavailable].sort();
+  await expect.poll(unavailable, { timeout: 4000 }).toEqual(['/dev/ryokan-a', '/dev/ryokan-b']);
 });
 
 it('reports a missing host disk of a started VM, but not of a stopped one', async () => {

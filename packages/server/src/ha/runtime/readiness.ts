@@ -1,5 +1,6 @@
 /** Collects what this node offers to HA guests. The agent publishes it for the preflight on other nodes. */
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
+import { access } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import { parseSections, sectionValue } from '../../config-store/documents/section-document.ts';
@@ -89,7 +90,7 @@ export class ReadinessProbe {
         .filter(isEnabled)
         .map((name) => [name, async () => (await storage.summary(name)).active] as const),
       ...snippetsOf(guest).map((volid) => [volid, () => storage.info(volid).then(() => true)] as const),
-      ...devicePathsOf(guest).map((path) => [path, async () => existsSync(path)] as const),
+      ...devicePathsOf(guest).map((path) => [path, () => access(path).then(() => true)] as const),
     ];
     try {
       const guest = loadGuest(this.services, vmid);

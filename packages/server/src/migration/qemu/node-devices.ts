@@ -35,12 +35,15 @@ export interface NodeDevice {
 const uniqueDiskPath =
   /^\/dev\/(?:disk\/by-id\/(?:wwn-|scsi-[23]|nvme-(?:eui|uuid)\.|dm-uuid-(?:part\d+-)?mpath-)|mapper\/3[0-9a-f]{16})/;
 
-/** Returns whether the drive is a host device or file whose path may name different data on another node. */
-function isLocalHostDisk(key: string, text: string): boolean {
+/** A host device or file is `local` if its path may name different data on another node. */
+function hostDiskKind(key: string, text: string): 'local' | 'shared' | undefined {
   const drive = qemuVolumeKeys.some((other) => other === key) ? salvageDrive(key, text) : undefined;
-  if (!drive?.file.startsWith('/') || isCdrom(drive)) return false;
-  return drive.shared !== true && !uniqueDiskPath.test(drive.file);
+  if (!drive?.file.startsWith('/') || isCdrom(drive)) return undefined;
+  return drive.shared === true || uniqueDiskPath.test(drive.file) ? 'shared' : 'local';
 }
+
+const isLocalHostDisk = (key: string, text: string): boolean => hostDiskKind(key, text) === 'local';
+export const isSharedHostDisk = (key: string, text: string): boolean => hostDiskKind(key, text) === 'shared';
 
 /** Returns the keys of the local host disks, including those that the next start attaches. */
 export const localHostDisks = ({ properties, pending }: GuestConfigFile): string[] =>
