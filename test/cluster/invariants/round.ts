@@ -54,8 +54,12 @@ export async function playRound(site: Site, round: Round, note: (text: string) =
   if (error) note(`the step failed: ${String(error).trim().split('\n').at(-1)}`);
   await startNodes(site);
   if (step?.finish) await retry(() => step.finish?.(!error), healedAt + settleTimeoutMs);
+  // A watchdog that the fault has triggered can reset its node seconds after the fault has healed.
+  const rebootVictim = async () => {
+    if (strike && !strike.victim.node.isOn) await startNodes(site);
+  };
   // The operator's remedy may start new work, which gets its own time.
-  await settle(site, (step?.finish ? Date.now() : healedAt) + settleTimeoutMs);
+  await settle(site, (step?.finish ? Date.now() : healedAt) + settleTimeoutMs, rebootVictim);
   note(`settled ${((Date.now() - healedAt) / 1000).toFixed(0)} s later`);
   const violations = guests.flatMap((guest) => judge(site, guest, round, before, note));
   violations.push(...site.observer.violations);

@@ -26,8 +26,9 @@ interface Resource {
 const maxSilenceMs = 2000;
 
 /** Waits until the cluster is idle and all guests run. Throws with what is stuck at `deadline`. */
-export async function settle(site: Site, deadline: number): Promise<void> {
+export async function settle(site: Site, deadline: number, beforeCheck?: () => Promise<void>): Promise<void> {
   for (let cleanChecks = 0; cleanChecks < 2; await sleep(1000)) {
+    await beforeCheck?.();
     const problems = await findProblems(site).catch((error: unknown) => [String(error)]);
     cleanChecks = problems.length === 0 ? cleanChecks + 1 : 0;
     if (problems.length > 0 && Date.now() > deadline) throw new Error(`invariant 4: ${problems.join('; ')}`);
