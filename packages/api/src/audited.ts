@@ -58,7 +58,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'user',
   ],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
-  ...['statusfilter', 'typefilter', 'userfilter'],
+  ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
 ]);
 
 /**

@@ -1,9 +1,23 @@
+const asProxmox =
+  'Proxmox VE sends this type despite its schema, and clients that were written for it crash on another.';
+const pendingValues = ['qemu', 'lxc'].flatMap((type) =>
+  ['value', 'pending'].map(
+    (name) => `GET /nodes/{node}/${type}/{vmid}/pending: result[].${name} is undefined now, not string`,
+  ),
+);
+const interfaceNumbers = ['network: result[]', 'network/{iface}: result'].flatMap((result) =>
+  ['mtu', 'netmask6', 'vlan-id', 'ovs_tag'].map(
+    (name) => `GET /nodes/{node}/${result}.${name} is string now, not integer`,
+  ),
+);
+
 /**
  * Intentional breaking changes that fix a defect. The key is the line from `breakingChanges`, and the value
- * is the reason. Add an entry only if no client can have relied on the old behavior, or if that behavior was
- * dangerous.
+ * is the reason. Add an entry only if no client can have relied on the old behavior, if that behavior was
+ * dangerous, or if it differed from Proxmox VE.
  */
 export const corrections: Readonly<Record<string, string>> = {
+  ...Object.fromEntries([...pendingValues, ...interfaceNumbers].map((line) => [line, asProxmox])),
   'DELETE /nodes/{node}/replication/{id}/arrival: result is undefined now, not null':
     'Only nodes call this operation, and older nodes ignore the result. It is still null unless the copy was kept.',
   'pct restore: --live-restore is gone': 'The API rejected this option for containers, so it never worked.',
