@@ -4,19 +4,19 @@ import { runTest } from '../test-support.ts';
 
 const daemon = fakeDaemon();
 
-function run(command: string, enable: number, warnings: readonly object[]) {
+function firewall(command: string, enable: number, warnings: readonly object[]) {
   daemon.handle = ({ path }) => ({ body: { data: path.endsWith('/options') ? { enable } : warnings } });
   return runTest(['pve-firewall', command], { socket: daemon.socket });
 }
 
 it('prints the status line of Proxmox VE', async () => {
-  expect((await run('status', 0, [])).out).toBe('Status: disabled/running\n');
-  expect((await run('status', 1, [{ id: 'no-bridge' }])).out).toBe('Status: enabled/running\n');
+  expect((await firewall('status', 0, [])).out).toBe('Status: disabled/running\n');
+  expect((await firewall('status', 1, [{ id: 'no-bridge' }])).out).toBe('Status: enabled/running\n');
 });
 
 it('fails a restart if a rule is not in effect', async () => {
-  expect((await run('restart', 1, [])).code).toBe(0);
-  const { code, err } = await run('restart', 1, [{ id: 'firewall-0', text: 'unknown alias' }]);
+  expect((await firewall('restart', 1, [])).code).toBe(0);
+  const { code, err } = await firewall('restart', 1, [{ id: 'firewall-0', text: 'unknown alias' }]);
   expect(code).not.toBe(0);
   expect(err).toBe('unknown alias\n');
 });

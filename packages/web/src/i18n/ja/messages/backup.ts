@@ -1,7 +1,7 @@
 /** Japanese messages about backups and restores. */
 export const backup = {
   'backup.archiveSize': 'アーカイブのサイズ: {0}',
-  'backup.archiveStarts': 'vzdump アーカイブ「{0}/{1}」を作成しています',
+  'backup.archiveStarts': 'vzdump アーカイブ「{0}」を作成しています',
   'backup.attributesLost':
     '{0} 個の拡張属性をリストアできませんでした。一部の属性には、特権コンテナまたは別のストレージが必要です。最初のエラー: {1}',
   'backup.badCluster': 'ディスクの一部が重複しているか、どのディスクにも属していません',
