@@ -93,7 +93,10 @@ export function partitionReplacedDisks(
 }
 
 /** Removes the replaced disks whose retention period has expired. */
-async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void> {
+export async function removeExpired(
+  services: GuestServices,
+  log: Pick<TaskContext, 'log' | 'warn'>,
+): Promise<void> {
   const { store, settings } = services;
   for (const vmid of usedVmids(store)) {
     const { replaced = [] } = backupState(store, vmid);
@@ -102,13 +105,18 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
     const driver = guestDrivers[owner.type];
     const unusedIn = ({ properties }: Pick<GuestConfigFile, 'properties'>) =>
       driver.config.unusedKeys.map((key) => properties[key]);
-    const sort = () => {
+    const sort = (report: Pick<TaskContext, 'warn'> = { warn() {} }) => {
       const { config } = loadLocalGuest(services, owner.type, vmid);
-      return partitionReplacedDisks(replaced, unusedIn(config), Date.now() / 1000);
+      const { replaced: current = [] } = backupState(store, vmid);
+      const volumes = current.map(({ volume }) => volume);
+      // A disk stays listed as unused while a pending change or another guest attaches it.
+      const idle = withoutForeignReferences(services, undefined, volumes, report);
+      const unused = unusedIn(config).filter((volid) => volid !== undefined && idle.includes(volid));
+      return partitionReplacedDisks(current, unused, Date.now() / 1000);
     };
     const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'backup' };
     const work = async () => {
-      const { waiting, due } = sort();
+      const { waiting, due } = sort(log);
       for (const { volume } of due) {
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),

@@ -11,6 +11,7 @@ import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
+import { mergeChange } from '../../guests/qemu/config-change.ts';
 import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { backupGuest } from '../backup-guest.ts';
@@ -19,6 +20,7 @@ import { restoredMounts } from '../container/replaced-mounts.ts';
 import { containerRestorer } from '../container/restore-container.ts';
 import { backupState, liveRestoreArchives, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
+import { removeExpired } from './replaced-guest.ts';
 import { restoreConfig } from './restore-config.ts';
 import { commitRestore, withRestoreOptions } from './restore-guest.ts';
 import { withBackup } from './source.ts';
@@ -89,6 +91,27 @@ test('does not let a later disk with the name of a replaced disk expire', async 
   const { config } = guestDrivers.lxc;
   await updateGuestConfigFile(bed.services, 100, 'test', (file) => dropVolume(config, file, removed));
   expect(backupState(store, 100).replaced).toEqual([{ volume: untouched, until: 1 }]);
+});
+
+test('removes an expired disk unless a pending change or another guest attaches it', async () => {
+  const { store, storage } = bed.services;
+  const allocate = () => storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  const [pending, lent, idle] = [await allocate(), await allocate(), await allocate()];
+  const config = `unused0: ${pending}\nunused1: ${lent}\nunused2: ${idle}\n`;
+  await registerGuest(store, 'qemu', 'pve1', 100, config, 'test');
+  await registerGuest(store, 'qemu', 'pve1', 101, `scsi0: ${lent}\n`, 'test');
+  await updateBackupState(store, 100, {
+    replaced: [pending, lent, idle].map((volume) => ({ volume, until: 1 })),
+  });
+  const change = { set: { sata0: pending }, delete: [], revert: [], force: false };
+  await updateGuestConfigFile(bed.services, 100, 'test', (file) => mergeChange(file, change, true, 100));
+  await removeExpired(bed.services, { log() {}, warn() {} });
+  const volumes = await storage.list('local', { content: 'images' });
+  expect(volumes.map(({ volid }) => volid).sort()).toEqual([pending, lent]);
+  const { file } = readGuest(store, 'qemu', 'pve1', 100);
+  expect(file.properties).toEqual({ unused0: pending, unused1: lent });
+  expect(file.pending.properties).toEqual({ sata0: pending });
+  expect(backupState(store, 100).replaced).toEqual([]);
 });
 
 test('keeps the backup of an unfinished live restore as long as a forced restore keeps its disks', async () => {
