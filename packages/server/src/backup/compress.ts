@@ -32,10 +32,19 @@ function compressorCommand({ compression, threads }: CompressOptions): string[] 
   return compression === 'gzip' ? ['gzip', '--fast', '--stdout'] : ['lzop', '--fast', '--stdout'];
 }
 
+/**
+ * Length of the end of an uncompressed stream that is only sent once the backup has succeeded. tar completes its
+ * archive even if it could not read a file, and the receiver would restore that as a whole backup. The length exceeds
+ * tar's end marker and padding, and leaves a partial block.
+ */
+const withheldBytes = 1024 + 10_240 + 1;
+
 export class CompressedFile {
   /** Number of uncompressed bytes written so far. */
   taken = 0;
   private stderr = '';
+  /** The bytes that `finish` sends. Only set for an uncompressed stream to a FIFO. */
+  private withheld: Buffer | undefined;
   private readonly ended: Promise<unknown> | undefined;
 
   private constructor(
@@ -70,7 +79,9 @@ export class CompressedFile {
     });
     try {
       if (!(await probe.stat()).isFIFO()) throw noReader();
-      return CompressedFile.on(await open(path, constants.O_WRONLY), options);
+      const output = CompressedFile.on(await open(path, constants.O_WRONLY), options);
+      if (!output.program) output.withheld = Buffer.alloc(0);
+      return output;
     } finally {
       await probe.close();
     }
@@ -88,6 +99,13 @@ export class CompressedFile {
    */
   async write(bytes: Buffer): Promise<void> {
     this.taken += bytes.length;
+    if (!this.withheld) return this.send(bytes);
+    const all = Buffer.concat([this.withheld, bytes]);
+    this.withheld = all.subarray(-withheldBytes);
+    await this.send(all.subarray(0, -withheldBytes));
+  }
+
+  private async send(bytes: Buffer): Promise<void> {
     const { program } = this;
     if (!program) {
       for (let offset = 0; offset < bytes.length; ) {
@@ -108,6 +126,7 @@ export class CompressedFile {
 
   /** Waits until all data is on disk and returns the file size, which is 0 for a FIFO. */
   async finish(): Promise<number> {
+    if (this.withheld) await this.send(this.withheld);
     this.program?.stdin?.end();
     if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.stderr);
     if ((await this.file.stat()).isFIFO()) return 0;

@@ -24,12 +24,14 @@ export function dumpFolder(folder: string): ArchiveDestination {
     driver: () => Promise.reject(new Error(`${folder} is not a storage`)),
 
     async list(storage, { vmid } = {}) {
-      const files = (await readdir(folder, { withFileTypes: true })).filter((entry) => entry.isFile());
+      const entries = await readdir(folder, { withFileTypes: true });
+      const names = new Set(entries.map(({ name }) => name));
+      const files = entries.filter((entry) => entry.isFile());
       return files.flatMap((file) => {
         const parsed = tryParseFileName('backup', file.name);
         if (parsed?.vmid === undefined || parsed.vmid !== vmid || parsed.ctime === undefined) return [];
         const name = `backup/${file.name}`;
-        const isProtected = existsSync(join(folder, `${file.name}.protected`));
+        const isProtected = names.has(`${file.name}.protected`);
         const { format, ctime } = parsed;
         const volid = formatVolumeId(storage, name);
         return [

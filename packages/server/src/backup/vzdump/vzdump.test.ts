@@ -3,13 +3,14 @@
  * @module-tag safety
  */
 import { constants, existsSync } from 'node:fs';
-import { mkdir, open, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { CompressedFile } from '../compress.ts';
 import { pauseHooks } from '../hook.ts';
 import { runBackup } from '../run.ts';
 import { approveBackupScript } from './hook-script.ts';
@@ -131,6 +132,38 @@ test('prunes only the unprotected archives of the guest in a dumpdir', async () 
   expect(left).toEqual(expect.arrayContaining([kept, ...others]));
   expect(existsSync(join(dumpdir, `${basename(expired, '.vma.zst')}.log`))).toBe(false);
 });
+
+test('does not prune an archive in a dumpdir whose protection file cannot be read', async () => {
+  const dumpdir = at('away');
+  await backUp({ dumpdir });
+  const marker = join(dumpdir, `${(await archivesIn('away'))[0]}.protected`);
+  await symlink(marker, marker);
+  await backUp({ dumpdir, 'prune-backups': 'keep-last=1' });
+  expect(await archivesIn('away')).toHaveLength(2);
+});
+
+test.each([true, false])(
+  'sends the end of a tar archive to a pipe only on success (%s)',
+  async (succeeds) => {
+    // tar exits with 2 if it cannot read a file, but still completes the archive.
+    await writeFile(at('away/file'), 'x'.repeat(15_000));
+    await run('tar', ['-cf', at('all.tar'), '-C', at('away'), 'file', 'unreadable'], { okCodes: [2] });
+    const archive = await readFile(at('all.tar'));
+    await run('mkfifo', [at('pipe')]);
+    const reader = await open(at('pipe'), constants.O_RDONLY | constants.O_NONBLOCK);
+    try {
+      const output = await CompressedFile.toPipe(at('pipe'), { compression: 'none', threads: 0, ionice: 7 });
+      for (let i = 0; i < archive.length; i += 4096) await output.write(archive.subarray(i, i + 4096));
+      if (succeeds) await output.finish();
+      await output.close();
+      const received = await reader.readFile();
+      if (succeeds) expect(received.equals(archive)).toBe(true);
+      else expect(received.length % 512).not.toBe(0);
+    } finally {
+      await reader.close();
+    }
+  },
+);
 
 test('sends an uncompressed archive to a pipe, and fails if nothing reads it', async () => {
   const pipe = at('pipe');
