@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { registerGuest } from '../../guests/core/guest-store.ts';
+import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
@@ -281,4 +281,28 @@ test.each([
   await registerGuest(store, 'qemu', 'pve2', 100, `scsi0: ${volid}\n`, 'test');
   await promoteReplica(services, 100, task);
   expect(remove.mock.calls.map(([, , shouldRemove]) => shouldRemove('later'))).toEqual([isRemoved]);
+});
+
+test.each([
+  ['is on a shared storage', true],
+  ['stayed on the failed node', false],
+])('boots a hibernated VM from its replica without the saved memory that %s', async (_title, exists) => {
+  const { store, storage } = services;
+  const name = 'vm-100-state-suspend-2026-01-31.raw';
+  const memory = `local:100/${name}`;
+  if (exists) await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2, name });
+  const text = `lock: suspended\nrunningcpu: kvm64\nscsi0: ${volid}\nvmstate: ${memory}\n`;
+  await registerGuest(store, 'qemu', 'pve2', 100, text, 'test');
+  const warn = vi.fn();
+  await promoteReplica(services, 100, { signal: new AbortController().signal, undo() {}, warn });
+  expect(readGuest(store, 'qemu', 'pve2', 100).file.properties).toEqual({ scsi0: volid });
+  expect(String(warn.mock.calls[0])).toContain(memory);
+  if (exists) expect((await storage.info(memory)).setAside).toBeDefined();
+});
+
+test('keeps the saved memory of a hibernated VM that does not use the replica', async () => {
+  const text = 'lock: suspended\nvmstate: local:100/vm-100-state-suspend-2026-01-31.raw\n';
+  await registerGuest(services.store, 'qemu', 'pve2', 100, text, 'test');
+  await promoteReplica(services, 100, task);
+  expect(readGuest(services.store, 'qemu', 'pve2', 100).file.properties.lock).toBe('suspended');
 });

@@ -26,6 +26,7 @@ import {
   removeReplicaMetadata,
   replicaLock,
 } from './replica.ts';
+import { detachSavedMemory } from './saved-memory.ts';
 import { disksIn, removeReplicaSnapshots, withLocalVolumeIds } from './snapshots.ts';
 
 /**
@@ -62,6 +63,7 @@ async function promote(
       areDifferentGuests(replica.guest?.uid, currentIdentity(store, replica.vmid)?.uid) ||
       !replica.volumes.some(isUsed);
     await syncConfigWithReplica(services, { ...replica, isOrphaned }, task);
+    await detachSavedMemory(services, replica, task);
     if (isOrphaned) await setReplicaAside(services, replica, orphanReason(job));
     // `isTaken` does not prove a completed migration. The source node may have failed in the middle of one.
     else await preserveNewerData(services, job, replica);
