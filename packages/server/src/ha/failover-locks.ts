@@ -1,7 +1,8 @@
 /** Decides what happens to the config lock of a guest whose node has failed. */
 import { msg, type Text } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
-import { withoutConfigLock } from '../guests/core/guest-store.ts';
+import { remoteMigrationPath, withoutConfigLock } from '../guests/core/guest-store.ts';
 import type { Guest } from '../guests/guest.ts';
 
 /** Locks of operations that leave the guest's disks consistent, whenever they are interrupted. */
@@ -25,6 +26,10 @@ export function withoutStaleLock(file: GuestConfigFile): GuestConfigFile {
   const { vmstate: _volume, runningmachine: _machine, runningcpu: _cpu, ...properties } = file.properties;
   return withoutConfigLock({ ...file, properties });
 }
+
+/** Like `withoutStaleLock`, but keeps the lock of a migration to another cluster, where the guest may be running. */
+export const withoutSafeLock = (store: ConfigStore, vmid: number, file: GuestConfigFile): GuestConfigFile =>
+  file.properties.lock === 'migrate' && store.get(remoteMigrationPath(vmid)) ? file : withoutStaleLock(file);
 
 /**
  * Returns the reason and the remedy if the guest has a lock that a failover must not remove, such as that of

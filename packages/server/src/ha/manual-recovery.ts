@@ -17,7 +17,7 @@ import { guestDrivers } from '../guests/drivers.ts';
 import { disksToMove } from '../migration/shared-host-paths.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
-import { withoutStaleLock } from './failover-locks.ts';
+import { withoutSafeLock } from './failover-locks.ts';
 
 export interface Recovery {
   readonly source: string;
@@ -65,11 +65,19 @@ export async function recoverGuests(
       await assertDisksAvailable(services, type, recovery.source, vmid);
       const age = replicaAge(store, vmid, settings.node, []);
       const move = { type, vmid, from: recovery.source, to: settings.node };
-      await handOver(store, move, author, withoutStaleLock);
+      await handOver(store, move, author, (file) => withoutSafeLock(store, vmid, file));
       await fenceDisks(services, guestDrivers[type].config, vmid);
       await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
       recovered.push(vmid);
       context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${settings.node}`);
+      if (readGuest(store, type, settings.node, vmid).file.properties.lock === 'migrate') {
+        const command = `${type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
+        context.warn(
+          msg(
+            'remote.staysLocked',
+          )`${label} ${vmid} stays locked, because it may be running in the cluster to which it was migrated. If it is not there, run '${command}'`,
+        );
+      }
       if (age !== undefined)
         context.warn(
           msg(

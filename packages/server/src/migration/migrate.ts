@@ -7,7 +7,12 @@ import { datacenterOption } from '../config-store/documents/datacenter-options.t
 import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { assertGuestUnlocked, type GuestType, requireGuestOwner } from '../guests/core/guest-store.ts';
+import {
+  assertGuestUnlocked,
+  type GuestType,
+  remoteMigrationPath,
+  requireGuestOwner,
+} from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { type LockedGuest, loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
@@ -77,10 +82,14 @@ export async function migrateGuest(
         watch,
       }),
     );
-  await withLockedGuest(services, vmid, task, (guest) =>
+  await withLockedGuest(services, vmid, task, async (guest) => {
+    // A failover may remove the lock of this migration, unlike that of an earlier one to another cluster.
+    const path = remoteMigrationPath(vmid);
+    if (!guest.config.properties.lock && services.store.get(path))
+      await services.store.commit([], [{ path, text: null }], { author: task.user });
     // The reversed job must not write to this node's volumes before they are recorded as its replica.
-    replica ? services.locks.with(replicaLock(replica.job.id), () => send(guest)) : send(guest),
-  );
+    await (replica ? services.locks.with(replicaLock(replica.job.id), () => send(guest)) : send(guest));
+  });
 }
 
 /** Runs a migration on the target node. */

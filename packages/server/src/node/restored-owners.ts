@@ -18,7 +18,7 @@ import { epochOf } from '../guests/core/ha-start.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { isGuestRunning } from '../guests/drivers.ts';
 import { haPaths } from '../ha/configuration.ts';
-import { withoutStaleLock } from '../ha/failover-locks.ts';
+import { withoutSafeLock } from '../ha/failover-locks.ts';
 import { withoutPendingOrders } from '../ha/restored-status.ts';
 import type { ManagerStatus } from '../ha/status.ts';
 import type { Logger } from '../host/log.ts';
@@ -131,7 +131,7 @@ async function removeStaleLocks(
     if (!owner || stillLocked.some((guest) => guest.vmid === vmid)) continue;
     try {
       const guest = readGuest(store, owner.type, owner.node, vmid);
-      const file = withoutStaleLock(guest.file);
+      const file = withoutSafeLock(store, vmid, guest.file);
       // A mount outlives its task, so only `pct unmount` may remove its lock.
       if (file !== guest.file && guest.file.properties.lock !== 'mounted')
         await writeGuest(store, guest, file, author);

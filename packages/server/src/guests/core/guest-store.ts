@@ -54,6 +54,9 @@ export interface StoredGuest {
   readonly file: GuestConfigFile;
 }
 
+/** Exists if the guest's latest migration went to another cluster. See ha/failover-locks.ts. */
+export const remoteMigrationPath = (vmid: number): string => `remote-migration/${vmid}`;
+
 /** Path of the guest's backup state. See backup/guest-state.ts. */
 export const backupStatePath = (vmid: number): string => `backup-state/${vmid}.json`;
 
@@ -230,6 +233,7 @@ export async function removeGuest(
       { path: claimPath(vmid), text: null },
       { path: guestFirewall(vmid), text: null },
       { path: backupStatePath(vmid), text: null },
+      ...(store.get(remoteMigrationPath(vmid)) ? [{ path: remoteMigrationPath(vmid), text: null }] : []),
     ],
     { author, isTemporary: isTemporary || isClaim },
   );

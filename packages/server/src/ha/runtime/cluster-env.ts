@@ -22,7 +22,7 @@ import { markFinalRunsDue } from '../../replication/final-run.ts';
 import { replicaAge } from '../../replication/jobs.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
 import type { Ending, Env, Move, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
-import { withoutStaleLock } from '../failover-locks.ts';
+import { withoutSafeLock } from '../failover-locks.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
 import { preflight, startObstacle, type Target } from '../preflight.ts';
@@ -237,7 +237,9 @@ export class ClusterEnv implements Env {
     if (refusal !== undefined) this.log('warning', `'${sid}' was not taken over: ${refusal}`);
     if (refusal !== undefined || epochOf(store, vmid) !== epoch) return false;
     try {
-      await handOver(store, { type: owner.type, vmid, from, to }, author, withoutStaleLock);
+      await handOver(store, { type: owner.type, vmid, from, to }, author, (file) =>
+        withoutSafeLock(store, vmid, file),
+      );
       return true;
     } catch (error) {
       this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);

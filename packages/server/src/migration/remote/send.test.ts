@@ -16,7 +16,11 @@ import {
   withoutConfigLock,
 } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
+import { recoverGuests } from '../../ha/manual-recovery.ts';
+import { dataPaths } from '../../host/paths.ts';
 import * as peerWatch from '../../transfer/peer-watch.ts';
+import { lockForMigration } from '../handover.ts';
+import { migrateGuest } from '../migrate.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
 import { IncomingTunnel } from './incoming-tunnel.ts';
@@ -87,6 +91,38 @@ test('leaves the original locked and turns off onboot even if the response to qu
   expect(undos).toEqual([]);
   expect(config()).toEqual({ lock: 'migrate', onboot: '0' });
   expect(sent.get('config')).toEqual({ conf: 'onboot: 1\n' });
+});
+
+/** Recovers the guests of pve1 on pve2 and returns the lock that the container has afterward. */
+async function lockAfterRecovery({ store, services, task }: Awaited<ReturnType<typeof setUp>>) {
+  const pve2 = { ...(services as object), paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
+  await recoverGuests(pve2 as never, { source: 'pve1', only: undefined }, 'test', task as never);
+  return readGuest(store, 'lxc', 'pve2', 100).file.properties.lock;
+}
+
+test.each([
+  ['completed', {}],
+  ['unconfirmed', { start: lost }],
+])('keeps the original locked when its node is recovered (%s migration)', async (_title, responses) => {
+  const setup = await setUp('lxc', 'onboot: 1\n', { running: true });
+  await setup.migrate(responses).catch(() => {});
+  expect(await lockAfterRecovery(setup)).toBe('migrate');
+  expect(String(setup.task.warn.mock.lastCall)).toContain('pct unlock 100');
+});
+
+test('lets a recovery remove the lock of a later migration within the cluster', async () => {
+  const setup = await setUp('lxc', 'memory: 64\n');
+  const { services, task } = setup;
+  await setup.migrate();
+  await updateGuestConfigFile(services, 100, 'test', withoutConfigLock);
+  vi.spyOn(peerWatch, 'clusterPeer').mockReturnValue({} as never);
+  vi.spyOn(peerWatch, 'withPeerWatch').mockImplementation(() =>
+    lockForMigration(services, 'lxc', 100, 'test'),
+  );
+  const request = { type: 'lxc', vmid: 100, target: 'pve3', storages: new Map() };
+  await migrateGuest(services, request as never, () => undefined, task as never);
+  expect(setup.config().lock).toBe('migrate');
+  expect(await lockAfterRecovery(setup)).toBeUndefined();
 });
 
 test('refuses to delete a guest that has snapshots', async () => {

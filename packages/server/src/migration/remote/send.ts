@@ -7,7 +7,7 @@ import type { Text } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { remoteMigrationPath, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../guests/core/ha-start.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { type Guest, withLockedGuest } from '../../guests/guest.ts';
@@ -89,6 +89,9 @@ export async function migrateToCluster(
       ? await migrationStrategies[driver.type].remote.prepareRunning(services, guest)
       : prepareStopped(guest);
     task.undo(...transfer.undo);
+    await services.store.commit([], [{ path: remoteMigrationPath(vmid), text: '1\n' }], {
+      author: task.user,
+    });
     const origin = await lockForMigration(services, driver.type, vmid, task.user);
     const cluster = await RemoteCluster.open(options.endpoint, options.reach);
     await withPeerWatch(cluster.peer, task.signal, ({ signal }) => {
