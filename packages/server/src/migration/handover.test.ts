@@ -3,8 +3,15 @@ import { msg } from '@ryokan/api/text.ts';
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { newConfigFile } from '../guests/core/config/config-file.ts';
-import { claimPath, guestOwner, guestPath, readGuest, registerGuest } from '../guests/core/guest-store.ts';
+import { newConfigFile, serializeConfigFile } from '../guests/core/config/config-file.ts';
+import {
+  backupStatePath,
+  claimPath,
+  guestOwner,
+  guestPath,
+  readGuest,
+  registerGuest,
+} from '../guests/core/guest-store.ts';
 import { replicationState, statePath } from '../replication/jobs.ts';
 import { takeOver } from './handover.ts';
 
@@ -103,4 +110,23 @@ test('takes over a replicated container that has a bind mount', async () => {
   const origin = readGuest(store, 'lxc', 'pve1', 100);
   await takeOver({ store, settings: { node: 'pve2' } as never }, 'lxc', origin, origin.file, 'test');
   expect(guestOwner(store, 100)?.node).toBe('pve2');
+});
+
+test('cancels the expiry of a replaced disk whose name another disk gets on the target', async () => {
+  const store = new MemoryStore();
+  const volid = (number: number) => `local:100/vm-100-disk-${number}.raw`;
+  const disks = (scsi0: number, unused0: number, unused1: number) => ({
+    scsi0: volid(scsi0),
+    unused0: volid(unused0),
+    unused1: volid(unused1),
+    unused2: 'shared:100/vm-100-disk-0.raw',
+  });
+  const before = disks(2, 0, 1);
+  await registerGuest(store, 'qemu', 'pve1', 100, serializeConfigFile(newConfigFile(before)), 'test');
+  const replaced = [before.unused1, before.unused2].map((volume) => ({ volume, until: 1 }));
+  await store.commit([], [{ path: backupStatePath(100), text: JSON.stringify({ replaced }) }]);
+  const origin = readGuest(store, 'qemu', 'pve1', 100);
+  const services = { store, settings: { node: 'pve2' } as never };
+  await takeOver(services, 'qemu', origin, newConfigFile(disks(0, 1, 2)), 'test');
+  expect(JSON.parse(store.get(backupStatePath(100))?.text ?? '')).toEqual({ replaced: replaced.slice(1) });
 });

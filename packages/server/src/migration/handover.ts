@@ -11,9 +11,11 @@ import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../config-store/digest.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../guests/core/config/config-file.ts';
+import { cancelDiskExpiry } from '../guests/core/disk-expiry.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import {
   assertGuestUnlocked,
+  backupStatePath,
   claimPath,
   type GuestType,
   guestPath,
@@ -92,6 +94,7 @@ export async function takeOver(
     { path: from.path, text: null },
     { path, text },
     { path: claimPath(vmid), text: `${type} ${settings.node}\n` },
+    ...cancelDiskExpiry(store, backupStatePath(vmid), text, serializeConfigFile(from.file, type)),
   ];
   for (;;) {
     try {
