@@ -15,6 +15,7 @@ import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
 import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
+import { renameStorageInOption, retentionConflict } from './joined-backups.ts';
 
 export type Documents = Pick<ConfigStore, 'get' | 'list'>;
 
@@ -224,7 +225,11 @@ function planStorages({ node, own, cluster }: PlanParts, conflicts: Text[]): Map
   const renames = new Map<string, string>();
   for (const ownStorage of mine) {
     const inCluster = theirs.get(ownStorage.storage);
-    if (!inCluster || locationKeyOf(inCluster) === locationKeyOf(ownStorage)) continue;
+    if (!inCluster) continue;
+    if (locationKeyOf(inCluster) === locationKeyOf(ownStorage)) {
+      if (own.list('vmlist/').length > 0) conflicts.push(...retentionConflict(ownStorage, inCluster));
+      continue;
+    }
     const name = freeName(ownStorage.storage, node, names);
     renames.set(ownStorage.storage, name);
     conflicts.push(
@@ -271,9 +276,9 @@ function planJobs(
   const namesRenamed = ({ lines }: Section) =>
     !isRejoin(parts) &&
     lines.some(([key, value]) =>
-      key === 'storage'
-        ? storages.has(value)
-        : key === 'vmid' && value.split(/[,;\s]+/).some((vmid) => vmids.has(Number(vmid))),
+      key === 'vmid'
+        ? value.split(/[,;\s]+/).some((vmid) => vmids.has(Number(vmid)))
+        : renameStorageInOption(key, value, storages) !== value,
     );
   const theirs = new Map(jobsOf(cluster).map((clusterJob) => [clusterJob.id, JSON.stringify(clusterJob)]));
   const names = new Set([...theirs.keys(), ...jobsOf(own).map(({ id }) => id)]);

@@ -28,6 +28,7 @@ import {
   type Renames,
   storagesOf,
 } from './join-plan.ts';
+import { liveRestoreWrites, renameStorageInOption } from './joined-backups.ts';
 import { rejoinedHaDocuments } from './rejoined-ha.ts';
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
@@ -73,6 +74,7 @@ export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
         ? []
         : [{ path: `nodes/${node}/${folder}/${next}.conf`, text: renameStorages(config, renames) }]),
       ...(firewall === undefined ? [] : [{ path: `firewall/${next}.fw`, text: firewall }]),
+      ...liveRestoreWrites(own, vmid, next, renames.storages),
     ];
   });
   const isGuest = (path: string) => /^nodes\/[^/]+\/(qemu-server|lxc)\/\d+\.conf$/.test(path);
@@ -124,8 +126,8 @@ export function mergeStorages({ node, own, cluster }: Parts, { storages }: Renam
 function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | undefined {
   const mine = jobsOf(own).map((job): Section => {
     const lines = job.lines.map(([key, value]): [string, string] => {
-      if (key === 'storage') return [key, renames.storages.get(value) ?? value];
-      if (key !== 'vmid' && key !== 'exclude') return [key, value];
+      if (key !== 'vmid' && key !== 'exclude')
+        return [key, renameStorageInOption(key, value, renames.storages)];
       const vmids = value.split(/[,;\s]+/).filter(Boolean);
       return [key, vmids.map((vmid) => renames.vmids.get(Number(vmid)) ?? vmid).join(',')];
     });

@@ -1,0 +1,51 @@
+/** Keeps the backups and backup jobs of a joining node working in the cluster. */
+import { keepsAll } from '@ryokan/api/retention.ts';
+import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { backupState } from '../../backup/guest-state.ts';
+import type { ConfigStore, Write } from '../../config-store/store.ts';
+import { backupStatePath } from '../../guests/core/guest-store.ts';
+import type { StorageConfig } from '../../storage/driver.ts';
+
+type StorageRenames = ReadonlyMap<string, string>;
+
+/** Matches the storage ID in the value of each job option that can name one. */
+const storageInOption = new Map([
+  ['storage', /^.+$/],
+  ['copy-to', /^.+$/],
+  ['script', /^[^/:]+(?=:)/],
+  ['fleecing', /(?<=\bstorage=)[^,]+/],
+]);
+
+/** Returns the value of a job option with the new name of its storage. */
+export function renameStorageInOption(key: string, value: string, storages: StorageRenames): string {
+  const pattern = storageInOption.get(key);
+  return pattern ? value.replace(pattern, (storage) => storages.get(storage) ?? storage) : value;
+}
+
+/** Returns a conflict if the cluster's definition of a storage may prune backups that the node has kept. */
+export function retentionConflict(own: StorageConfig, inCluster: StorageConfig): Text[] {
+  const retention = inCluster.properties['prune-backups'];
+  if (retention === undefined || retention === own.properties['prune-backups']) return [];
+  if (keepsAll(readPropertyString(PruneBackups, retention).value ?? {})) return [];
+  return [
+    msg(
+      'join.retention',
+    )`Storage '${own.storage}' has another retention in the cluster: '${retention}' will also remove older backups of the guests on this node`,
+  ];
+}
+
+/** Transfers the record of an unfinished live restore, which protects its backup from retention and is needed to resume. */
+export function liveRestoreWrites(
+  own: Pick<ConfigStore, 'get'>,
+  vmid: number,
+  newVmid: number,
+  storages: StorageRenames,
+): Write[] {
+  const { liveRestore: record } = backupState(own as ConfigStore, vmid);
+  if (!record) return [];
+  const renamed = (volid: string) => volid.replace(/^[^:]+/, (storage) => storages.get(storage) ?? storage);
+  const liveRestore = { ...record, archive: renamed(record.archive), volumes: record.volumes.map(renamed) };
+  return [{ path: backupStatePath(newVmid), text: `${JSON.stringify({ liveRestore })}\n` }];
+}
