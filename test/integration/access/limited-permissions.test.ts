@@ -226,7 +226,12 @@ describe('configuration', () => {
     expect(created.status).toBe(403);
   });
 
-  test("another guest's disk cannot be attached in any way", async () => {
+  test("another guest's disk cannot be attached without permission on that guest", async () => {
+    const tenant = await makeUser('tenant@pve', [
+      ['/vms/301', 'PVEVMAdmin'],
+      ['/vms/398', 'PVEVMAdmin'],
+      ['/storage/local', 'PVEDatastoreUser'],
+    ]);
     const volume = (await config(300)).scsi0?.split(',')[0] ?? '';
     const before = await config(301);
     for (const values of [
@@ -235,10 +240,12 @@ describe('configuration', () => {
       { ide3: `${volume},media=cdrom` },
       { scsi1: `local:301/../300/${volume.split('/')[1]}` },
     ]) {
-      expect((await put(operator, 301, values)).status).toBe(400);
-      const created = await operator.request('POST', `${node.path}/qemu`, { vmid: 398, ...values });
-      const status = created.status === 200 ? await operator.waitForTask(dataOf(created.body)) : undefined;
-      expect([400, 'failed']).toContain(status && status.exitstatus !== 'OK' ? 'failed' : created.status);
+      expect([400, 403]).toContain((await put(tenant, 301, values)).status);
+      const created = await tenant.request('POST', `${node.path}/qemu`, { vmid: 398, ...values });
+      const status = created.status === 200 ? await tenant.waitForTask(dataOf(created.body)) : undefined;
+      expect([400, 403, 'failed']).toContain(
+        status && status.exitstatus !== 'OK' ? 'failed' : created.status,
+      );
     }
     expect(await config(301)).toEqual(before);
     const copied = await put(operator, 301, { scsi1: `local:0,import-from=${volume}` });

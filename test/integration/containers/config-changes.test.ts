@@ -229,8 +229,9 @@ test('creates ten containers concurrently and handles them in startall and stopa
   for (const vmid of ids) expect(await lab.leftovers(vmid)).toEqual([]);
 });
 
-test(`creates a privileged container from ${busyboxTemplate} on request, with a warning`, async () => {
-  await expect(lab.create(240, { unprivileged: 0 })).rejects.toThrow('privileged');
+test(`creates a privileged container from ${busyboxTemplate} on request, with advice`, async () => {
+  const { log } = await lab.create(240, { unprivileged: 0 });
+  expect(log).toContainEqual(expect.stringContaining('the container is privileged'));
   await lab.power(240, 'start');
   const { pid } = await lab.status(240);
   expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(/^Uid:\s+0\s/m);

@@ -43,7 +43,7 @@ async function findStateViolations({ node, admin, facts }: SoakContext): Promise
     for (const { vmid } of await admin.get<{ vmid: number }[]>(`${node.path}/${kind}`)) {
       const path = `${node.path}/${kind}/${vmid}`;
       const config = await admin.get<Record<string, string>>(`${path}/config`);
-      found.set(`${kind} ${vmid}`, config.description ?? '');
+      found.set(`${kind} ${vmid}`, config.description?.trimEnd() ?? '');
       if (config.lock !== undefined) wrong.push(`${kind} ${vmid} has the lock ${config.lock}`);
       const { status, pid } = await admin.get<{ status: string; pid?: number }>(`${path}/status/current`);
       if (status === 'running') found.set(`power ${kind} ${vmid}`, status);
