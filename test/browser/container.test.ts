@@ -346,5 +346,6 @@ test('lists the volumes in the confirmation dialog and removes the container', a
   await waitForLastTask('vzdestroy');
   const left = await lab.admin.get<{ vmid: number }[]>(`${lab.node.path}/lxc`);
   expect(left.map((container) => container.vmid)).not.toContain(vmid);
-  expect(problems).toEqual([]);
+  // A request of the page that was just left may reach the node after the removal.
+  expect(problems.filter((problem) => !problem.includes(`${vmid}.conf' does not exist`))).toEqual([]);
 });
