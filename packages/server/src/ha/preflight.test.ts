@@ -101,6 +101,15 @@ describe('preflight', () => {
     expect(await reasonFor('\n[PENDING]\nsata0: nas:100/vm-100-disk-1.raw\ndelete: net0\n')).toBeUndefined();
   });
 
+  it('refuses a migration, but not a recovery, if the target lacks the storage of an unused disk', async () => {
+    const text = `${store.get('storage.cfg')?.text}\ndir: one\n\tpath /mnt/one\n\tnodes pve1\n`;
+    await store.commit([], [{ path: 'storage.cfg', text }]);
+    const config = 'unused0: one:100/vm-100-disk-0.raw\n';
+    expect(await reasonFor(config, {}, 'migration')).toContain("the storage 'one' of its disk unused0");
+    expect(await reasonFor(config)).toBeUndefined();
+    expect(await reasonFor('unused0: own:100/vm-100-disk-0.raw\n', {}, 'migration')).toBeUndefined();
+  });
+
   it('accepts a host disk only if all nodes have it', async () => {
     expect(await reasonFor('scsi1: /dev/sdb,shared=1\n')).toBeUndefined();
     expect(await reasonFor('scsi1: /dev/disk/by-id/wwn-0x5000\n')).toBeUndefined();

@@ -13,10 +13,12 @@ import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
+import { usedVolumes } from '../migration/lxc/plan.ts';
 import { bridgesOf } from '../migration/preflight.ts';
 import { localVolumes, volumesIn } from '../migration/qemu/local-volumes.ts';
 import { hasDevice, nodeDevices } from '../migration/qemu/node-devices.ts';
 import { disksToMove, sharedMounts } from '../migration/shared-host-paths.ts';
+import { onLocalStorageOf } from '../migration/storages.ts';
 import { replicaBlockingReason, replicationJobs } from '../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 import { permanentLockReason } from './failover-locks.ts';
@@ -177,6 +179,10 @@ function volumesToKeep(guest: Guest): GuestDisk[] {
   return [...disksToMove(guest.driver, guest.config.properties), ...memory];
 }
 
+/** Returns the volumes that a migration copies if they are local, including unused ones. */
+const volumesToCopy = ({ driver, config }: Guest): GuestDisk[] =>
+  driver.type === 'qemu' ? volumesIn(config).filter(({ kind }) => kind !== 'cdrom') : usedVolumes(config);
+
 /** Returns the volumes that are written again at every start. */
 const generatedVolumes = ({ driver, config }: Guest): GuestDisk[] =>
   driver.type === 'qemu' ? volumesIn(config).filter(({ kind }) => kind === 'cloudinit') : [];
@@ -211,7 +217,8 @@ function volumeProblem(
     const problem = replicaBlockingReason(store, { vmid, node, volids, atAnyAge: kind === 'migration' });
     if (problem) return problem;
   }
-  const missing = [...volumes, ...generatedVolumes(guest)].find((volume) => {
+  const copied = kind === 'migration' ? onLocalStorageOf({ storage }, volumesToCopy(guest), guest.node) : [];
+  const missing = [...volumes, ...generatedVolumes(guest), ...copied].find((volume) => {
     const config = storageOf(volume);
     return !isForNode(config, node) || isOn(config.properties.disable);
   });

@@ -1,14 +1,18 @@
 /**
- * HA moves a container on shared storage without a task. The container must not end up running on both nodes.
+ * HA moves a container on shared storage without a task. The container must not end up running on both nodes,
+ * or on a node without its volumes.
  *
  * @module-tag safety
  */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
 import { beginEpoch } from '../guests/core/ha-start.ts';
 import { lxcDriver } from '../guests/lxc/driver.ts';
+import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
 import { startMigration } from './migrate.ts';
 import type { MigrationServices } from './services.ts';
 
@@ -21,9 +25,14 @@ beforeEach(async () => {
     queues.set(name, result);
     return result;
   };
+  const store = new MemoryStore();
+  const paths = dataPaths('/nonexistent');
+  const text = 'dir: nas\n\tpath /mnt/nas\n\tshared 1\n\ndir: own\n\tpath /mnt/own\n';
+  await store.commit([], [{ path: 'storage.cfg', text }]);
   services = {
-    paths: dataPaths('/nonexistent'),
-    store: new MemoryStore(),
+    paths,
+    store,
+    storage: createStorageManager({ store, paths, node: 'pve1', log: createLogger('test', 'silent') }),
     settings: { node: 'pve1' },
     locks: { with: withLock },
     tasks: { start: async () => 'UPID:migration' },
@@ -53,4 +62,30 @@ test('does not hand over a container that a reboot is starting again', async () 
   await Promise.all([start, move]);
   expect(guestOwner(services.store, 200)?.node).toBe('pve1');
   expect(await move).toBe('UPID:migration');
+});
+
+const withUnusedVolume = 'rootfs: nas:201/vm-201-disk-0.raw\nunused0: own:201/vm-201-disk-0.raw\n';
+
+test.each([
+  ['an unused local volume', withUnusedVolume],
+  ['a local root volume whose replication job has just been removed', 'rootfs: own:201/vm-201-disk-0.raw\n'],
+])('uses a task for a container with %s', async (_title, config) => {
+  vi.spyOn(services.storage, 'info').mockResolvedValue({} as never);
+  await registerGuest(services.store, 'lxc', 'pve1', 201, config, 'test');
+  expect(await startMigration(services, { vmid: 201, target: 'pve2' }, 'test')).toBe('UPID:migration');
+  expect(guestOwner(services.store, 201)?.node).toBe('pve1');
+});
+
+test('moves a container whose unused volume stayed on another node in a failover', async () => {
+  vi.spyOn(services.storage, 'info').mockRejectedValue(new RyokanError('not-found', 'no such volume'));
+  await registerGuest(services.store, 'lxc', 'pve1', 201, withUnusedVolume, 'test');
+  expect(await startMigration(services, { vmid: 201, target: 'pve2' }, 'test')).toBeUndefined();
+  expect(guestOwner(services.store, 201)?.node).toBe('pve2');
+});
+
+test('allows the migration of a VM to copy local volumes', async () => {
+  const start = vi.spyOn(services.tasks, 'start');
+  await registerGuest(services.store, 'qemu', 'pve1', 100, 'unused0: own:100/vm-100-disk-0.raw\n', 'test');
+  await startMigration(services, { vmid: 100, target: 'pve2' }, 'test');
+  expect(start.mock.calls[0]?.[1]).toMatchObject({ 'with-local-disks': true });
 });

@@ -13,6 +13,7 @@ import {
   remoteMigrationPath,
   requireGuestOwner,
 } from '../guests/core/guest-store.ts';
+import { volumeExists } from '../guests/core/owned-volumes.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { type LockedGuest, loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
@@ -25,7 +26,7 @@ import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
-import { involvedStorages } from './storages.ts';
+import { involvedStorages, onLocalStorageOf } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
 import type { MigrationOffer } from './strategy.ts';
 import { cleanUpMigrationTargetUndo } from './undo-names.ts';
@@ -129,8 +130,12 @@ export async function startMigration(
     vmid,
     { signal: new AbortController().signal },
     async () => {
-      if (loadLocalGuest(services, type, vmid).isRunning()) return false;
-      // Without replication, HA accepts a target only if all volumes are on shared storage.
+      const guest = loadLocalGuest(services, type, vmid);
+      if (guest.isRunning()) return false;
+      // HA accepts unused local volumes, and a replication job may have ended since it chose the target. A volume
+      // that does not exist here stayed on another node in a failover.
+      for (const { volid } of onLocalStorageOf(services, strategy.volumesIn(guest.config), settings.node))
+        if (await volumeExists(services, volid)) return false;
       await handOver(store, { type, vmid, from: settings.node, to: target }, user, (file) => {
         assertGuestUnlocked(file.properties, type);
         return file;
@@ -138,7 +143,7 @@ export async function startMigration(
       return true;
     },
   );
-  // The task reports why a running guest cannot move.
+  // The task copies local volumes, or reports why a running guest cannot move.
   return hasMoved ? undefined : strategy.startTask(services, vmid, target, user);
 }
 

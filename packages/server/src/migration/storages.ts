@@ -20,6 +20,19 @@ export const onLocalStorage = <V extends GuestDisk>(
   volumes: readonly V[],
 ): V[] => volumes.filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
 
+/** Returns the volumes on the local storages that `node` has. A migration from that node copies them. */
+export function onLocalStorageOf<V extends GuestDisk>(
+  services: StorageServices,
+  volumes: readonly V[],
+  node: string,
+): V[] {
+  const names = services.storage
+    .configs()
+    .filter((config) => !isShared(config) && isOnNode(services, config.storage, node))
+    .map(({ storage }) => storage);
+  return volumes.filter(({ volid }) => names.includes(parseVolumeId(volid).storage));
+}
+
 /** Throws 'state' for a local volume of another guest, because a migration would rename it and remove the original. */
 export function assertOwnsLocalVolumes(vmid: number, volumes: readonly GuestDisk[]): void {
   for (const { volid } of volumes) {

@@ -25,7 +25,7 @@ export interface MigrationStrategy {
   send(migration: OutgoingMigration): Promise<void>;
   /** Receives the guest and takes ownership. `offer` is the offer that `send` created on the source node. */
   receive(migration: IncomingMigration, offer: MigrationOffer): Promise<void>;
-  /** Starts the migration task with default options, and returns its UPID. */
+  /** Starts the migration task for HA, and returns its UPID. The task copies local volumes. */
   startTask(services: MigrationServices, vmid: number, target: string, user: string): Promise<string>;
   /**
    * True if an HA move always needs a migration task. If false, HA moves a guest whose volumes are all shared

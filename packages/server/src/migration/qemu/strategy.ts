@@ -25,7 +25,11 @@ export const vmMigration: MigrationStrategy = {
   send: sendVm,
   receive: receiveVm,
   startTask: ({ tasks, settings, paths }, vmid, target, user) =>
-    tasks.start(qemuMigrate, { node: settings.node, vmid, target, online: isRunning(paths, vmid) }, user),
+    tasks.start(
+      qemuMigrate,
+      { node: settings.node, vmid, target, online: isRunning(paths, vmid), 'with-local-disks': true },
+      user,
+    ),
   alwaysNeedsTask: true,
   remote: {
     boundDevices: (properties) => [
