@@ -5,7 +5,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
@@ -95,6 +95,14 @@ export function boundMounts(file: GuestConfigFile): { key: string; kind: 'bind' 
     return kind === 'volume' || value.shared ? [] : [{ key, kind }];
   });
 }
+
+/** Returns the bind and device mounts of a container that are marked as shared. */
+export const sharedMounts = (properties: ConfigProperties): { key: string; path: string }[] =>
+  lxcVolumeKeys.flatMap((key) => {
+    const text = properties[key];
+    const value = text === undefined ? undefined : parseVolume(key, text);
+    return value?.shared && volumeKind(value) !== 'volume' ? [{ key, path: value.volume }] : [];
+  });
 
 /** Returns the container's volumes that are on local storage. */
 export const localTrees = (services: Pick<GuestServices, 'storage'>, file: GuestConfigFile): GuestDisk[] =>
