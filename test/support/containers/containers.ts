@@ -25,7 +25,7 @@ export class ContainerLab {
     return `${this.node.path}/lxc/${vmid}${rest}`;
   }
 
-  create(vmid: number, params: Params = {}): Promise<unknown> {
+  create(vmid: number, params: Params = {}) {
     return this.admin.run('POST', `${this.node.path}/lxc`, {
       vmid,
       ostemplate: busyboxTemplate,
