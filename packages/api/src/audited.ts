@@ -59,6 +59,7 @@ const plainTexts: ReadonlySet<string> = new Set([
   ],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
+  ...['unmet-options', 'unused-options'],
 ]);
 
 /**

@@ -174,6 +174,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'url reference mirror suite target-endpoint',
   'from the catalogue of the datacenter': 'template',
   'the upload that the gateway has received: bad-input-uploads.test.ts': 'tmpfilename',
+  'names of options, which are only written to the task log': 'unused-options unmet-options',
   'a task: limited-rights.test.ts': 'upid',
   'who gets a right, not what: giving more than one has is tried in delegation.test.ts':
     'users tokens roles roleid path groups',

@@ -81,7 +81,7 @@ export const backups = {
   'backupJob.others': '選択したゲスト以外のすべて',
   'backupJob.pool': 'プール',
   'backupJob.poolGuests': 'プールのゲスト',
-  'backupJob.nodeDefault': 'ノードのデフォルト',
+  'backupJob.nodeDefault': 'ノードの既定値',
   'backupJob.nodeDefaultMode':
     '/etc/vzdump.conf のモードが適用されます。指定がない場合、ゲストは実行を続けます。',
   'backupJob.preview':
