@@ -48,6 +48,8 @@ export interface ConfigRules {
    * file or directory.
    */
   disksOf(properties: ConfigProperties): GuestDisk[];
+  /** Returns whether a host disk or bind mount has the same content on every node. Undefined for other keys. */
+  hostPathKind(key: string, text: string): 'local' | 'shared' | undefined;
   /**
    * Returns the key's value with the volume replaced by `volid`. `size` uses the config format. If omitted,
    * the size is unchanged.

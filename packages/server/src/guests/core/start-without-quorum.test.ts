@@ -104,3 +104,33 @@ test.each([
   await write(`nodes/pve1/${kind}/101.conf`, hostPaths + sharedDisk);
   await expect(claimForStart(services, config, 101, false)).rejects.toThrow("'common' is shared");
 });
+
+const lun = '/dev/disk/by-id/wwn-0x6001405abcdef012';
+
+test.each([
+  ['qemu-server', qemuDriver, `scsi0: ${lun}\n`, 'all nodes can access its disk scsi0'],
+  [
+    'qemu-server',
+    qemuDriver,
+    'virtio1: /mnt/san/disk.raw,shared=1\n',
+    'all nodes can access its disk virtio1',
+  ],
+  ['qemu-server', qemuDriver, 'net0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n', 'it has no disks'],
+  ['lxc', lxcDriver, 'rootfs: /mnt/san/root,shared=1\n', 'all nodes can access its disk rootfs'],
+])(
+  'requires confirmation to start a recoverable guest that has no volumes (%#)',
+  async (kind, { config }, text, risk) => {
+    await write(`nodes/pve1/${kind}/101.conf`, text);
+    await expect(claimForStart(services, config, 101, false)).rejects.toThrow(risk);
+    await claimForStart(services, config, 101, true);
+  },
+);
+
+test.each([
+  ['a local volume', `scsi0: local:100/a.raw\nscsi1: ${lun}\n`],
+  ['a local host disk', `scsi0: /dev/sdb\nscsi1: ${lun}\n`],
+  ['neither disks nor a network', 'memory: 32\n'],
+])('starts a VM with %s without quorum', async (_name, text) => {
+  await write('nodes/pve1/qemu-server/100.conf', text);
+  await start();
+});

@@ -12,7 +12,7 @@ import { quorumLoss } from '../../cluster/quorum.ts';
 import { unconfirmedRestoreReason } from '../../cluster/unconfirmed-nodes.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import { ConflictError } from '../../config-store/store.ts';
-import type { GuestConfigFile } from './config/config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from './config/config-file.ts';
 import { awaitQuorumUndo } from './copy/undo-names.ts';
 import type { ConfigRules } from './driver.ts';
 import { hasOpenUndo } from './guest-lock.ts';
@@ -120,7 +120,19 @@ export async function riskOf(
     if ((await storage.summary(name)).shared)
       return msg('guest.riskShared')`the storage '${name}' is shared between the nodes`;
   }
-  return undefined;
+  return storages.size === 0 ? riskWithoutVolumes(rules, properties) : undefined;
+}
+
+/** A guest without volumes can be recovered on any node, unless it uses a path that only this node has. */
+function riskWithoutVolumes(rules: ConfigRules, properties: ConfigProperties): Text | undefined {
+  const entries = Object.entries(properties);
+  if (entries.some(([key, text]) => rules.hostPathKind(key, text) === 'local')) return undefined;
+  const [shared] = entries.find(([key, text]) => rules.hostPathKind(key, text) === 'shared') ?? [];
+  if (shared) return msg('guest.riskHostDisk')`all nodes can access its disk ${shared}`;
+  // A guest that boots from the network may keep its data there.
+  return entries.some(([key]) => /^net\d+$/.test(key))
+    ? msg('guest.riskDiskless')`it has no disks, so any node can run it`
+    : undefined;
 }
 
 /**

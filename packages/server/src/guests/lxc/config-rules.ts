@@ -22,6 +22,11 @@ export const containerConfigRules: ConfigRules = {
   referencesVolume,
   inSnapshot,
   disksOf,
+  hostPathKind(key, text) {
+    const value = lxcVolumeKeys.some((other) => other === key) ? parseVolume(key, text) : undefined;
+    if (!value || volumeKind(value) === 'volume') return undefined;
+    return value.shared ? 'shared' : 'local';
+  },
   withVolume(key, text, volid, size) {
     const sized = size === undefined || key.startsWith('unused') ? {} : { size };
     return formatVolume(key, { ...parseVolume(key, text), volume: volid, ...sized });

@@ -8,7 +8,7 @@ import { requireQemuConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
 import { disksOf } from './copy/guest-disks.ts';
 import { ownVolumes } from './disks.ts';
-import { formatDrive, parseDrive } from './drive-value.ts';
+import { formatDrive, hostDiskKind, parseDrive } from './drive-value.ts';
 import { defaultVmName, summarizeVm } from './summary.ts';
 
 export const vmConfigRules: ConfigRules = {
@@ -19,6 +19,7 @@ export const vmConfigRules: ConfigRules = {
   referencesVolume,
   inSnapshot,
   disksOf,
+  hostPathKind: hostDiskKind,
   // Drop the `format` option because the volume name implies it.
   withVolume(key, text, volid, size) {
     const { format: _format, ...drive } = parseDrive(key, text);

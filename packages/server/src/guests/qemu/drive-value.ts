@@ -4,6 +4,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { fieldsOf } from './config.ts';
@@ -74,3 +75,14 @@ export function refersToVolume(drive: DriveValue): boolean {
 
 /** Volume formats that a VM can use. */
 export const vmFormats: readonly VolumeFormat[] = ['raw', 'qcow2', 'vmdk', 'luks'];
+
+/** Device paths that udev and multipath derive from a worldwide unique ID, which cannot name another disk. */
+const uniqueDiskPath =
+  /^\/dev\/(?:disk\/by-id\/(?:wwn-|scsi-[23]|nvme-(?:eui|uuid)\.|dm-uuid-(?:part\d+-)?mpath-)|mapper\/3[0-9a-f]{16})/;
+
+/** A host device or file is `local` if its path may name different data on another node. */
+export function hostDiskKind(key: string, text: string): 'local' | 'shared' | undefined {
+  const drive = qemuVolumeKeys.some((other) => other === key) ? salvageDrive(key, text) : undefined;
+  if (!drive?.file.startsWith('/') || isCdrom(drive)) return undefined;
+  return drive.shared === true || uniqueDiskPath.test(drive.file) ? 'shared' : 'local';
+}

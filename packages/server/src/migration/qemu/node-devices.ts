@@ -6,12 +6,7 @@
  */
 
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
-import {
-  qemuHostpciKeys,
-  qemuUsbKeys,
-  qemuVirtiofsKeys,
-  qemuVolumeKeys,
-} from '@ryokan/api/schema/qemu-config.ts';
+import { qemuHostpciKeys, qemuUsbKeys, qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { hostpciFields, usbFields, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
 import { sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -23,7 +18,7 @@ import {
   pciEntries,
   usbEntries,
 } from '../../guests/core/mappings.ts';
-import { isCdrom, salvageDrive } from '../../guests/qemu/drive-value.ts';
+import { hostDiskKind } from '../../guests/qemu/drive-value.ts';
 
 export interface NodeDevice {
   /** Config key, such as `hostpci0` or `usb1`. */
@@ -31,19 +26,7 @@ export interface NodeDevice {
   readonly mapping?: { readonly kind: MappingKind; readonly id: string };
 }
 
-/** Device paths that udev and multipath derive from a worldwide unique ID, which cannot name another disk. */
-const uniqueDiskPath =
-  /^\/dev\/(?:disk\/by-id\/(?:wwn-|scsi-[23]|nvme-(?:eui|uuid)\.|dm-uuid-(?:part\d+-)?mpath-)|mapper\/3[0-9a-f]{16})/;
-
-/** A host device or file is `local` if its path may name different data on another node. */
-function hostDiskKind(key: string, text: string): 'local' | 'shared' | undefined {
-  const drive = qemuVolumeKeys.some((other) => other === key) ? salvageDrive(key, text) : undefined;
-  if (!drive?.file.startsWith('/') || isCdrom(drive)) return undefined;
-  return drive.shared === true || uniqueDiskPath.test(drive.file) ? 'shared' : 'local';
-}
-
 const isLocalHostDisk = (key: string, text: string): boolean => hostDiskKind(key, text) === 'local';
-export const isSharedHostDisk = (key: string, text: string): boolean => hostDiskKind(key, text) === 'shared';
 
 /** Returns the keys of the local host disks, including those that the next start attaches. */
 export const localHostDisks = ({ properties, pending }: GuestConfigFile): string[] =>
