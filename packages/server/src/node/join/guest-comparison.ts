@@ -3,6 +3,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
 import { isShared, parseStorageConfig } from '../../storage/storage-config.ts';
 
 type Documents = Pick<ConfigStore, 'get' | 'list'>;
@@ -40,7 +41,10 @@ export function isOtherGuest(own: Documents, cluster: Documents, vmid: number): 
   );
 }
 
-/** Returns the volumes on the cluster's shared storages that both configs of the VMID refer to, except for ISO images. */
+/**
+ * Returns the volumes on the cluster's shared storages that both configs of the VMID refer to, except for ISO images.
+ * Shared host disks count too if both configs are of the same VM.
+ */
 export function commonSharedVolumes(own: Documents, cluster: Documents, vmid: number): string[] {
   const volumesOf = (store: Documents) =>
     Object.entries(configOf(store, vmid)?.properties ?? {})
@@ -48,7 +52,17 @@ export function commonSharedVolumes(own: Documents, cluster: Documents, vmid: nu
       .map(([, value]) => value.split(',')[0] ?? '');
   const shared = parseStorageConfig(cluster.get('storage.cfg')?.text ?? '').storages.filter(isShared);
   const theirs = volumesOf(cluster);
-  return volumesOf(own).filter(
-    (volid) => theirs.includes(volid) && shared.some(({ storage }) => volid.startsWith(`${storage}:`)),
-  );
+  const hostDisks = sharedHostDisks(own, cluster, vmid);
+  const isSharedDisk = (volid: string) =>
+    hostDisks.includes(volid) || shared.some(({ storage }) => volid.startsWith(`${storage}:`));
+  return volumesOf(own).filter((volid) => theirs.includes(volid) && isSharedDisk(volid));
+}
+
+/** Unlike a volume, a host path does not belong to a VMID, so unrelated guests may have the same one. */
+function sharedHostDisks(own: Documents, cluster: Documents, vmid: number): string[] {
+  const [mine, theirs] = [configOf(own, vmid), configOf(cluster, vmid)];
+  if (!mine || !theirs || !isSameGuest(identityOf(mine.properties), identityOf(theirs.properties))) return [];
+  return Object.entries(theirs.properties)
+    .filter(([key, text]) => guestDrivers.qemu.config.hostPathKind(key, text) === 'shared')
+    .map(([, text]) => text.split(',')[0] ?? '');
 }

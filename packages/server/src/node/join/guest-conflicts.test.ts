@@ -69,6 +69,22 @@ test('does not duplicate a guest that the cluster has recovered on its shared di
   expect(cluster.list('vmlist/').map(({ text }) => text)).toEqual(['qemu pve1\n']);
 });
 
+test('does not duplicate a VM that the cluster has recovered on its shared host disk', async () => {
+  const config = 'meta: uid=a\nscsi0: /dev/disk/by-id/wwn-0x6001405abcdef012\n';
+  const [own, cluster] = [await storeOf(guest('pve2', config)), await storeOf(guest('pve1', config))];
+  expect(String((await joinWith(own, cluster)).conflicts)).toContain('has taken over');
+  expect(cluster.list('vmlist/').map(({ text }) => text)).toEqual(['qemu pve1\n']);
+});
+
+test.each([
+  ['another VM with the same shared host disk', 'b', '/dev/sdb,shared=1'],
+  ['a VM with the same local host disk', 'a', '/dev/sdb'],
+])('renumbers %s', async (_name, uid, disk) => {
+  const cluster = await storeOf(guest('pve1', `meta: uid=a\nscsi0: ${disk}\n`));
+  await joinWith(await storeOf(guest('pve2', `meta: uid=${uid}\nscsi0: ${disk}\n`)), cluster);
+  expect(cluster.get(pathOf('pve2', 101))?.text).toContain(disk);
+});
+
 test('reports a guest of a lost node instead of importing its VMID without a config', async () => {
   const cluster = await storeOf({});
   const { conflicts } = await joinWith(await storeOf(guest('lost', 'memory: 32\n')), cluster);
