@@ -14,7 +14,7 @@ export const haPaths = {
   groups: 'ha/groups.cfg',
   managerStatus: 'ha/manager_status',
   commands: 'ha/crm_commands',
-  /** Lists the nodes whose network trials keep HA disarmed, one per line. */
+  /** Lists the nodes whose network trials keep HA disarmed, one per line, and `@user` after a user's disarm. */
   networkTrials: 'ha/network-trials',
   /**
    * If this document exists, the cluster may run HA guests even though its nodes are connected by a single

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
-import { armHa, disarmHa } from './pause.ts';
+import { queueCommands } from './documents.ts';
+import { armHa, disarmForUser, disarmHa } from './pause.ts';
 
 let root: string;
 let store: MemoryStore;
@@ -59,6 +60,20 @@ test('keeps HA disarmed until the last of two overlapping trials has ended', asy
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
   await armHa(second);
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
+});
+
+test('leaves HA disarmed if a user disarms it during a trial, and rearms it after a later trial', async () => {
+  await status({});
+  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
+  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
+  await disarmHa(host, signal);
+  await disarmForUser(store, { kind: 'disarm', mode: 'freeze' }, 'root@pam');
+  await armHa(host);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\ndisarm-ha freeze\n');
+  await queueCommands(store, [{ kind: 'arm' }], 'root@pam');
+  await disarmHa(host, signal);
+  await armHa(host);
+  expect(store.get('ha/crm_commands')?.text).toMatch(/\narm-ha\ndisarm-ha freeze\narm-ha\n$/);
 });
 
 test('disarms HA even if the clock of the manager is far behind', async () => {

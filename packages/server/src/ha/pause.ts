@@ -1,7 +1,8 @@
 /**
  * Disarms HA while a node's network config is on trial. The node may briefly lose its connection, and HA
- * would otherwise fence it and start its guests elsewhere. HA is always rearmed afterward, even if the worker
- * or the daemon was killed. If trials on several nodes overlap, the last one to end rearms HA.
+ * would otherwise fence it and start its guests elsewhere. HA is rearmed afterward, even if the worker
+ * or the daemon was killed, unless a user has disarmed it too. If trials on several nodes overlap, the last one
+ * to end rearms HA.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,6 +33,9 @@ const disarmTimeoutSeconds = 60;
 /** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
 const checkIntervalMs = 10_000;
 
+/** Entry of a user's disarm among the holders. No node can have this name. */
+const userHolder = '@user';
+
 const marker = ({ paths }: PauseHost): string => join(paths.root, 'ha-disarmed-for-network');
 
 const statusOf = (store: ConfigStore): ManagerStatus | undefined => {
@@ -54,12 +58,12 @@ function willBeDisarmed(store: ConfigStore): boolean {
   return command ? command.kind === 'disarm' : statusOf(store)?.disarm !== undefined;
 }
 
-/** Returns the other nodes that keep HA disarmed. Their entries are void once a user has armed HA. */
+/** Returns the other nodes and the user that keep HA disarmed. Their entries are void once a user has armed HA. */
 function otherHolders({ store, settings }: PauseHost): string[] {
   const nodes = readMembers(store)?.nodes ?? {};
   if (!willBeDisarmed(store)) return [];
   return linesOf(store, haPaths.networkTrials).filter(
-    (node) => node !== settings.node && Object.hasOwn(nodes, node),
+    (holder) => holder === userHolder || (holder !== settings.node && Object.hasOwn(nodes, holder)),
   );
 }
 
@@ -84,6 +88,27 @@ async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
     ];
     try {
       await store.commit(conditions, writes, { author: 'network trial' });
+      return;
+    } catch (error) {
+      if (!(error instanceof ConflictError)) throw error;
+    }
+  }
+}
+
+/** Disarms HA until a user arms it, even if a trial that has disarmed it too ends before that. */
+export async function disarmForUser(
+  store: ConfigStore,
+  command: Extract<CrmCommand, { kind: 'disarm' }>,
+  author: string,
+): Promise<void> {
+  for (;;) {
+    const queue = store.get(haPaths.commands);
+    const writes = [
+      { path: haPaths.networkTrials, text: `${userHolder}\n` },
+      { path: haPaths.commands, text: `${queue?.text ?? ''}${formatCrmCommand(command)}\n` },
+    ];
+    try {
+      await store.commit([{ path: haPaths.commands, revision: queue?.revision ?? 0 }], writes, { author });
       return;
     } catch (error) {
       if (!(error instanceof ConflictError)) throw error;

@@ -18,6 +18,7 @@ import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
 import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
 import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
+import { disarmForUser } from '../../../ha/pause.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
 import { assertMaintenancePossible } from '../../../ha/request-checks.ts';
 import { shownState } from '../../../ha/shown-state.ts';
@@ -49,7 +50,7 @@ export function haStatusHandlers(table: HandlerTable, services: DaemonServices):
     return null;
   });
   table.on(haDisarm, async ({ 'resource-mode': mode }, call) => {
-    await queueCommands(store, [{ kind: 'disarm', mode }], call.user);
+    await disarmForUser(store, { kind: 'disarm', mode }, call.user);
     return null;
   });
   table.on(haMaintenance, async ({ mode, node }, call) => {
