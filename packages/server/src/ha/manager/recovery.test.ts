@@ -198,6 +198,17 @@ it('records the target of a failed migration', async () => {
   );
 });
 
+it.each(['started', 'stopped'])(
+  'carries out a move that was queued behind a failed one (%s)',
+  async (state) => {
+    const { simulation, run } = await cluster();
+    await run(10, `service vm:100 ${state}`);
+    await run(2, 'skip-round node3 lrm 10', 'service vm:100 fail migrate 1', 'service vm:100 migrate node1');
+    expect(simulation.world.documents.managerStatus?.value.service_status['vm:100']?.target).toBe('node1');
+    expect(await run(60, 'service vm:100 migrate node2')).toContain(`${state} node2`);
+  },
+);
+
 it.each([
   ['restarted', ['crm node3 enable-node-maintenance', 'service vm:100 stopped', 'service vm:100 started']],
   ['started', ['service vm:100 stopped', 'crm node3 enable-node-maintenance', 'service vm:100 started']],

@@ -296,11 +296,10 @@ export class ServiceSteps {
     if (!result || result.exit_code === 0) return;
     this.log('error', `service '${sid}' could not be moved to node '${status.target}'`);
     this.view.memory.failedMoves.set(sid, this.view.env.now());
-    const { maintenance_node, failed_nodes } = status;
     // While HA is being disarmed, no further step follows that would stop the guest again.
-    if (config.state !== 'started') return this.change(sid, 'request_stop');
+    if (config.state !== 'started') return this.change(sid, 'request_stop', { cmd: status.cmd });
     const state = status.state === 'request_start_balance' ? 'request_start' : 'started';
-    this.change(sid, state, { maintenance_node, failed_nodes, failed_target: status.target });
+    this.change(sid, state, { ...persistentDetails(status), failed_target: status.target });
   }
 
   private completeMove(sid: string, status: ServiceStatus, config: ServiceConfig): void {
