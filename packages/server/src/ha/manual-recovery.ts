@@ -56,8 +56,16 @@ export async function recoverGuests(
   await assertRecoverable(services, recovery);
   const { store, settings } = services;
   await confirmNodes(store, [recovery.source]);
+  const guests = guestsOf(services, recovery.source);
+  for (const vmid of recovery.only ?? [])
+    if (!guests.some((guest) => guest.vmid === vmid))
+      context.warn(
+        msg(
+          'cluster.recoverNotOnNode',
+        )`Guest ${vmid} was not recovered, because it is not on node '${recovery.source}'. Check the VMID and the node`,
+      );
   const recovered: number[] = [];
-  for (const { type, vmid } of guestsOf(services, recovery.source)) {
+  for (const { type, vmid } of guests) {
     context.signal.throwIfAborted();
     if (recovery.only && !recovery.only.has(vmid)) continue;
     const { label } = guestDrivers[type];

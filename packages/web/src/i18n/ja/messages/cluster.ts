@@ -59,6 +59,8 @@ export const cluster = {
   'cluster.created': 'このノードの設定がクラスタの設定になりました',
   'cluster.recoverSameNode': '「{0}」のゲストは、すでにこのノードにあります。',
   'cluster.recoverNoGuests': 'ノード「{0}」にゲストはありません。',
+  'cluster.recoverNotOnNode':
+    'ゲスト {0} はノード「{1}」にないため、復旧されませんでした。VMID とノードを確認してください。',
   'cluster.recoverHostUp':
     'ノード「{1}」のアドレス {0} でマシンが動作しています。Ryokan が停止していてもゲストは動き続けるため、先にノードの電源を切ってください。このアドレスを現在は別のマシンが使用している場合は、「pvecm recover-guests」に「--address-reused 1」を付けて実行してください。',
   'cluster.recoverNodeAnswers':

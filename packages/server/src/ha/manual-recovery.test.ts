@@ -1,0 +1,22 @@
+/** A manual recovery names every requested guest that it does not move. */
+import { expect, test, vi } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
+import { dataPaths } from '../host/paths.ts';
+import { recoverGuests } from './manual-recovery.ts';
+
+test('warns about requested guests that are not on the failed node', async () => {
+  const store = new MemoryStore();
+  for (const vmid of [100, 101]) await registerGuest(store, 'lxc', 'pve1', vmid, 'memory: 64\n', 'test');
+  await registerGuest(store, 'lxc', 'pve3', 102, 'memory: 64\n', 'test');
+  const locks = { with: (_name: string, work: () => Promise<void>) => work() };
+  const services = { store, locks, paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
+  const task = { signal: new AbortController().signal, log() {}, warn: vi.fn() };
+  const recovery = { source: 'pve1', only: new Set([100, 102, 999]) };
+  expect(await recoverGuests(services as never, recovery, 'test', task as never)).toEqual([100]);
+  expect([101, 102].map((vmid) => guestOwner(store, vmid)?.node)).toEqual(['pve1', 'pve3']);
+  expect(task.warn.mock.calls.map(String)).toEqual([
+    "Guest 102 was not recovered, because it is not on node 'pve1'. Check the VMID and the node",
+    "Guest 999 was not recovered, because it is not on node 'pve1'. Check the VMID and the node",
+  ]);
+});
