@@ -90,16 +90,19 @@ export async function syncReplica(
 ): Promise<void> {
   const begin = Date.now();
   const previous = replicationState(services.store, job.id);
+  const wasRunning = guest.isRunning();
   // The shutdown of the node waits for a final run, so the rate limit does not apply to it.
-  const rate = previous.lacksFinalRun && !guest.isRunning() ? undefined : job.rate;
-  const stopped = guest.isRunning() ? {} : { stoppedEpoch: epochOf(services.store, job.vmid) };
+  const rate = previous.lacksFinalRun && !wasRunning ? undefined : job.rate;
+  const stopped = wasRunning ? {} : { stoppedEpoch: epochOf(services.store, job.vmid) };
   const result = await sendReplica(services, guest, { ...job, rate }, previous, task);
-  await changeReplicationState(services.store, job, ({ formerNode }) => ({
+  await changeReplicationState(services.store, job, ({ formerNode, lacksFinalRun }) => ({
     ...noState,
     ...result,
     ...stopped,
     ...runInfo(begin, task),
     ...(formerNode === undefined ? {} : { formerNode }),
+    // A guest that powers itself off does not interrupt the run, so the replica lacks its last writes.
+    ...(lacksFinalRun && wasRunning && !guest.isRunning() ? { lacksFinalRun, lastTry: 0 } : {}),
   }));
 }
 
