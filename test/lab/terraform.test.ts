@@ -4,7 +4,7 @@
  * each. `TOFU` is the path of OpenTofu if it is not in `PATH`.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readDirOrEmpty } from '../../packages/server/src/host/files.ts';
@@ -87,6 +87,8 @@ for (const { name, module, removal } of [
         node = await startNode({ name: `tf-${name}`, natBridge: true, controlGroups: true });
         // An API token may create a directory storage only below a few roots.
         folder = await mkdtemp('/srv/ryn-terraform-');
+        // The account that runs the VMs must be able to reach the storage in this folder.
+        await chmod(folder, 0o755);
         await prepareFiles(node, folder, fileServer.signal);
         await cp(fixtures, folder, { recursive: true });
         const token = await node.cli(
