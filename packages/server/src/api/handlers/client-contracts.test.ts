@@ -1,4 +1,4 @@
-/** Tests responses and error texts that the Terraform providers, the CSI driver and go-proxmox depend on. */
+/** Tests responses and error messages that the Terraform providers, the CSI driver and go-proxmox depend on. */
 import type { Method } from '@ryokan/api/method.ts';
 import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
 import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';

@@ -14,7 +14,7 @@ import type { Replica } from './replica.ts';
 
 const savedStateKeys = ['vmstate', 'runningmachine', 'runningcpu', 'running-nets-host-mtu'];
 
-/** Makes a hibernated VM that continues from `replica` boot at its next start. The memory volume is set aside. */
+/** Sets the saved memory of a hibernated VM aside, so that the VM boots from `replica` instead of resuming. */
 export async function detachSavedMemory(
   services: GuestServices,
   { vmid, volumes }: Replica,
