@@ -20,3 +20,17 @@ test('warns about requested guests that are not on the failed node', async () =>
     "Guest 999 was not recovered, because it is not on node 'pve1'. Check the VMID and the node",
   ]);
 });
+
+test('reports the new owner of a guest whose disks cannot be prepared after the handover', async () => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'lxc', 'pve1', 100, 'memory: 64\n', 'test');
+  const locks = { with: () => Promise.reject(new Error('lock timeout')) };
+  const services = { store, locks, paths: dataPaths('/nonexistent'), settings: { node: 'pve2' } };
+  const task = { signal: new AbortController().signal, log() {}, warn: vi.fn() };
+  const recovery = { source: 'pve1', only: undefined };
+  expect(await recoverGuests(services as never, recovery, 'test', task as never)).toEqual([]);
+  expect(guestOwner(store, 100)?.node).toBe('pve2');
+  expect(task.warn.mock.calls.map(String)).toEqual([
+    expect.stringMatching(/100 now belongs to node pve2, but .*lock timeout/),
+  ]);
+});

@@ -11,7 +11,7 @@ import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
-import { handOver } from '../guests/core/ownership.ts';
+import { type Handover, handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { disksToMove } from '../migration/shared-host-paths.ts';
@@ -44,8 +44,8 @@ export async function assertRecoverable(
 }
 
 /**
- * Recovers the guests and returns the VMIDs that now belong to this node. Logs a warning for each guest that
- * could not be recovered.
+ * Recovers the guests and returns the VMIDs that now belong to this node and are ready to start. Logs a warning
+ * for each of the others.
  */
 export async function recoverGuests(
   services: GuestServices,
@@ -68,35 +68,59 @@ export async function recoverGuests(
   for (const { type, vmid } of guests) {
     context.signal.throwIfAborted();
     if (recovery.only && !recovery.only.has(vmid)) continue;
-    const { label } = guestDrivers[type];
-    try {
-      await assertDisksAvailable(services, type, recovery.source, vmid);
-      const age = replicaAge(store, vmid, settings.node, []);
-      const move = { type, vmid, from: recovery.source, to: settings.node };
-      await handOver(store, move, author, (file) => withoutSafeLock(store, vmid, file));
-      await fenceDisks(services, guestDrivers[type].config, vmid);
-      await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
+    if (
+      await recoverGuest(services, { type, vmid, from: recovery.source, to: settings.node }, author, context)
+    )
       recovered.push(vmid);
-      context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${settings.node}`);
-      if (readGuest(store, type, settings.node, vmid).file.properties.lock === 'migrate') {
-        const command = `${type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
-        context.warn(
-          msg(
-            'remote.staysLocked',
-          )`${label} ${vmid} stays locked, because it may be running in the cluster to which it was migrated. If it is not there, run '${command}'`,
-        );
-      }
-      if (age !== undefined)
-        context.warn(
-          msg(
-            'replication.recovered',
-          )`${label} ${vmid} continues from its copy, which is ${Math.ceil(age / 60_000)} minutes old`,
-        );
-    } catch (error) {
-      context.warn(msg('guest.notRecovered')`${label} ${vmid} was not recovered: ${textOf(error)}`);
-    }
   }
   return recovered;
+}
+
+/** Returns true if the guest belongs to this node and is ready to start. Logs a warning otherwise. */
+async function recoverGuest(
+  services: GuestServices,
+  move: Handover,
+  author: string,
+  context: ChangeContext,
+): Promise<boolean> {
+  const { store } = services;
+  const { type, vmid, from, to } = move;
+  const { label, config } = guestDrivers[type];
+  const age = replicaAge(store, vmid, to, []);
+  try {
+    await assertDisksAvailable(services, type, from, vmid);
+    await handOver(store, move, author, (file) => withoutSafeLock(store, vmid, file));
+  } catch (error) {
+    context.warn(msg('guest.notRecovered')`${label} ${vmid} was not recovered: ${textOf(error)}`);
+    return false;
+  }
+  context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${to}`);
+  if (readGuest(store, type, to, vmid).file.properties.lock === 'migrate') {
+    const command = `${type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
+    context.warn(
+      msg(
+        'remote.staysLocked',
+      )`${label} ${vmid} stays locked, because it may be running in the cluster to which it was migrated. If it is not there, run '${command}'`,
+    );
+  }
+  if (age !== undefined)
+    context.warn(
+      msg(
+        'replication.recovered',
+      )`${label} ${vmid} continues from its copy, which is ${Math.ceil(age / 60_000)} minutes old`,
+    );
+  try {
+    await fenceDisks(services, config, vmid);
+    await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
+    return true;
+  } catch (error) {
+    context.warn(
+      msg(
+        'guest.recoveredUnprepared',
+      )`${label} ${vmid} now belongs to node ${to}, but its disks could not be prepared. Its next start tries again. The cause: ${textOf(error)}`,
+    );
+    return false;
+  }
 }
 
 function guestsOf({ store }: GuestServices, node: string): { type: GuestType; vmid: number }[] {

@@ -88,6 +88,8 @@ export const guest = {
   'guest.reassignTemplate': '{1} {2} はテンプレートなので、ディスクを付け替えられません。',
   'guest.reassignToItself': '移動先には別のゲストを指定してください。',
   'guest.recovered': '{0} {1} はノード {2} に移りました',
+  'guest.recoveredUnprepared':
+    '{0} {1} はノード {2} に移りましたが、ディスクを準備できませんでした。次回の起動時に再試行します。原因: {3}',
   'guest.repairDamaged': '新しい設定にも誤りがあるため、変更しませんでした: {0}',
   'guest.repairSections':
     '設定ファイル内の保留中の変更とスナップショットを変更できるのは root@pam だけです。',
