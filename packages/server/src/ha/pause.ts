@@ -47,7 +47,7 @@ const linesOf = (store: ConfigStore, path: string): string[] =>
   (store.get(path)?.text ?? '').split('\n').filter(Boolean);
 
 /** Returns the last command in the manager's queue that arms or disarms HA. */
-const queuedSwitch = (store: ConfigStore): CrmCommand | undefined =>
+export const queuedSwitch = (store: ConfigStore): CrmCommand | undefined =>
   linesOf(store, haPaths.commands)
     .map(parseCrmCommand)
     .findLast((command) => command?.kind === 'arm' || command?.kind === 'disarm');

@@ -5,6 +5,7 @@ import type { GuestIndex } from '../guests/guest-index.ts';
 import { currentHaState, type HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
 import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
+import { queuedSwitch } from './pause.ts';
 import { plannedMove } from './placement/planned-move.ts';
 
 type RequestServices = HaServices & { readonly guests: Pick<GuestIndex, 'get'> };
@@ -40,12 +41,23 @@ export function assertMovePossible(services: RequestServices, sid: string, targe
 }
 
 /** Throws if the manager would not move the node's services away. Maintenance can always be ended. */
-export function assertMaintenancePossible({ ha }: HaServices, node: string, on: boolean): void {
-  const found = ha.env.nodes().find(({ name }) => name === node);
+export function assertMaintenancePossible(services: HaServices, node: string, on: boolean): void {
+  const found = services.ha.env.nodes().find(({ name }) => name === node);
   if (!found) refuse(node, msg('cluster.noSuchNode')`no such node '${node}'`);
   if (!on) return;
   if (!found?.online) refuse(node, msg('ha.nodeOffline')`node '${node}' is offline`);
-  if (ha.env.managerStatus()?.value.disarm) refuse(node, armFirst);
+  assertArmed(services, node);
+}
+
+/** Throws if HA is disarmed. `subject` is the node or service that the request is for. */
+export function assertArmed(services: HaServices, subject: string): void {
+  if (isDisarmedAfterQueue(services)) refuse(subject, armFirst);
+}
+
+/** The manager handles commands in order, so a queued arm or disarm takes effect before a new request. */
+function isDisarmedAfterQueue({ store, ha }: HaServices): boolean {
+  const command = queuedSwitch(store);
+  return command ? command.kind === 'disarm' : ha.env.managerStatus()?.value.disarm !== undefined;
 }
 
 /** Throws if the requested state would have no effect. Only `disabled` and `ignored` end the error state. */
@@ -71,12 +83,13 @@ export function moveRefusal(services: HaServices, sid: string, target: string): 
 }
 
 /** Returns why the manager does not act on the service at all. */
-function inactionReason({ ha }: HaServices, sid: string): AnyText | undefined {
+function inactionReason(services: HaServices, sid: string): AnyText | undefined {
+  const { ha } = services;
   const manager = ha.env.managerStatus()?.value;
   const status = manager?.service_status[sid];
   if (ha.env.configuration().services.get(sid)?.state === 'ignored')
     return msg('ha.isIgnored')`Its requested state is ignored`;
-  if (manager?.disarm) return armFirst;
+  if (manager?.disarm || isDisarmedAfterQueue(services)) return armFirst;
   if (status?.state === 'error') return errorStateReason(sid);
   if (status?.state !== 'freeze') return undefined;
   // A node that is back reports an active agent, and the manager thaws its services within a second.

@@ -20,7 +20,7 @@ import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
 import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
 import { disarmForUser } from '../../../ha/pause.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
-import { assertMaintenancePossible } from '../../../ha/request-checks.ts';
+import { assertArmed, assertMaintenancePossible } from '../../../ha/request-checks.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
@@ -54,8 +54,11 @@ export function haStatusHandlers(table: HandlerTable, services: DaemonServices):
     return null;
   });
   table.on(haMaintenance, async ({ mode, node }, call) => {
+    const on = mode === 'enable';
     assertHaNodeExists(services, node);
-    await queueCommands(store, [{ kind: 'maintenance', node, on: mode === 'enable' }], call.user);
+    // The node may be offline. Maintenance mode then keeps guests from moving to it when it returns.
+    if (on) assertArmed(services, node);
+    await queueCommands(store, [{ kind: 'maintenance', node, on }], call.user);
     return null;
   });
   table.on(nodeMaintenance, async ({ node, 'maintenance-mode': mode }, call) => {

@@ -10,7 +10,13 @@ import {
   haRules,
   haStop,
 } from '@ryokan/api/methods/ha/ha.ts';
-import { haDisarm, haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
+import {
+  haArm,
+  haDisarm,
+  haMaintenance,
+  haStatus,
+  nodeMaintenance,
+} from '@ryokan/api/methods/ha/ha-status.ts';
 import { beforeEach, expect, it } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { haPaths, readConfiguration, vmidOf } from '../../../ha/configuration.ts';
@@ -176,6 +182,25 @@ it('queues maintenance mode unless the node is unknown or HA is disarmed', async
   expect(store.get(haPaths.commands)?.text).toBe(
     'enable-node-maintenance pve2\ndisable-node-maintenance pve2\n',
   );
+});
+
+it('refuses the maintenance command of ha-manager while HA is disarmed, unless an arm is queued', async () => {
+  manager = { disarm: { mode: 'freeze' } } as ManagerStatus;
+  await expect(call(haMaintenance, { node: 'pve2', mode: 'enable' })).rejects.toThrow('disarmed');
+  await call(haMaintenance, { node: 'pve3', mode: 'disable' });
+  await call(haArm, {});
+  await call(haMaintenance, { node: 'pve2', mode: 'enable' });
+  expect(store.get(haPaths.commands)?.text).toBe(
+    'disable-node-maintenance pve3\narm-ha\nenable-node-maintenance pve2\n',
+  );
+});
+
+it('refuses requests that would be queued behind a disarm', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  await call(haDisarm, { 'resource-mode': 'freeze' });
+  await expect(call(haMaintenance, { node: 'pve2', mode: 'enable' })).rejects.toThrow('disarmed');
+  await expect(call(haMigrate, { sid: '100', node: 'pve2' })).rejects.toThrow('disarmed');
+  await expect(call(haStop, { sid: '100', timeout: 0 })).rejects.toThrow('disarmed');
 });
 
 async function rowOfStartedGuest(nodeState: 'online' | 'maintenance', details = {}) {
