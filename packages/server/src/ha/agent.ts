@@ -211,7 +211,8 @@ export class Agent {
       }
     }
     const hasGivenUp = this.results.get(status.uid)?.exit_code === exit.tryElsewhere;
-    const mayStart = this.state === 'active' && this.mode() === 'active' && env.isGuarded(sid);
+    // Maintenance mode does not prevent a start. The manager leaves a service here only if it cannot move.
+    const mayStart = this.state === 'active' && env.ending() === undefined && env.isGuarded(sid);
     if (!mayStart || hasGivenUp || env.now() < order.notBefore) return;
     // After a power failure, a storage server may boot later than the node. That must not use up the retries.
     const obstacle = env.startObstacle?.(sid);

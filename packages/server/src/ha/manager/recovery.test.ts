@@ -218,3 +218,11 @@ it.each([
   for (const command of commands) await run(20, command);
   expect(await run(20, 'crm node3 disable-node-maintenance')).toBe('started node3 [node3]');
 });
+
+it('restarts a crashed guest that cannot leave a node in maintenance mode', async () => {
+  const rule = 'node-affinity: pinned\n\tresources vm:100\n\tnodes node3\n\tstrict 1\n';
+  const { simulation, run } = await cluster(rule, true);
+  expect(await run(20, 'crm node3 enable-node-maintenance')).toBe('started node3 [node3]');
+  simulation.world.stop('vm:100', 'node3');
+  expect(await run(20)).toBe('started node3 [node3]');
+});
