@@ -145,3 +145,26 @@ test.each([
   await startInOrder(services, { only: undefined, force }, { ...task, progress: ignore, warn });
   expect(warnings).toEqual(Array(count).fill(expect.stringContaining("Use 'qm start 100'")));
 });
+
+test.each([
+  ['leaves an HA guest stopped while HA is disarmed with freeze', 'freeze', 'HA is disarmed'],
+  ['starts an HA guest like any other while HA is disarmed with ignore', 'ignore', 'start attempted'],
+])('%s', async (_title, mode, expected) => {
+  await registerGuest(services.store, 'qemu', 'test1', 100, 'onboot: 1\n', 'test');
+  await services.store.commit(
+    [],
+    [
+      { path: membersPath, text: '{"nodes":{}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n' },
+      { path: 'ha/manager_status', text: JSON.stringify({ disarm: { mode, state: 'disarmed' } }) },
+    ],
+  );
+  const warnings: string[] = [];
+  const warn = (text: unknown) => void warnings.push(String(text));
+  await startInOrder(
+    { ...services, beforeStart: () => Promise.reject(new Error('start attempted')) },
+    { only: undefined, force: false },
+    { ...task, progress: ignore, rollBack: async () => {}, warn },
+  );
+  expect(warnings).toEqual([expect.stringContaining(expected)]);
+});

@@ -8,7 +8,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath } from './core/guest-store.ts';
-import { haGuests } from './core/ha-start.ts';
+import { haGuests, isFrozenByDisarm } from './core/ha-start.ts';
 import { guestDrivers } from './drivers.ts';
 import { withLockedGuest } from './guest.ts';
 
@@ -66,6 +66,15 @@ export async function startInOrder(
     const { label, lifecycle } = guestDrivers[guest.type];
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
     if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
+    // A frozen guest would run without the guard, and HA would refuse to stop it.
+    if (isFrozenByDisarm(services.store, guest.vmid)) {
+      task.warn(
+        msg(
+          'guest.frozenByHa',
+        )`${label} ${guest.vmid} was not started, because it is under HA and HA is disarmed. Arm it with 'ha-manager crm-command arm-ha'`,
+      );
+      continue;
+    }
     // HA starts its guests itself once it has confirmed that no other node runs them.
     if (haGuests(services.store).has(guest.vmid)) {
       const command = `${guest.type === 'lxc' ? 'pct' : 'qm'} start ${guest.vmid}`;

@@ -42,10 +42,15 @@ export function configuredHaGuests(store: Pick<ConfigStore, 'get'>): Map<number,
 }
 
 /** Returns whether HA has been disabled cluster-wide and the nodes have finished disarming. */
-function isDisarmed(store: Pick<ConfigStore, 'get'>): boolean {
-  const text = store.get(managerStatusPath)?.text;
-  if (text === undefined) return false;
-  return (JSON.parse(text) as { disarm?: { state?: string } }).disarm?.state === 'disarmed';
+const isDisarmed = (store: Pick<ConfigStore, 'get'>): boolean => disarmOf(store)?.state === 'disarmed';
+
+/** Returns whether the guest must keep its state, because HA is disarmed in the resource mode `freeze`. */
+export const isFrozenByDisarm = (store: Pick<ConfigStore, 'get'>, vmid: number): boolean =>
+  disarmOf(store)?.mode === 'freeze' && configuredHaGuests(store).has(vmid);
+
+function disarmOf(store: Pick<ConfigStore, 'get'>): { state?: string; mode?: string } | undefined {
+  const text = store.get(managerStatusPath)?.text ?? '{}';
+  return (JSON.parse(text) as { disarm?: { state?: string; mode?: string } }).disarm;
 }
 
 /**

@@ -29,6 +29,8 @@ export const guest = {
   'guest.reassignIncomplete':
     'ライブリストアが完了していないため、「{0}」は不完全です。VM {1} に接続した状態で、次のコマンドで再開してください: qmrestore {2} {3} --live-restore 1',
   'guest.waitsForRestore': '{0} {1} はまだ起動できません。{2}。',
+  'guest.frozenByHa':
+    "{0} {1} は HA の管理下にあり、HA が無効になっているため、起動しませんでした。'ha-manager crm-command arm-ha' で有効にしてください",
   'guest.leftToHa': "{0} {1} は HA の管理下にあるため、起動しませんでした。'{2}' を使用してください",
   'guest.keptByHa':
     "{0} {1} は HA が再び起動するため、シャットダウンしませんでした。'{2}' を使用してください",
