@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,14 +8,19 @@ import { claimPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { leaveHaAndStopGuests, shutdownGuests } from './shutdown-guests.ts';
 
-test('stops the HA guard, and with it the watchdog, when the daemon is not running', async () => {
+test.each([
+  ['stops the HA guard, and with it the watchdog, when the daemon is not running', false, ['fenced']],
+  ['stops the HA guard without allowing a failover if the replicas cannot be marked', true, ['open']],
+  ['stops the HA guard even if the cluster does not confirm that', true, ['open', 'fenced']],
+])('%s', async (_title, isConfigDamaged, modes) => {
   const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-shutdown-')));
   mkdirSync(paths.run);
+  if (isConfigDamaged) writeFileSync(paths.configDb, 'not a database');
   const requests: string[] = [];
   const guard = createServer((socket) =>
     socket.once('data', (request) => {
       requests.push(String(request));
-      socket.end('ended\n');
+      socket.end(requests.length === modes.length ? 'ended\n' : 'the cluster does not answer\n');
     }),
   );
   onTestFinished(() => {
@@ -26,7 +31,7 @@ test('stops the HA guard, and with it the watchdog, when the daemon is not runni
   claimPidFile(join(paths.run, 'guard.pid'), process.pid);
 
   expect(await shutdownGuests(['--data', paths.root])).toBe(0);
-  expect(requests).toEqual(['end fenced\n']);
+  expect(requests).toEqual(modes.map((mode) => `end ${mode}\n`));
   expect(isGuardRunning(paths)).toBe(false);
 });
 

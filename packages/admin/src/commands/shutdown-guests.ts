@@ -3,8 +3,9 @@
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { endGuard } from '@ryokan/server/cluster/fencing/guard.ts';
+import { endGuard, isGuardRunning } from '@ryokan/server/cluster/fencing/guard.ts';
 import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
+import { recordMissedFinalRuns } from '@ryokan/server/ha/runtime/missed-final-runs.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -46,11 +47,23 @@ export async function shutdownGuests(args: string[]): Promise<number> {
   if (left.length > 0)
     throw new Problem(`these guests did not shut down: ${left.join(' ')}`, guestsLeftExitCode);
   // A working daemon has stopped the guard by now. Otherwise its watchdog would reset the machine while it powers off.
-  if (!(await endGuard(paths, 'fenced')))
+  if (isGuardRunning(paths) && !(await endGuardWithoutDaemon(paths)))
     throw new Problem(
       'the HA guard did not stop, so the watchdog may reset this machine during the shutdown',
     );
   return 0;
+}
+
+/** The mode 'fenced' lets the other nodes take over the HA guests at once, and 'open' keeps them from doing so. */
+async function endGuardWithoutDaemon(paths: DataPaths): Promise<boolean> {
+  if (await recordMissedFinalRuns(paths, note)) return endGuard(paths, 'fenced');
+  if (await endGuard(paths, 'open')) {
+    note('the HA guests of this node wait for it, because their replicas may be outdated');
+    return true;
+  }
+  // Only 'fenced' works without the cluster's confirmation.
+  note('the cluster does not respond; it may start the HA guests of this node from outdated replicas');
+  return endGuard(paths, 'fenced');
 }
 
 /**

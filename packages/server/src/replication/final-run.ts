@@ -62,7 +62,7 @@ const markDue = (store: NodeServices['store'], job: ReplicationJob) =>
   changeReplicationState(store, job, (state) => ({ ...state, lacksFinalRun: true, lastTry: 0 }));
 
 /** Guests that are still running are skipped, because HA has frozen them on this node. */
-const jobsOfStoppedGuests = ({ store, paths, settings }: NodeServices): ReplicationJob[] =>
+export const jobsOfStoppedGuests = ({ store, paths, settings }: NodeServices): ReplicationJob[] =>
   replicationJobs(store).filter(
     ({ id, vmid }) =>
       guestOwner(store, vmid)?.node === settings.node &&

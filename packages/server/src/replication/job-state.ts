@@ -69,7 +69,7 @@ export async function setJobSource(store: ConfigStore, vmid: number, node: strin
 
 /** Counts a failed or skipped run and sends a notification if one is due. */
 export async function recordFailure(
-  services: GuestServices,
+  services: Pick<GuestServices, 'store' | 'paths' | 'settings'>,
   job: ReplicationJob,
   error: AnyText,
   run: Partial<ReplicationState> & Pick<ReplicationState, 'lastTry'>,

@@ -76,6 +76,8 @@ export const ha = {
   'ha.pendingProblem': '起動すると保留中の変更が適用され、次の問題が生じます: {0}',
   'ha.startRefused': 'ノード「{0}」では起動できません: {1}',
   'ha.hookRefused': 'フックスクリプト「{0}」が、root@pam の承認した内容と異なります',
+  'ha.finalRunMissed':
+    'ノード「{1}」で Ryokan が応答しなかったため、ゲスト {0} はシャットダウン後にレプリケーションされませんでした。ゲストはこのノードの復帰を待ちます。ノードを起動してください',
   'ha.pathMissing': '「{0}」が存在しません',
   'ha.optionsUnused': 'HA は次のオプションを使用しません: {0}',
   'ha.optionsUnmet':
