@@ -139,6 +139,17 @@ export function mediatedUuid(vmid: number, index: number): string {
   return `00000000-0000-${hex(index, 4)}-0000-${String(vmid).padStart(12, '0')}`;
 }
 
+/** Returns the sysfs directory of a type of mediated device. Throws if the parent device does not offer it. */
+export function requireMediatedType(parent: string, type: string, host: PciHost = realPciHost): string {
+  const folder = join(deviceFolder(parent, host.sys), 'mdev_supported_types', type);
+  if (existsSync(folder)) return folder;
+  throw new RyokanError(
+    'failed',
+    msg('pci.noMediatedType')`PCI device ${parent} does not support mediated devices of type '${type}'`,
+    { context: { address: parent } },
+  );
+}
+
 /** Creates a mediated device and returns its sysfs directory. */
 export function createMediatedDevice(
   parent: string,
@@ -146,16 +157,7 @@ export function createMediatedDevice(
   uuid: string,
   host: PciHost = realPciHost,
 ): string {
-  const folder = join(deviceFolder(parent, host.sys), 'mdev_supported_types', type);
-  if (!existsSync(folder)) {
-    throw new RyokanError(
-      'failed',
-      msg('pci.noMediatedType')`PCI device ${parent} does not support mediated devices of type '${type}'`,
-      {
-        context: { address: parent },
-      },
-    );
-  }
+  const folder = requireMediatedType(parent, type, host);
   const devicePath = join(host.sys, 'bus/mdev/devices', uuid);
   if (!existsSync(devicePath)) host.write(join(folder, 'create'), uuid);
   return devicePath;

@@ -4,6 +4,7 @@
  * considered, because they change until the start.
  */
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type QemuConfig,
@@ -14,10 +15,15 @@ import {
 import { hostpciFields, usbFields, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
 import { joinTexts, msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty } from '../../../host/files.ts';
+import {
+  assertIommuGroupAvailable,
+  type PciHost,
+  realPciHost,
+  requirePassthroughDevice,
+} from '../../../host/hardware/pci-binding.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { pciEntries, pciProblems, requireMapping } from '../../core/mappings.ts';
 import { Arguments } from '../command-line/arguments.ts';
 import { commandLineContext, notSupported } from '../command-line/context.ts';
 import { customCpuOf } from '../command-line/cpu-models.ts';
@@ -32,7 +38,7 @@ import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
 import { outdatedEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
-import { mappedUsb } from '../resources/host-devices.ts';
+import { mappedUsb, pciCandidates } from '../resources/host-devices.ts';
 import { assertHugepagesSupported, hugepagesFolder } from '../resources/hugepages.ts';
 import { assertTpmInstalled } from '../resources/tpm.ts';
 import { olderVirtiofsdProgram, virtiofsdProgram } from '../resources/virtiofs-process.ts';
@@ -48,6 +54,7 @@ export async function assertNodeFitsVm(
   properties: ConfigProperties,
   facts: Partial<QemuHost>,
   askQemu = cachedQemuRefusal,
+  pciHost = realPciHost,
 ): Promise<void> {
   const isHibernated = properties.lock === 'suspended';
   const efiDisk = isHibernated ? undefined : outdatedEfiDisk(properties);
@@ -68,9 +75,10 @@ export async function assertNodeFitsVm(
   addMemory(guest, args);
   assertFirmwareInstalled(config);
   assertHugepagesSupported(config);
+  assertHostNodesExist(args, pciHost.sys);
   assertHelpersInstalled(config);
   // The pre-start hook runs before the devices are looked up, and may provide them.
-  if (config.hookscript === undefined) assertDevicesPresent(services, config);
+  if (config.hookscript === undefined) assertDevicesPresent(services, config, pciHost);
   // The accelerator's self-test has already run the default processor.
   const hasDefaults = config.cpu === undefined && !isHibernated && !/-\d/.test(machine);
   if (hasDefaults && guest.accelerator === host.accelerator) return;
@@ -93,23 +101,42 @@ function assertHelpersInstalled(config: QemuConfig): void {
     );
 }
 
-function assertDevicesPresent(services: GuestServices, config: QemuConfig): void {
+function assertDevicesPresent(services: GuestServices, config: QemuConfig, pciHost: PciHost): void {
   for (const key of qemuUsbKeys) {
     const mapping = optionOf(config, key, usbFields)?.mapping;
     if (mapping !== undefined) mappedUsb(services, key, mapping);
   }
-  for (const key of qemuHostpciKeys) {
-    const mapping = optionOf(config, key, hostpciFields)?.mapping;
-    if (mapping === undefined) continue;
-    const entries = pciEntries(requireMapping(services.store, 'pci', mapping), services.settings.node);
-    const problems = entries.map((entry) => pciProblems(entry));
-    // The entries are alternatives.
-    if (problems.length > 0 && problems.every(({ length }) => length > 0))
-      throw notSupported(key, joinTexts(problems.flat(), '; '));
-  }
+  assertPciUsable(services, config, pciHost);
   const needsGpu = optionOf(config, 'vga', vgaFields)?.type === 'virtio-gl';
   if (needsGpu && !readDirOrEmpty('/dev/dri').some((name) => name.startsWith('renderD')))
     throw notSupported('vga', msg('qemu.noRenderDevice')`virtio-gl needs a GPU, but /dev/dri has none`);
+}
+
+function assertPciUsable(services: GuestServices, config: QemuConfig, host: PciHost): void {
+  const devices = qemuHostpciKeys.flatMap((key) => {
+    const device = optionOf(config, key, hostpciFields);
+    return device?.mapping === undefined ? [] : [{ key, device, ...pciCandidates(services, device, host) }];
+  });
+  const passed = new Set(devices.flatMap(({ candidates }) => candidates.flat()));
+  for (const { key, device, candidates, problems } of devices) {
+    if (candidates.length === 0) throw notSupported(key, joinTexts(problems, '; '));
+    // Among several candidates, the start takes the first that is free by then, so the group is not known yet.
+    if (device.mdev !== undefined || candidates.length > 1) continue;
+    for (const address of candidates.flat())
+      assertIommuGroupAvailable(requirePassthroughDevice(address, host).iommuGroup, passed, host);
+  }
+}
+
+/** The kernel ignores missing NUMA nodes in a memory policy, unless all of them are missing. See mbind(2). */
+function assertHostNodesExist({ list }: Arguments, sys: string): void {
+  for (const object of list.filter((_text, index) => list[index - 1] === '-object')) {
+    const { 'host-nodes': nodes } = JSON.parse(object) as { 'host-nodes'?: number[] };
+    if (!nodes || nodes.some((node) => existsSync(join(sys, 'devices/system/node', `node${node}`)))) continue;
+    throw notSupported(
+      'numa',
+      msg('qemu.noHostNodes')`this node has none of the NUMA nodes in hostnodes (${nodes.join(', ')})`,
+    );
+  }
 }
 
 /** Errors of QEMU that a second attempt would repeat, unlike a shortage of memory or file descriptors. */

@@ -17,6 +17,7 @@ import {
   mediatedUuid,
   type PciHost,
   realPciHost,
+  requireMediatedType,
   requirePassthroughDevice,
   vfioDriver,
 } from '../../../host/hardware/pci-binding.ts';
@@ -102,19 +103,7 @@ function selectPciFunctions(
   taken: Map<string, number>,
   host: PciHost,
 ): string[] {
-  const candidates = device.mapping === undefined ? [functionsOf(device.host ?? '', host)] : [];
-  const problems: AnyText[] = [];
-  if (device.mapping !== undefined) {
-    const section = requireMapping(services.store, 'pci', device.mapping);
-    const entries = pciEntries(section, services.settings.node);
-    if (entries.length === 0)
-      problems.push(msg('mapping.noEntry')`it has no entry for node ${services.settings.node}`);
-    for (const entry of entries) {
-      const entryProblems = pciProblems(entry, host.sys);
-      if (entryProblems.length === 0) candidates.push(functionsOf(entry.path, host));
-      else problems.push(...entryProblems);
-    }
-  }
+  const { candidates, problems } = pciCandidates(services, device, host);
   for (const addresses of candidates) {
     const used = addresses.find((address) => taken.has(address));
     if (addresses.length > 0 && used === undefined) {
@@ -136,6 +125,42 @@ function selectPciFunctions(
       context: { key },
     },
   );
+}
+
+/**
+ * Returns the alternatives that this node has for one config key, each as the addresses of its PCI functions, and
+ * the reasons why the other entries of a mapping are unusable. Changes nothing.
+ */
+export function pciCandidates(
+  { store, settings }: Pick<GuestServices, 'settings' | 'store'>,
+  device: QemuHostpci,
+  host: PciHost,
+): { candidates: string[][]; problems: AnyText[] } {
+  if (device.mapping === undefined)
+    return { candidates: [functionsOf(device.host ?? '', host)], problems: [] };
+  const entries = pciEntries(requireMapping(store, 'pci', device.mapping), settings.node);
+  const candidates: string[][] = [];
+  const problems: AnyText[] = [];
+  if (entries.length === 0) problems.push(msg('mapping.noEntry')`it has no entry for node ${settings.node}`);
+  for (const entry of entries) {
+    const addresses = functionsOf(entry.path, host);
+    const mismatches = pciProblems(entry, host.sys);
+    const found = mismatches.length > 0 ? mismatches : passthroughProblems(device, addresses, host);
+    if (found.length === 0) candidates.push(addresses);
+    else problems.push(...found);
+  }
+  return { candidates, problems };
+}
+
+function passthroughProblems({ mdev }: QemuHostpci, addresses: readonly string[], host: PciHost): AnyText[] {
+  try {
+    if (mdev !== undefined) requireMediatedType(addresses[0] ?? '', mdev, host);
+    else for (const address of addresses) requirePassthroughDevice(address, host);
+    return [];
+  } catch (error) {
+    if (!(error instanceof RyokanError)) throw error;
+    return [textOf(error)];
+  }
 }
 
 const functionsOf = (text: string, host: PciHost): string[] =>

@@ -76,6 +76,7 @@ export const qemu = {
   'qemu.notRunning': 'VM {0} は実行されていません。',
   'qemu.notUrlEncoded': '{0}=「{1}」は URL エンコードされていません。',
   'qemu.numaMemory': 'memory を指定してください。',
+  'qemu.noHostNodes': 'hostnodes に指定された NUMA ノード ({0}) がこのノードにありません。',
   'qemu.numaPolicy': 'policy には hostnodes も指定してください。',
   'qemu.numaSum': 'NUMA ノードの合計は {0} MiB ですが、memory は {1} MiB です。',
   'qemu.onlyX86': 'このノードでは x86_64 のゲストのみ実行できます。',
