@@ -9,6 +9,7 @@ import { Usage } from '../placement/usage.ts';
 import type { NodeFailure } from '../runtime/failure-report.ts';
 import type { Disarm, ManagerStatus, ServiceStatus } from '../status.ts';
 import { type CrmCommand, parseCrmCommand } from './crm-commands.ts';
+import { FailoverSteps } from './failover-steps.ts';
 import type { ManagerMemory, ManagerOptions } from './manager.ts';
 import { NodeTable } from './node-table.ts';
 import { ServiceSteps } from './service-steps.ts';
@@ -39,6 +40,7 @@ const maxSteps = 6;
 
 export class ManagerRound {
   private readonly view: RoundView;
+  private readonly failover: FailoverSteps;
   private readonly steps: ServiceSteps;
   private disarm: Disarm | undefined;
   /** Nodes to which the services that a disarm has removed return after maintenance. */
@@ -64,7 +66,8 @@ export class ManagerRound {
       blockingReason: (sid, node) => env.blockingReason(sid, node),
     });
     this.view = { env, configuration, rules, services, nodes, placement, usage, memory, options };
-    this.steps = new ServiceSteps(this.view);
+    this.failover = new FailoverSteps(this.view);
+    this.steps = new ServiceSteps(this.view, this.failover);
     this.disarm = before?.value.disarm;
     this.maintenanceNodes = { ...this.disarm?.maintenance_nodes };
   }
@@ -79,7 +82,7 @@ export class ManagerRound {
     for (const command of commands) if ('sid' in command) this.steps.command(command);
     if (!this.disarm) await moveStalledStarts(this.view);
     for (let step = 0; step < maxSteps && this.steps.advance(this.disarm !== undefined); step++);
-    await this.steps.recover(this.disarm !== undefined);
+    await this.failover.recover(this.disarm !== undefined);
     if (!this.disarm) new Rebalancer(this.view).run();
     return {
       status: {
@@ -102,7 +105,7 @@ export class ManagerRound {
 
   /** Returns the nodes whose services were confirmed as fenced in this round. */
   private failures(): NodeFailure[] {
-    const { fenced } = this.steps;
+    const { fenced } = this.failover;
     return [...new Set(fenced.values())].map((node) => {
       const own = [...fenced].filter(([, from]) => from === node);
       const placeOf = (sid: string) => {

@@ -1,0 +1,152 @@
+/** The steps of the service state machine for a node that restarts or fails: freeze, fence and recovery. */
+import type { ServiceConfig } from '../configuration.ts';
+import type { ServiceState, ServiceStatus } from '../status.ts';
+import type { RoundView } from './manager-round.ts';
+import { recoveryRank } from './recovery-rank.ts';
+import {
+  epochDetails,
+  inPlaceDetails,
+  persistentDetails,
+  resumedState,
+  targetState,
+} from './service-details.ts';
+import { ServiceOrders } from './service-orders.ts';
+
+/** States in which a service depends on its node, and must be recovered elsewhere if that node is lost. */
+const needsNode: ReadonlySet<ServiceState> = new Set([
+  'request_start',
+  'request_start_balance',
+  'started',
+  'request_stop',
+  'migrate',
+  'relocate',
+]);
+
+export class FailoverSteps {
+  /** Services that were confirmed as fenced in this round, each with its failed node. */
+  readonly fenced = new Map<string, string>();
+  private readonly orders: ServiceOrders;
+
+  constructor(private readonly view: RoundView) {
+    this.orders = new ServiceOrders(view);
+  }
+
+  handleOfflineNode(sid: string, status: ServiceStatus): boolean {
+    const { nodes } = this.view;
+    const { node, state } = status;
+    if (!needsNode.has(state) || nodes.isOnline(node)) return false;
+    if (nodes.isLost(node))
+      this.orders.change(sid, 'fence', { ...inPlaceDetails(status), ...epochDetails(status) });
+    return true;
+  }
+
+  /**
+   * Freezes the service while the agent on its node is restarting, so that the manager leaves it untouched.
+   */
+  freeze(sid: string, status: ServiceStatus): boolean {
+    const { nodes } = this.view;
+    const isSteady = ['request_start', 'started', 'request_stop', 'stopped'].includes(status.state);
+    if (!isSteady || !nodes.isOnline(status.node) || nodes.agentMode(status.node) !== 'restart') return false;
+    this.orders.change(sid, 'freeze', inPlaceDetails(status));
+    return true;
+  }
+
+  thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { nodes } = this.view;
+    if (this.hasFailedWhileFrozen(status.node))
+      return this.orders.change(
+        sid,
+        config.state === 'started' ? 'fence' : 'stopped',
+        inPlaceDetails(status),
+      );
+    if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
+    this.orders.change(sid, resumedState(config, status), inPlaceDetails(status));
+  }
+
+  /**
+   * Returns whether the node failed before a disarm had ended its guard, or went down with the whole cluster
+   * and has not come back with the others. Services wait for a node that has announced a restart.
+   */
+  private hasFailedWhileFrozen(node: string): boolean {
+    const { env, nodes, options, memory } = this.view;
+    if (!env.isFenced(node) || nodes.available.length === 0) return false;
+    if (env.agentStatus(node)?.cluster_shutdown) return nodes.isLost(node, options.coldStartTime);
+    if (!nodes.isLost(node) || nodes.agentMode(node) === 'restart') return false;
+    // After a boot, the agent reports a moment before the guard has removed the node's fence.
+    const since = memory.unannouncedSince.get(node) ?? env.now();
+    memory.unannouncedSince.set(node, since);
+    return env.now() - since >= options.stallTime;
+  }
+
+  fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const { nodes, env, options } = this.view;
+    // The node was only briefly offline. Its agent restarts any guests that the guard killed in the meantime.
+    if (nodes.isOnline(status.node))
+      return this.orders.change(sid, resumedState(config, status), inPlaceDetails(status));
+    if (!env.isFenced(status.node)) {
+      // The node may never be fenced. The guest stays there, and the agent stops it when the node returns.
+      if (config.state === 'disabled' && nodes.isLost(status.node, options.disarmWaitTime))
+        this.orders.change(sid, 'stopped', { running: 1 });
+      return;
+    }
+    this.orders.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
+    this.fenced.set(sid, status.node);
+    this.orders.change(sid, 'recovery', { ...persistentDetails(status), ...epochDetails(status) });
+  }
+
+  /** Reassigns the services of fenced nodes to other nodes. */
+  async recover(isDisarming: boolean): Promise<void> {
+    const { services, configuration, nodes, env } = this.view;
+    const inState = (state: ServiceState) =>
+      services.entries().flatMap(([sid, status]) => {
+        const config = configuration.services.get(sid);
+        return status.state === state && config?.node === status.node ? [{ sid, status, config }] : [];
+      });
+    for (const { sid, status, config } of inState('recovery')) {
+      if (nodes.isOnline(status.node))
+        this.orders.change(sid, resumedState(config, status), persistentDetails(status));
+      else await this.recoverService(sid, status, config);
+    }
+    if (isDisarming) return;
+    // A stopped service skips the states fence and recovery. If no node can take it, it just stays stopped.
+    for (const { sid, status, config } of inState('stopped')) {
+      if (config.state !== 'stopped' || !nodes.isLost(status.node) || !env.isFenced(status.node)) continue;
+      const target = this.recoveryNode(sid);
+      if (target !== undefined) await this.takeOver(sid, status, config, target);
+    }
+  }
+
+  private async recoverService(sid: string, status: ServiceStatus, config: ServiceConfig): Promise<void> {
+    const target = this.recoveryNode(sid);
+    if (target !== undefined && (await this.takeOver(sid, status, config, target))) return;
+    // The node is fenced, so the guest is stopped and no agent has to confirm that.
+    if (config.state === 'disabled') return this.orders.change(sid, 'stopped');
+    if (target === undefined && !this.orders.evictBlocker(sid))
+      this.orders.wait(sid, 'no node can take it over at present');
+  }
+
+  private recoveryNode(sid: string): string | undefined {
+    return this.view.placement.choose(sid, { rank: recoveryRank(this.view, sid) });
+  }
+
+  private async takeOver(
+    sid: string,
+    status: ServiceStatus,
+    config: ServiceConfig,
+    to: string,
+  ): Promise<boolean> {
+    const { env } = this.view;
+    const epoch = env.epoch(sid);
+    const move = { sid, from: status.node, to, epoch, isArrival: status.arrival_epoch === epoch };
+    // A fence does not cover a guest that was recovered to the node after it, but that guest never started there.
+    const isUnstarted = status.unstarted_epoch === move.epoch;
+    if (!(await env.takeOver(move)) && !(isUnstarted && (await env.reassign(move)))) return false;
+    this.orders.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${to}'`);
+    this.orders.change(sid, targetState(config), {
+      ...persistentDetails(status),
+      node: to,
+      unstarted_epoch: env.epoch(sid),
+    });
+    return true;
+  }
+}

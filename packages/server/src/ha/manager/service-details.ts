@@ -1,0 +1,43 @@
+/** Decides which state and status fields a service carries from one order to the next. */
+import type { ServiceConfig } from '../configuration.ts';
+import type { ServiceState, ServiceStatus } from '../status.ts';
+import type { ServiceDetails } from './service-table.ts';
+
+export const moving: ReadonlySet<ServiceState> = new Set(['migrate', 'relocate', 'request_start_balance']);
+
+export const targetState = ({ state }: ServiceConfig): ServiceState =>
+  state === 'started' ? 'started' : 'request_stop';
+
+/**
+ * Returns the state in which a service resumes on its current node. A guest that is not running goes through
+ * placement first.
+ */
+export function resumedState(
+  config: ServiceConfig,
+  { running }: Pick<ServiceStatus, 'running'>,
+): ServiceState {
+  if (config.state !== 'started') return 'request_stop';
+  return running ? 'started' : 'request_start';
+}
+
+/**
+ * Like `persistentDetails`, but also records whether the service was running, so that it resumes on the same
+ * node.
+ */
+export const inPlaceDetails = (status: ServiceStatus): ServiceDetails => ({
+  ...persistentDetails(status),
+  running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
+});
+
+/** Returns the status fields that a recovery needs if the service's epoch is newer than the fence. */
+export const epochDetails = ({ unstarted_epoch, arrival_epoch }: ServiceStatus): ServiceDetails => ({
+  unstarted_epoch,
+  arrival_epoch,
+});
+
+/** Returns the status fields that carry over to the next state until they have been acted on. */
+export function persistentDetails(status: ServiceStatus | undefined): ServiceDetails {
+  if (!status) return {};
+  const { cmd, failed_nodes, maintenance_node } = status;
+  return { cmd, failed_nodes, maintenance_node };
+}
