@@ -112,6 +112,7 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   const hasLog = existsSync(`${backup}-wal`);
   if (hasLog) await copyFile(`${backup}-wal`, `${fresh}-wal`);
   if (existsSync(clusterFiles(paths).cert)) await writeFileAtomic(memberMark(paths), '');
+  await markRestored(paths.root);
   const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
   let replaced: string | undefined;
   // Move the write-ahead log first. SQLite would otherwise replay it into the restored database.
@@ -125,6 +126,13 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   await syncFolder(paths.root);
   return replaced;
 }
+
+/** Exists from any restore until a start has cancelled the pending deletions. See node/restored-deletions.ts. */
+const restoreMark = (root: string): string => join(root, 'restored-config');
+
+export const markRestored = (root: string): Promise<void> => writeFileAtomic(restoreMark(root), '');
+export const isRestored = (root: string): boolean => existsSync(restoreMark(root));
+export const removeRestoreMark = (root: string): Promise<void> => rm(restoreMark(root), { force: true });
 
 /** Exists from a restore on a cluster member until a start has checked that the backup has a cluster. */
 const memberMark = (paths: DataPaths): string => join(paths.root, 'restored-member');

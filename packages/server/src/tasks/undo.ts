@@ -4,6 +4,7 @@
  * and safe to run when there is nothing to undo.
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { NodeDb, UndoRecord } from './node-db.ts';
 
@@ -22,6 +23,8 @@ export interface UndoContext {
    * the task's guest in the meantime.
    */
   readonly interrupted: boolean;
+  /** When the task started, in seconds since the epoch. */
+  readonly taskStart?: number | undefined;
   /** Waits until this node's configuration is current. If that fails, the undo is deferred. */
   catchUp(): Promise<void>;
   /** Stores additional arguments for a retry of this undo. */
@@ -102,6 +105,7 @@ export class UndoTable {
     { interrupted = false } = {},
   ): Promise<void> {
     const isRetry = upid.startsWith(deferredPrefix);
+    const taskStart = parseUpid(isRetry ? upid.slice(deferredPrefix.length) : upid)?.starttime;
     // Once the cluster is found to be unreachable, defer the older undos too. That preserves their order and
     // avoids waiting for a timeout on each undo.
     let outage: unknown;
@@ -121,7 +125,7 @@ export class UndoTable {
         db.updateUndo(seq, upid, args);
       };
       try {
-        await this.run(undo, { interrupted, catchUp, remember });
+        await this.run(undo, { interrupted, taskStart, catchUp, remember });
         report(msg('task.undone')`reverted: ${what}`);
       } catch (error) {
         // A storage can also throw 'unavailable'. Defer the undo only if the cluster is unreachable.

@@ -3,6 +3,7 @@
  * `./ryokan restore-node` runs before a node is started.
  */
 import { mkdir, rm } from 'node:fs/promises';
+import { markRestored } from '../../config-store/backup-files.ts';
 import { run } from '../../host/process/exec.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { unsealFile } from './sealed-file.ts';
@@ -15,6 +16,7 @@ export async function restoreNodeCopy(copy: string, key: string, folder: string)
   const archive = stagingPath(folder);
   try {
     await unsealFile(copy, archive, key);
+    await markRestored(folder);
     await run('tar', ['--extract', '--gzip', `--file=${archive}`, `--directory=${folder}`]);
   } finally {
     await rm(archive, { force: true });

@@ -2,6 +2,7 @@
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { wasRestoredAfter } from '../../config-store/documents/restore-time.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { isShared } from '../../storage/storage-config.ts';
 import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
@@ -47,7 +48,9 @@ export async function assertUnused(
   const shared = isShared(services.storage.config(parseVolumeId(volid).storage));
   const reference = findReference(services, volid, shared, discarded);
   if (reference) throw new UndoSkipped(reference);
-  const reason = shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined;
+  const reason =
+    findLaterRestore(services, volid, context) ??
+    (shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined);
   if (!reason) return;
   await setAsideVolume(services, volid, { reason });
   throw new UndoSkipped(reason);
@@ -96,4 +99,16 @@ function findRemoteOwner(
   return msg(
     'task.volumeOfOtherNode',
   )`volume '${volid}' was kept because its storage is shared and guest ${vmid} is on node '${owner.node}'. Remove the volume if the guest does not need it`;
+}
+
+/** Returns the reason to keep a volume if a config restore may have dropped the reference to it. */
+function findLaterRestore(
+  { store }: GuestServices,
+  volid: string,
+  { taskStart }: UndoContext,
+): Text | undefined {
+  if (taskStart === undefined || !wasRestoredAfter(store, taskStart)) return undefined;
+  return msg(
+    'task.volumeBeforeRestore',
+  )`volume '${volid}' was kept because the configuration was restored after its task had started. Remove the volume if no guest needs it`;
 }

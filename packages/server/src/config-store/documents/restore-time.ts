@@ -1,0 +1,10 @@
+/** Records when the config was last restored from a backup, so that every node can distrust what is older. */
+import type { ConfigStore, Write } from '../store.ts';
+
+const path = 'restore-time';
+
+export const restoreTimeWrite = (): Write => ({ path, text: `${Math.floor(Date.now() / 1000)}\n` });
+
+/** `time` is in seconds since the epoch. */
+export const wasRestoredAfter = (store: Pick<ConfigStore, 'get'>, time: number): boolean =>
+  Number(store.get(path)?.text) > time;
