@@ -159,9 +159,10 @@ export async function commitRestore(
     const volumes = liveRestore.volumes.filter((volid) =>
       strategy.driver.config.referencesVolume(kept, volid),
     );
-    await updateBackupState(store, vmid, {
-      liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
-    });
+    if (volumes.length < liveRestore.volumes.length)
+      await updateBackupState(store, vmid, {
+        liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
+      });
   }
   await removeOldVolumes(services, vmid, old, task);
   if (!isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);

@@ -10,7 +10,7 @@ import { addToPool } from '../../access/pools.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
+import { guestOwner, lockOf, readGuest } from '../../guests/core/guest-store.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { assertVmStartable, startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
@@ -66,6 +66,8 @@ export function canResumeLiveRestore(
   const { liveRestore } = backupState(store, vmid);
   if (!liveRestore || guestOwner(store, vmid)?.node !== settings.node || !isDeduplicated(archive))
     return false;
+  // The restore that has reserved the VMID has not created the VM yet.
+  if (lockOf({ store, settings }, vmid) === 'create') return false;
   return parseVolumeId(liveRestore.archive).name === parseVolumeId(archive).name;
 }
 
@@ -106,11 +108,13 @@ async function beginLiveRestore(
     const { source, limit } = options;
     if (typeof source === 'string') return restoreAndCommit(services, vmStrategy, vmid, options, task);
     return withOverlays(services, vmid, { ...options, source }, task, async (restored, disks) => {
-      await commitRestore(services, vmStrategy, vmid, restored, {}, task);
+      // The record comes first, so that no crash leaves a VM whose incomplete disks pass for complete ones. If the
+      // commit fails, the record is removed together with the reserved VMID.
       const volumes = disks.map(({ volid }) => volid);
       await updateBackupState(services.store, vmid, {
         liveRestore: { archive, digest: disksDigest(source), volumes },
       });
+      await commitRestore(services, vmStrategy, vmid, restored, {}, task);
       // The VM is kept even if the rest fails, and a pool user needs access to resume or delete it.
       if (pool !== undefined) await addToPool(services.store, pool, vmid, task.user);
       streamed = await runFromBackup(services, request, limit, task);

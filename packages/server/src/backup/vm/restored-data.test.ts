@@ -7,14 +7,17 @@ import { randomBytes } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { claimGuest } from '../../guests/core/guest-store.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { defaultStorageConfig } from '../../storage/storage-config.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
+import { backupState } from '../guest-state.ts';
 import { withStoredBackup } from '../restore/source.ts';
 import type { RestoredGuest } from '../strategy.ts';
 import { configForBackup } from './disk-map.ts';
+import { restoreLive } from './live-restore.ts';
 import { withOverlays } from './overlays.ts';
 import { restoreVmDisks } from './restore-vm.ts';
 import { storeDisk } from './store-disk.ts';
@@ -105,3 +108,24 @@ test('warns about a disk in the backup that the config does not map', () =>
     await restoreVmDisks(bed.services, 101, { ...options, source }, { ...task, warn });
     expect(warnings).toEqual([expect.stringContaining("contains 'drive-scsi0'")]);
   }));
+
+test(
+  'a live restore that ends right after it has created the VM has recorded its incomplete disks',
+  { timeout: 120_000 },
+  () =>
+    withBackupOf('raw', async ({ name }) => {
+      await claimGuest(bed.services.store, 'qemu', 'pve1', 101, 'test');
+      const archive = `local:backup/${name}`;
+      const request = { ...options, type: 'qemu', vmid: 101, archive, limitFor: () => undefined } as const;
+      const keep = () => {
+        throw new Error('crashed');
+      };
+      await expect(
+        restoreLive(bed.services, request, undefined, { ...task, user: 'root@pam', keep }),
+      ).rejects.toThrow('crashed');
+      expect(backupState(bed.services.store, 101).liveRestore).toMatchObject({
+        archive,
+        volumes: ['local:101/vm-101-disk-0.qcow2'],
+      });
+    }),
+);
