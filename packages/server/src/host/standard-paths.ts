@@ -45,6 +45,16 @@ export function storageLinkResolver(root = '/'): (path: string) => string {
       : path;
 }
 
+/** Returns an absolute path both with and without the link /var/lib/vz, if it can be reached through that link. */
+export function storagePathAliases(path: string, root = '/'): string[] {
+  const resolveLink = storageLinkResolver(root);
+  const [target, resolved] = [resolveLink(standardStorageFolder), resolveLink(path)];
+  const isBelow = `${resolved}/`.startsWith(`${target}/`);
+  return [
+    ...new Set([path, resolved, isBelow ? standardStorageFolder + resolved.slice(target.length) : path]),
+  ];
+}
+
 /**
  * Makes `lxc-attach -n ID` and the other LXC tools find the node's containers. A symlink cannot do that, because the name
  * of a container's control socket contains the path as it was given. Does nothing if the machine has LXC containers of

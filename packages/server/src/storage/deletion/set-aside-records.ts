@@ -6,6 +6,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text, textFromWire } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { storagePathAliases } from '../../host/standard-paths.ts';
 import type { StorageConfig } from '../driver.ts';
 import { backendId, isShared } from '../storage-config.ts';
 
@@ -49,12 +50,15 @@ export class SetAsideRecords {
     private readonly store: ConfigStore,
     private readonly node: string,
     private readonly config: StorageConfig,
+    /** Tests pass their own root of the host. */
+    root = '/',
   ) {
     const all = [...store.list(this.folder(true)), ...store.list(this.folder(false))].flatMap(parseRecord);
     this.backend = backendId(config, node);
+    const backends = all.length > 0 ? aliasesOf(config, root).map((alias) => backendId(alias, node)) : [];
     // The backend finds the records after a rename of the storage, and the storage ID after a change of its address.
     this.records = all.filter(
-      ({ storage, backend }) => storage === config.storage || backend === this.backend,
+      ({ storage, backend }) => storage === config.storage || backends.includes(backend),
     );
   }
 
@@ -92,6 +96,15 @@ export class SetAsideRecords {
   private folder(shared: boolean): string {
     return shared ? 'set-aside/' : `nodes/${this.node}/set-aside/`;
   }
+}
+
+/** Returns the configs with which a storage can name the same volumes: through /var/lib/vz, and shared or not. */
+function aliasesOf(config: StorageConfig, root: string): StorageConfig[] {
+  const { path } = config.properties;
+  const places = path === undefined ? [{}] : storagePathAliases(path, root).map((alias) => ({ path: alias }));
+  return places.flatMap((place) =>
+    ['0', '1'].map((shared) => ({ ...config, properties: { ...config.properties, ...place, shared } })),
+  );
 }
 
 function parseRecord({ path, text }: { path: string; text: string }): StoredRecord[] {
