@@ -33,11 +33,15 @@ export async function storeContainer(
   const { vmid } = backup;
   for (const { name, text } of containerDocuments(services, vmid))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
-  const onUnreadable = (error: unknown) =>
+  const onUnreadable = (error: unknown, file: 'journal' | 'archive') =>
     task.warn(
-      msg(
-        'backup.journalUnreadable',
-      )`all files are read, because the change journal of the last backup is unusable. Verify that backup. The cause: ${textOf(error)}`,
+      file === 'archive'
+        ? msg(
+            'backup.lastArchiveUnreadable',
+          )`some unchanged files are read again, because a part of the last backup is unusable. Verify that backup. The cause: ${textOf(error)}`
+        : msg(
+            'backup.journalUnreadable',
+          )`all files are read, because the change journal of the last backup is unusable. Verify that backup. The cause: ${textOf(error)}`,
     );
   // This may move chunks to quarantine, so it must come before the chunks of the last backup are taken as present.
   const usable = last && (await lastArchiveIn(last, rootArchive, options.exclude, onUnreadable));

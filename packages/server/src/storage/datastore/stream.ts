@@ -3,7 +3,7 @@
  * stay the same. The chunk boundaries are specific to Ryokan, but readers accept any boundaries.
  */
 import { createHash } from 'node:crypto';
-import { addChunk, addZeros, type ChunkSink, type StoredBackup } from './datastore.ts';
+import { addChunk, addZeros, type ChunkSink, digestOf, type StoredBackup } from './datastore.ts';
 import { DynamicIndex } from './index-file.ts';
 import type { StoredStream } from './stored-stream.ts';
 
@@ -66,6 +66,8 @@ export class StreamWriter {
   /** Number of input bytes. The next field is the number of bytes newly stored after compression. */
   taken = 0;
   stored = 0;
+  /** Hex digests of stored chunks that could not be read. The stream does not refer to them. */
+  readonly unreadable = new Set<string>();
   private readonly chunker = new Chunker();
   private parts: Buffer[] = [];
 
@@ -125,6 +127,18 @@ export class StreamWriter {
   private async flush(): Promise<void> {
     const chunk = Buffer.concat(this.parts);
     this.parts = [];
+    await this.add(chunk);
+  }
+
+  private async add(chunk: Buffer): Promise<void> {
+    const name = this.unreadable.size > 0 ? (await digestOf(chunk, this.sink.key)).toString('hex') : '';
+    if (this.unreadable.has(name) && chunk.length > 1) {
+      // This repairs the earlier backups if the chunk is in quarantine. A server keeps its corrupt copy, so this
+      // stream gets two other chunks.
+      this.stored += await this.sink.insert(name, chunk);
+      await this.add(chunk.subarray(0, chunk.length >> 1));
+      return this.add(chunk.subarray(chunk.length >> 1));
+    }
     const { digest, stored } = await addChunk(this.sink, chunk);
     this.stored += stored;
     this.index.add(digest, chunk.length);

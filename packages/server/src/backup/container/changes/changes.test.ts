@@ -245,6 +245,27 @@ test('reads all files if the last journal is corrupt, and writes an intact one',
   expect(await lastArchiveIn(await datastore.open(second.name), 'root.pxar', [])).toBeDefined();
 }, 30_000);
 
+test('reads the files again if a partly reused chunk is corrupt, and does not refer to that chunk', async () => {
+  await writeFile(join(tree, 'a'), noise(5_000_000, 1));
+  await waitForSettledTimestamps();
+  const first = await backUp();
+  const datastore = new FolderDatastore(join(folder, 'store'));
+  const chunksOf = async ({ name }: BackupResult) =>
+    [...DynamicIndex.decode(await (await datastore.open(name)).index('root.pxar.didx'))].map(({ digest }) =>
+      digest.toString('hex'),
+    );
+  const [corrupt = ''] = await chunksOf(first);
+  const path = new ChunkStore(datastore.place).path(corrupt);
+  await writeFile(path, (await readFile(path)).fill(7, 12));
+  const second = await backUp(first.name);
+  expect(second.read).toEqual(['.', './a']);
+  expect(second.bytes.equals(first.bytes)).toBe(true);
+  expect(await chunksOf(second)).not.toContain(corrupt);
+  // The first backup is repaired.
+  await (await datastore.open(first.name)).chunk(corrupt);
+  expect((await backUp(second.name)).read).toEqual(['.']);
+}, 60_000);
+
 test('ignores a journal without a version, whose archive may have mangled names', async () => {
   async function* journal() {
     yield Buffer.from('[]\n["","folder 4096 1 1 2",56]\n[40]\n');

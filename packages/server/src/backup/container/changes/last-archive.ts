@@ -25,6 +25,8 @@ const timestampResolutionNs = 1_000_000_000n;
 export interface PreviousArchiveStreams {
   readonly archive: StoredStream;
   readonly journal: StoredStream;
+  /** Reads a chunk. If that fails, reports the error and moves a damaged chunk to quarantine. */
+  isReadable(digest: string): Promise<boolean>;
 }
 
 /**
@@ -36,7 +38,7 @@ export async function lastArchiveIn(
   backup: StoredBackup,
   name: string,
   exclude: readonly string[],
-  onUnreadable: (error: unknown) => void = () => {},
+  onUnreadable: (error: unknown, file: 'journal' | 'archive') => void = () => {},
 ): Promise<PreviousArchiveStreams | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
@@ -51,6 +53,15 @@ export async function lastArchiveIn(
       { chunk, zeros: (length) => backup.zeros(length) },
       DynamicIndex.decode(await backup.index(`${file}.didx`)),
     );
+  const isReadable = (digest: string) =>
+    backup.chunk(digest).then(
+      () => true,
+      async (error: unknown) => {
+        onUnreadable(error, 'archive');
+        if (error instanceof DamageError) await quarantineIfDamaged(backup, digest);
+        return false;
+      },
+    );
   try {
     const [archive, journal] = [await stream(name), await stream(journalName)];
     let end: number | undefined;
@@ -58,9 +69,9 @@ export async function lastArchiveIn(
       end = item.start + item.length;
     if (end === undefined) return undefined;
     if (end !== archive.size) throw new Error('the journal does not match the archive');
-    return { archive, journal };
+    return { archive, journal, isReadable };
   } catch (error) {
-    onUnreadable(error);
+    onUnreadable(error, 'journal');
     // The new journal may have the same content, and must not reuse the damaged chunk.
     for (const digest of damaged) await quarantineIfDamaged(backup, digest);
     return undefined;
@@ -108,6 +119,7 @@ export class ContainerChanges implements LastArchive {
       fingerprints,
       signal,
       onExcluded: () => void this.excluded++,
+      selectReusable: <Part extends UnchangedPart>(parts: Part[]) => this.selectReusable(parts, signal),
     };
     this.parts = await findUnchanged(root, this.readLast(), join(folder, namesFile), options);
     await fingerprints.finish();
@@ -155,6 +167,28 @@ export class ContainerChanges implements LastArchive {
 
   async close(): Promise<void> {
     await this.scan?.file.close();
+  }
+
+  /**
+   * `copy` must read the chunks that a part covers only partly. They are checked now, because tar cannot be given the
+   * files of a part later.
+   */
+  private async selectReusable<Part extends UnchangedPart>(
+    parts: Part[],
+    signal: AbortSignal,
+  ): Promise<Part[]> {
+    const { last } = this;
+    if (!last) return parts;
+    const { unreadable } = this.output;
+    const piecesOf = ({ start, end }: Part) => [...last.archive.chunksIn(start, end - start)];
+    const partial = parts.flatMap((part) =>
+      piecesOf(part).flatMap(({ digest, isWhole }) => (isWhole ? [] : digest)),
+    );
+    for (const digest of new Set(partial)) {
+      signal.throwIfAborted();
+      if (!(await last.isReadable(digest))) unreadable.add(digest);
+    }
+    return parts.filter((part) => !piecesOf(part).some(({ digest }) => unreadable.has(digest)));
   }
 
   private readLast(): AsyncGenerator<JournalItemWithOffset> {

@@ -42,6 +42,8 @@ export interface SearchOptions {
   readonly exclude?: readonly ExcludeRule[];
   /** Called for each file or directory that a `.pxarexclude` file excludes. */
   readonly onExcluded?: () => void;
+  /** Returns the parts that can be copied from the previous archive. The files of the others are read. */
+  readonly selectReusable?: <Part extends UnchangedPart>(parts: Part[]) => Promise<Part[]>;
 }
 
 /**
@@ -57,7 +59,8 @@ export async function findUnchanged(
   const [all, wanted] = [await open(`${names}.all`, 'w+', 0o600), await open(names, 'w', 0o644)];
   try {
     const search = new Search(Buffer.from(root), new Cursor(journal), all, options);
-    const parts = await search.all();
+    const found = await search.all();
+    const parts = (await options.selectReusable?.(found)) ?? found;
     let place = 0;
     for (const { from, to } of parts) {
       await copyBytes(all, place, from, wanted);

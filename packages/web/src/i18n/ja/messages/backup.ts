@@ -116,8 +116,11 @@ export const backup = {
   'backup.jobDone': 'バックアップジョブが正常に完了しました',
   'backup.jobStarts': 'バックアップジョブを開始します: ストレージ {0}、モード {1}',
   'backup.jobWithoutGuests': 'ゲストを ID、プール、タグ、またはすべてで選択してください',
+  'backup.lastArchiveUnreadable':
+    '前回のバックアップの一部を使用できないため、変更のないファイルの一部を読み取り直します。前回のバックアップを検証してください。原因: {0}',
   'backup.journalUnreadable':
     '前回のバックアップの変更ジャーナルを使用できないため、すべてのファイルを読み取ります。前回のバックアップを検証してください。原因: {0}',
+  'backup.verificationNotStored': '検証の結果を保存できませんでした: {0}',
   'backup.keepAllAlone': 'prune-backups: keep-all はほかのオプションと同時に指定できません。',
   'backup.keyPassphrase':
     '鍵にパスフレーズがあります。先に「proxmox-backup-client key change-passphrase --kdf none」で外してください。',
