@@ -21,6 +21,7 @@ import { Coalescer } from '../util/coalesce.ts';
 import { DriverCache } from './activation/driver-cache.ts';
 import { StatusQueries } from './activation/status-queries.ts';
 import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
+import { FailedVerifications } from './datastore/failed-verifications.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import type {
@@ -156,14 +157,16 @@ class Manager implements StorageManager {
       if (vmid !== undefined && !owners.has(vmid)) owners.set(vmid, this.isContainer(vmid));
     const isContainer = (vmid: number) => owners.get(vmid) === true;
     const records = this.setAsideRecords(storage);
-    const volumes = infos.map((info) => volumeOf(storage, info, isContainer, records));
+    const failed = this.failedVerifications(storage).names();
+    const volumes = infos.map((info) => volumeOf(storage, info, isContainer, records, failed));
     return content === undefined ? volumes : volumes.filter((volume) => volume.content === content);
   }
 
   async info(volid: string): Promise<Volume> {
     const { storage, driver, name } = await this.resolve(volid);
     const info = await withVolumeIdInErrors(volid, driver.info(name));
-    return volumeOf(storage, info, (vmid) => this.isContainer(vmid), this.setAsideRecords(storage));
+    const failed = this.failedVerifications(storage).names();
+    return volumeOf(storage, info, (vmid) => this.isContainer(vmid), this.setAsideRecords(storage), failed);
   }
 
   async beforeCreate(storage: string, vmid: number): Promise<void> {
@@ -201,6 +204,7 @@ class Manager implements StorageManager {
     try {
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
+      await this.failedVerifications(storage).set(name, false);
     } catch (error) {
       // The removal has succeeded, and `beforeCreate` tries again before the name is reused.
       this.log.warn({ volid, problem: messageOf(error) }, 'the records of a removed volume were not updated');
@@ -371,6 +375,10 @@ class Manager implements StorageManager {
     return new SetAsideRecords(this.store, this.node, this.config(storage));
   }
 
+  private failedVerifications(storage: string): FailedVerifications {
+    return new FailedVerifications(this, this.config(storage));
+  }
+
   private isContainer(vmid: number): boolean {
     return this.store.get(`vmlist/${vmid}`)?.text.startsWith('lxc ') ?? false;
   }
@@ -381,11 +389,19 @@ function volumeOf(
   info: VolumeInfo,
   isContainer: (vmid: number) => boolean,
   records: SetAsideRecords,
+  failedVerifications: ReadonlySet<string>,
 ): Volume {
   const volid = formatVolumeId(storage, info.name);
   const parent = info.parent === undefined ? {} : { parent: formatVolumeId(storage, info.parent) };
   const ofContainer = info.content === 'images' && info.vmid !== undefined && isContainer(info.vmid);
-  const volume = { ...info, volid, ...parent, ...(ofContainer ? { content: 'rootdir' as const } : {}) };
+  const failed = failedVerifications.has(info.name) ? { verified: 'failed' as const } : {};
+  const volume = {
+    ...info,
+    volid,
+    ...parent,
+    ...failed,
+    ...(ofContainer ? { content: 'rootdir' as const } : {}),
+  };
   const setAside = records.find(info.name);
   return setAside ? { ...volume, setAside } : volume;
 }

@@ -127,7 +127,7 @@ async function verifyResult(
 ): Promise<GuestResult> {
   const { volid = '', vmid } = result;
   if (!isDeduplicated(volid)) return result;
-  const problem = await findDamagedParts(services.storage, volid, task, volid).then(
+  const problem = await findDamagedParts(services, volid, task, volid).then(
     (damaged) =>
       damaged.length === 0 ? undefined : msg('backup.damagedParts')`damaged: ${damaged.join(', ')}`,
     (error: unknown) => {

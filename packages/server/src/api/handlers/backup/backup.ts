@@ -122,7 +122,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       );
     },
     plan: ({ volume }) => void skipInDryRun(`reads '${volume}'`),
-    run: ({ volume }, task) => assertBackupIntact(storage, volume, task),
+    run: ({ volume }, task) => assertBackupIntact(services, volume, task),
   });
   table.onTask(backupRestoreConfig, {
     async check({ volume, vmid }, call) {

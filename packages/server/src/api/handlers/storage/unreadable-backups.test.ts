@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { pruneBackups } from '../../../backup/retention/prune.ts';
 import { findDamagedParts } from '../../../backup/verify.ts';
 import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
-import { addChunk } from '../../../storage/datastore/datastore.ts';
+import { addChunk, type Datastore } from '../../../storage/datastore/datastore.ts';
 import { DynamicIndex, sha256 } from '../../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { Testbed } from './storage-testbed.ts';
@@ -81,7 +81,7 @@ test.each([
   await rm(new ChunkStore(datastore?.place ?? '').path(sha256(Buffer.from('lost')).toString('hex')));
   const { signal } = new AbortController();
   const task = { upid: 'UPID:test', log() {}, warn() {}, progress() {}, signal } as unknown as TaskContext;
-  expect(await findDamagedParts(storage, volids[verified] ?? '', task)).toHaveLength(1);
+  expect(await findDamagedParts(bed.services, volids[verified] ?? '', task)).toHaveLength(1);
   const remaining = async () => {
     await pruneBackups(storage, 'local', { 'keep-last': 1 }, {}, task);
     return (await storage.list('local', { content: 'backup', vmid: 100 })).map(({ volid }) => volid);
@@ -89,4 +89,31 @@ test.each([
   expect(await remaining()).toContain(volids[0]);
   const next = await backUp(100, 'new');
   expect(await remaining()).toEqual([next]);
+});
+
+test('lists a backup as damaged until it passes, if its datastore cannot record a verification', async () => {
+  const { storage } = bed.services;
+  const volid = await backUp(100, 'lost');
+  const datastore = (await storage.driver('local')).datastore as Datastore;
+  // Like a backup on Proxmox Backup Server.
+  const open = async (name: string) =>
+    Object.assign(await datastore.open(name), { noteVerification: undefined, condemn: undefined });
+  const server = {
+    config: (id: string) => storage.config(id),
+    driver: async () => ({ datastore: { open } }),
+  };
+  const task = { upid: 'UPID:test', progress() {}, signal: new AbortController().signal };
+  const verify = async () => {
+    await findDamagedParts(
+      { ...bed.services, storage: server as never },
+      volid,
+      task as unknown as TaskContext,
+    );
+    const [listed] = await storage.list('local', { content: 'backup' });
+    return [listed?.verified, (await storage.info(volid)).verified];
+  };
+  await rm(new ChunkStore(datastore.place).path(sha256(Buffer.from('lost')).toString('hex')));
+  expect(await verify()).toEqual(['failed', 'failed']);
+  await backUp(101, 'lost');
+  expect(await verify()).toEqual([undefined, undefined]);
 });

@@ -1,0 +1,37 @@
+/**
+ * Records failed verifications in the config store, for datastores that cannot record them with the backup. A client
+ * of Proxmox Backup Server cannot change the verification state of a backup.
+ */
+import type { ConfigStore } from '../../config-store/store.ts';
+import { update } from '../../config-store/store.ts';
+import type { StorageConfig } from '../driver.ts';
+import { backendId } from '../storage-config.ts';
+
+/** The records of one storage, as volume names, one per line. */
+export class FailedVerifications {
+  private readonly path: string;
+
+  constructor(
+    private readonly context: { readonly store: ConfigStore; readonly node: string },
+    config: StorageConfig,
+  ) {
+    this.path = `failed-verifications/${backendId(config, context.node)}`;
+  }
+
+  names(): Set<string> {
+    return namesIn(this.context.store.get(this.path)?.text);
+  }
+
+  async set(name: string, hasFailed: boolean): Promise<void> {
+    if (this.names().has(name) === hasFailed) return;
+    const edit = (text: string | undefined) => {
+      const names = namesIn(text);
+      if (hasFailed) names.add(name);
+      else names.delete(name);
+      return names.size > 0 ? `${[...names].join('\n')}\n` : null;
+    };
+    await update(this.context.store, this.path, edit, { author: this.context.node });
+  }
+}
+
+const namesIn = (text = ''): Set<string> => new Set(text.split('\n').filter(Boolean));
