@@ -177,3 +177,16 @@ export type BackupOptions = Partial<{
 }>;
 
 export const isBackupFlag = (key: string): boolean => backupOptions[key as 'all']?.type === 'boolean';
+
+/**
+ * Returns the options of a job that writes to a folder, without those that need a storage. Nothing is pruned if the job
+ * asks for protection, because retention would not have removed a protected backup.
+ */
+export function withoutStorageOptions<Value>(
+  options: Readonly<Record<string, Value>>,
+): Record<string, Value | string> {
+  const { 'notes-template': _notes, protected: protection, ...others } = options;
+  return /^(1|on|yes|true)$/i.test(String(protection))
+    ? { ...others, 'prune-backups': 'keep-all=1' }
+    : others;
+}

@@ -1,9 +1,13 @@
 /** Creates and changes backup jobs in `jobs.cfg`, and starts them when they are due. */
-import { messageOf, ParameterError } from '@ryokan/api/errors.ts';
+import { messageOf, ParameterError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
-import { backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import {
+  type BackupOptions,
+  backupOptions,
+  withoutStorageOptions,
+} from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
@@ -15,6 +19,7 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { isOn } from '../storage/storage-config.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
 import {
   changeJob,
@@ -27,11 +32,19 @@ import {
   requireJob,
 } from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
-import { conflictIn, vmidsIn } from './job-selection.ts';
+import { conflictIn, selectionIn, vmidsIn } from './job-selection.ts';
+import { defaultOptions, usesStorage } from './options.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
-import { reportInterruptedRuns, waitForRun } from './unfinished-runs.ts';
+import {
+  type DueBackups,
+  dueBackups,
+  recordFailedRun,
+  reportInterruptedRuns,
+  waitForRun,
+} from './unfinished-runs.ts';
+import { withNodeDefaults } from './vzdump/node-defaults.ts';
 
 /** Section type of a backup job in `jobs.cfg`. */
 export const jobSectionType = 'vzdump';
@@ -151,7 +164,7 @@ function withSettings(job: Section, settings: JobSettings): Section {
 
 /** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
 export function backupJobType(services: BackupServices): JobType {
-  const { store, settings, tasks } = services;
+  const { store, settings } = services;
   const nodeOf = (job: Section) => sectionValue(job, 'node') ?? settings.node;
   const isKnown = (node: string) =>
     node === settings.node || Object.hasOwn(readMembers(store)?.nodes ?? {}, node);
@@ -163,16 +176,11 @@ export function backupJobType(services: BackupServices): JobType {
       if (isForOtherNode(job)) return;
       if (!isKnown(nodeOf(job)))
         throw new Error(`the job is restricted to node '${nodeOf(job)}', which does not exist`);
-      const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
-      // A job that selects no guest on any node still runs, so that it ends with a warning.
-      if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params)) return;
-      const upid = await tasks.start(backupRun, params, 'root@pam');
-      const status = await waitForRun(services, {
-        upid,
-        options: { ...recipientsOf(job), 'job-id': job.id },
+      const due = dueBackupsOf(services, job);
+      await runJob(services, job, due).catch(async (error: unknown) => {
+        await recordFailedRun(services, due, textOf(error));
+        throw error;
       });
-      // A run sends its own notification, unless its worker dies.
-      if (status === String(workerEnded)) throw new Error(status);
     },
     recover: () => reportInterruptedRuns(services),
     async failed(job, error) {
@@ -187,6 +195,34 @@ export function backupJobType(services: BackupServices): JobType {
   };
 }
 
+/** Reads the job without validating it, because an invalid option may be why the run fails. */
+function dueBackupsOf(services: BackupServices, job: Section): DueBackups {
+  const destination = destinationIn(job);
+  const guests = hasSelection(job) ? guestsToBackUp(services, selectionIn(job) as BackupOptions) : [];
+  return dueBackups({ ...destination, 'test-only': isOn(sectionValue(job, 'test-only')) }, guests);
+}
+
+function destinationIn(job: Section): Pick<BackupOptions, 'storage' | 'dumpdir'> {
+  const [storage, dumpdir] = [sectionValue(job, 'storage'), sectionValue(job, 'dumpdir')];
+  return { ...(storage === undefined ? {} : { storage }), ...(dumpdir === undefined ? {} : { dumpdir }) };
+}
+
+/** Throws only for the failures that the run cannot report itself. */
+async function runJob(services: BackupServices, job: Section, due: DueBackups): Promise<void> {
+  const { settings, tasks } = services;
+  const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
+  // A job that selects no guest on any node still runs, so that it ends with a warning.
+  if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params)) return;
+  const upid = await tasks.start(backupRun, params, 'root@pam');
+  const status = await waitForRun(services, {
+    upid,
+    options: { ...recipientsOf(job), 'job-id': job.id },
+    due,
+  });
+  // A run sends its own notification, unless its worker dies.
+  if (status === String(workerEnded)) throw new Error(status);
+}
+
 /** Converts a job's options to the parameters of a backup call. */
 function optionsOf(job: Section): ParamsOf<typeof backupRun> {
   const given: Record<string, string | string[]> = { node: 'local' };
@@ -194,5 +230,13 @@ function optionsOf(job: Section): ParamsOf<typeof backupRun> {
     const values = sectionValues(job, key);
     if (values.length > 0) given[key] = key === 'exclude-path' ? values : (values[0] ?? '');
   }
-  return requireValid(backupRun.params, given);
+  return requireValid(backupRun.params, given.storage === undefined ? adaptToDestination(given, job) : given);
+}
+
+/** A call accepts notes and protection only with `storage`, but a job keeps them when it loses its storage. */
+function adaptToDestination(given: Record<string, string | string[]>, job: Section): typeof given {
+  if (given['notes-template'] === undefined && given.protected === undefined) return given;
+  const destination = withNodeDefaults(destinationIn(job));
+  if (!usesStorage(destination)) return withoutStorageOptions(given);
+  return { ...given, storage: destination.storage ?? defaultOptions.storage };
 }

@@ -7,6 +7,7 @@ import { createLogger } from '../host/log.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { backupState, updateBackupState } from './guest-state.ts';
 import { backupJobType } from './jobs.ts';
 import { reportMissed, reportRun } from './report.ts';
 import { runBackup } from './run.ts';
@@ -169,4 +170,87 @@ test('sends nothing with the notification mode none, even to mailto', async () =
   const options = { 'notification-mode': 'none', mailto: 'ops@example.com' } as const;
   await reportRun(services, options, { results: [good], warnings: [] });
   expect(await sent()).toEqual([]);
+});
+
+/** Adds guests 100 and 101 to this node. Returns a function that returns their recorded failures. */
+async function addGuests(): Promise<() => (string | undefined)[]> {
+  const vmids = [100, 101];
+  await services.store.commit(
+    [],
+    vmids.map((vmid) => ({ path: `vmlist/${vmid}`, text: 'qemu pve1\n' })),
+  );
+  for (const vmid of vmids)
+    await updateBackupState(services.store, vmid, { backup: { time: 1, volume: 'local:backup/a' } });
+  return () => vmids.map((vmid) => backupState(services.store, vmid).backup?.problem);
+}
+
+test.each([
+  [{ 'job-id': 'nightly' }, 'gone'],
+  [{ 'job-id': 'nightly', 'test-only': true }, undefined],
+  [{}, undefined],
+])('a run with %j that fails as a whole records the failure %s for its guests', async (options, problem) => {
+  const problems = await addGuests();
+  const assertContentAllowed = () => {
+    throw new Error('gone');
+  };
+  Object.assign(services, { storage: { assertContentAllowed } });
+  await expect(runBackup(services, { vmid: '100', storage: 'gone', ...options }, task)).rejects.toThrow();
+  expect(problems()).toEqual([problem, undefined]);
+});
+
+test.each([
+  [['storage', 'gone'], 'refused'],
+  [['dumpdir', '/mnt/gone'], undefined],
+] as const)(
+  'a job with %j that cannot start records the failure %s for its guests',
+  async (line, problem) => {
+    const problems = await addGuests();
+    Object.assign(services, { tasks: { start: () => Promise.reject(new Error('refused')) } });
+    const job = { type: 'vzdump', id: 'nightly', lines: [['vmid', '100'], line] as const };
+    await expect(backupJobType(services).start(job)).rejects.toThrow('refused');
+    expect(problems()).toEqual([problem, undefined]);
+  },
+);
+
+test('a job whose worker dies records a failure only for the guests that it has not backed up', async () => {
+  const problems = await addGuests();
+  const wait = async () => {
+    await updateBackupState(services.store, 100, {
+      backup: { time: Date.now() / 1000, volume: 'local:backup/b' },
+    });
+    return { status: 'the worker process ended unexpectedly' };
+  };
+  Object.assign(services, { tasks: { start: async () => 'UPID', wait } });
+  await expect(
+    backupJobType(services).start({ type: 'vzdump', id: 'nightly', lines: [['all', '1']] }),
+  ).rejects.toThrow();
+  expect(problems()).toEqual([undefined, expect.stringContaining('worker process')]);
+});
+
+test.each([
+  [
+    [
+      ['dumpdir', '/mnt/usb'],
+      ['protected', '0'],
+    ],
+    { dumpdir: '/mnt/usb', 'prune-backups': 'keep-last=1' },
+  ],
+  [
+    [
+      ['dumpdir', '/mnt/usb'],
+      ['protected', '1'],
+    ],
+    { dumpdir: '/mnt/usb', 'prune-backups': 'keep-all=1' },
+  ],
+  [[['protected', '1']], { storage: 'local', protected: true, 'notes-template': 'web' }],
+] as const)('starts a job with notes, no storage and %j as %j', async (lines, params) => {
+  const start = vi.fn(async (..._args: unknown[]) => 'UPID');
+  Object.assign(services, { tasks: { start, wait: async () => ({ status: 'OK' }) } });
+  const common = [
+    ['all', '1'],
+    ['notes-template', 'web'],
+    ['prune-backups', 'keep-last=1'],
+  ] as const;
+  await backupJobType(services).start({ type: 'vzdump', id: 'nightly', lines: [...common, ...lines] });
+  expect(start.mock.calls[0]?.[1]).toMatchObject(params);
 });

@@ -76,7 +76,7 @@ async function send(
 }
 
 /** Returns no defaults if their file is unreadable, because that may be the failure to report. */
-function readableDefaults(): BackupOptions {
+export function readableDefaults(): BackupOptions {
   try {
     return readNodeDefaults().options;
   } catch {

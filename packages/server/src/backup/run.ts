@@ -23,6 +23,7 @@ import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 import { type GuestResult, type RunOutcome, reportRun } from './report.ts';
 import { isOnDiskOf } from './same-disk.ts';
 import type { BackupServices } from './services.ts';
+import { type DueBackups, dueBackups, recordFailedRun } from './unfinished-runs.ts';
 import { withJobHooks } from './vzdump/job-hooks.ts';
 import { type RunOptions, readNodeDefaults, withNodeDefaults } from './vzdump/node-defaults.ts';
 
@@ -90,6 +91,9 @@ function nodeOfJob({ store }: BackupServices, options: BackupRunRequest): string
 const mayBackUp = ({ access }: BackupServices, user: string, { vmid }: BackupGuest): boolean =>
   user === 'root@pam' || access.privileges(user, `/vms/${vmid}`).has('VM.Backup');
 
+const permittedGuests = (services: BackupServices, options: BackupRunRequest, user: string): BackupGuest[] =>
+  guestsToBackUp(services, options).filter((guest) => mayBackUp(services, user, guest));
+
 /** Reports the guests that are selected by ID but are on other nodes. No node runs a restricted job for them. */
 function reportGuestsElsewhere(services: BackupServices, options: BackupRunRequest, task: TaskContext): void {
   if (!options.vmid || options.pool !== undefined) return;
@@ -118,10 +122,16 @@ export async function runBackup(
     outcome.warnings.push(String(line));
     task.warn(line);
   };
+  let due: DueBackups | undefined;
   try {
+    if (options['job-id'] !== undefined)
+      due = dueBackups(options, permittedGuests(services, options, task.user));
     await performRun(services, options, outcome, { ...task, warn });
   } catch (error) {
     outcome.problem = messageOf(error);
+    // The backup of a guest that was handed to another node is recorded there.
+    const isHere = (vmid: number) => !outcome.results.some((result) => result.vmid === vmid && result.node);
+    if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isHere) }, textOf(error));
     throw error;
   } finally {
     await reportRun(services, options, outcome).catch((error: unknown) =>
@@ -141,7 +151,7 @@ async function performRun(
   const options = withNodeDefaults(request, defaults.options);
   // A hook script may define the storage in `job-init`.
   if (options.script === undefined) backupSettings(options, services.storage);
-  const guests = guestsToBackUp(services, options).filter((guest) => mayBackUp(services, task.user, guest));
+  const guests = permittedGuests(services, options, task.user);
   reportGuestsElsewhere(services, options, task);
   const conflict = conflictIn(options);
   if (conflict)

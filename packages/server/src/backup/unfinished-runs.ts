@@ -1,20 +1,56 @@
 /**
  * Records the scheduled runs that are in progress in the data folder. A run sends its own notification, but cannot
- * if the node loses power or is fenced. The next daemon then reports it from its record.
+ * if the node loses power or is fenced. The next daemon then reports it from its record. A scheduled run that
+ * fails as a whole also counts as a failed backup of each guest that it has not reached.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type AnyText, withTexts } from '@ryokan/api/text.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { workerEnded } from '../tasks/run-task.ts';
-import { reportRun } from './report.ts';
+import { backupState, updateBackupState } from './guest-state.ts';
+import { usesStorage } from './options.ts';
+import { readableDefaults, reportRun } from './report.ts';
 import type { BackupServices } from './services.ts';
+import { type RunOptions, withNodeDefaults } from './vzdump/node-defaults.ts';
+
+export interface DueBackups {
+  readonly vmids: readonly number[];
+  /** Start of the run, in seconds since the epoch. */
+  readonly since: number;
+}
+
+/** Returns the backups that a run which starts now must add to the backup status of its guests. */
+export function dueBackups(options: RunOptions, guests: readonly { readonly vmid: number }[]): DueBackups {
+  const counts = !options['test-only'] && usesStorage(withNodeDefaults(options, readableDefaults()));
+  return { vmids: counts ? guests.map(({ vmid }) => vmid) : [], since: Math.floor(Date.now() / 1000) };
+}
+
+/** Records a failed backup for each guest that has no result since the run started. Never rejects. */
+export async function recordFailedRun(
+  { store, log }: BackupServices,
+  { vmids, since }: DueBackups,
+  problem: AnyText,
+): Promise<void> {
+  const backup = { time: Math.floor(Date.now() / 1000), ...withTexts({ problem }) };
+  try {
+    for (const vmid of vmids)
+      if (guestOwner(store, vmid) && (backupState(store, vmid).backup?.time ?? 0) < since)
+        await updateBackupState(store, vmid, { backup });
+  } catch (error) {
+    log.warn({ err: error }, 'a failed backup run could not be recorded for its guests');
+  }
+}
 
 interface RunRecord {
   readonly upid: string;
   /** The job's ID and recipients. */
   readonly options: Parameters<typeof reportRun>[1];
+  /** Absent in the records of earlier versions. */
+  readonly due?: DueBackups;
 }
 
 const folderOf = ({ paths }: BackupServices): string => join(paths.root, 'backup-runs');
@@ -39,9 +75,10 @@ export async function reportInterruptedRuns(services: BackupServices): Promise<v
   // Listed synchronously, so that the runs which this daemon starts next are not included.
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const report = async (path: string) => {
-    const { upid, options } = JSON.parse(await readFile(path, 'utf8')) as RunRecord;
+    const { upid, options, due } = JSON.parse(await readFile(path, 'utf8')) as RunRecord;
     if (services.tasks.get(upid) && (await services.tasks.wait(upid)).status === String(workerEnded)) {
       const problem = `it was interrupted, for example by a power failure or a reset of the node (${upid})`;
+      if (due) await recordFailedRun(services, due, problem);
       await reportRun(services, options, { results: [], warnings: [], problem });
     }
     await rm(path, { force: true });

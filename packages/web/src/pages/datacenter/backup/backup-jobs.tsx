@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { backupJobDelete, backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { withoutStorageOptions } from '@ryokan/api/schema/backup-options.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
@@ -43,7 +44,7 @@ const jobOnlyKeys = new Set([
 function optionsOf(job: BackupJob): object {
   const text = (value: object) => Object.entries(value).map(([key, fieldValue]) => `${key}=${fieldValue}`);
   return Object.fromEntries(
-    Object.entries(job)
+    Object.entries(job.dumpdir === undefined ? job : withoutStorageOptions(job))
       .filter(([key, value]) => !jobOnlyKeys.has(key) && value !== undefined)
       .map(([key, value]) => [
         key,
