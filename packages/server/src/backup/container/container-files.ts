@@ -13,7 +13,7 @@ import type { FoundFile } from '../files/file-system.ts';
 import type { FolderArchive } from '../files/folder-archive.ts';
 import { filesUnreadable, noSuchFile } from '../files/image-program.ts';
 import type { FileBrowser, PathInBackup } from '../strategy.ts';
-import { configFolder } from './archive-container.ts';
+import { configFolder } from './archived-config.ts';
 import type { FileEntry } from './pxar/file-entry.ts';
 import { readTar, type TarMember } from './pxar/tar-reader.ts';
 import { storedFiles } from './stored-files.ts';

@@ -7,8 +7,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../host/process/exec.ts';
-import { memberOptions } from './archive-container.ts';
 import { findExcludedVolumes } from './excluded-volumes.ts';
+import { memberOptions } from './write-tar.ts';
 
 const config = './etc/vzdump/pct.conf';
 const files = ['.profile', 'a.conf', 'etc/b.conf', 'home/.cache/c', 'home/d', 'srv/lost+found/e'];

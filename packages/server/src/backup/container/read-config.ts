@@ -4,7 +4,7 @@ import { compressionOf, tarDecompressOptions } from '../../host/archive-compress
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { BackupSource } from '../restore/source.ts';
-import { configFolder } from './archive-container.ts';
+import { configFolder } from './archived-config.ts';
 
 /** tar has one exit code for all errors, and also reports a missing member if the archive is damaged before it. */
 const onlyNotFound =

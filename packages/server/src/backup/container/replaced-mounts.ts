@@ -10,7 +10,7 @@ import {
   type VolumeValue,
   volumeKind,
 } from '../../guests/lxc/volumes/volume-value.ts';
-import { hostMountsIn, volumesInBackup } from './archive-container.ts';
+import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
 
 /** Returns the normalized mount path with a trailing slash. */
 const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');

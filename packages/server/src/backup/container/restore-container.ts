@@ -30,7 +30,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { volumesIn } from '../restore/replaced-volumes.ts';
 import { noConfig } from '../restore/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
-import { volumesInBackup } from './archive-container.ts';
+import { volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';

@@ -19,12 +19,12 @@ import { sevenZip } from '../files/file-system.ts';
 import { folderArchive } from '../files/folder-archive.ts';
 import { contents, createTree } from '../files/tree-testbed.ts';
 import type { BackupSource } from '../restore/source.ts';
-import { tarOptions } from './archive-container.ts';
 import { containerFiles } from './container-files.ts';
 import { excludeOptions } from './excludes.ts';
 import { Catalog } from './pxar/catalog.ts';
 import { writePxar } from './pxar/writer.ts';
 import { storedFiles } from './stored-files.ts';
+import { tarOptions } from './write-tar.ts';
 
 const mib = 1024 ** 2;
 const { signal } = new AbortController();

@@ -9,7 +9,9 @@ import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { type ArchiveContainerOptions, archiveContainer, containerDocuments } from './archive-container.ts';
+import { archiveContainer } from './archive-container.ts';
+import type { ArchiveContainerOptions } from './archive-options.ts';
+import { containerDocuments } from './archived-config.ts';
 import { journalName } from './changes/journal.ts';
 import { ContainerChanges, lastArchiveIn } from './changes/last-archive.ts';
 import { Catalog } from './pxar/catalog.ts';

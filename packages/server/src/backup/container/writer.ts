@@ -3,14 +3,11 @@
 import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupWriter, WriteRequest } from '../strategy.ts';
-import {
-  type ArchiveContainerOptions,
-  archiveContainer,
-  canSnapshot,
-  hostMountsIn,
-  volumesInBackup,
-} from './archive-container.ts';
+import { archiveContainer } from './archive-container.ts';
+import type { ArchiveContainerOptions } from './archive-options.ts';
+import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
 import { standardExcludes } from './excludes.ts';
+import { canSnapshot } from './read-volumes.ts';
 import { storeContainer } from './store-container.ts';
 
 export const containerWriter: BackupWriter = {

@@ -1,0 +1,38 @@
+/** The destination and the options of a container archive. */
+
+import type { RateLimit } from '../../util/rate-limit.ts';
+import type { PauseHooks } from '../hook.ts';
+import type { BackupMode } from '../options.ts';
+
+/** Destination of the archive: a file or a datastore. */
+export interface ArchiveOutput {
+  /** Number of bytes written so far. */
+  readonly taken: number;
+  write(bytes: Buffer): Promise<void>;
+}
+
+export interface ArchiveContainerOptions {
+  readonly mode: BackupMode;
+  readonly limit: RateLimit;
+  /** Patterns of files to exclude from the backup. */
+  readonly exclude: readonly string[];
+  /** Called with the config key of each volume whose files are all excluded. */
+  readonly onVolumeExcluded?: ((key: string) => void) | undefined;
+  /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
+  readonly scratch?: string | undefined;
+  readonly hooks?: PauseHooks;
+  /** Archives only the files, without the config. */
+  readonly asTree?: boolean;
+  /**
+   * Selects the files to archive. The callback scans `root`, creates `folder` and writes the file `names`
+   * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `root`
+   * holds the container's original files, in the state that is archived, even if tar then reads a copy. The
+   * callback must apply `exclude` itself.
+   */
+  readonly choose?: (root: string, folder: string) => Promise<void>;
+  /**
+   * True if `choose` skips files that are unchanged since the last backup, so that reading is expected to be
+   * quick.
+   */
+  readonly isShort?: boolean;
+}

@@ -1,0 +1,89 @@
+/** Runs tar on the files of a container, in a sandbox. */
+
+import { rm, statfs } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
+import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
+import { configFolder, writeConfig } from './archived-config.ts';
+import { namesFile } from './changes/last-archive.ts';
+import { excludeOptions, lostAndFoundPatterns } from './excludes.ts';
+import type { ReadableTree } from './read-volumes.ts';
+
+export async function writeTrees(
+  owner: VolumeOwner,
+  output: ArchiveOutput,
+  { limit, exclude, asTree = false, choose }: ArchiveContainerOptions,
+  task: TaskContext,
+  { root, copy, chosen }: ReadableTree & { readonly chosen: string },
+): Promise<void> {
+  const { vmid, ids } = owner;
+  const config = await writeConfig(owner, task);
+  try {
+    const { blocks, bfree, bsize } = await statfs(root);
+    const total = copy?.size ?? (blocks - bfree) * bsize;
+    const onData = async (bytes: Buffer) => {
+      await limit.throttle(bytes.length, task.signal);
+      await output.write(bytes);
+      task.progress(Math.min(0.99, output.taken / (total || 1)), `CT ${vmid}`);
+    };
+    const members = await memberOptions(root, { exclude, asTree, isChosen: choose !== undefined });
+    const stderrLines: string[] = [];
+    const onLine = (line: string) => void (stderrLines.length < 20 && stderrLines.push(line));
+    const read = { '/config': config, ...(choose ? { '/chosen': chosen } : {}) };
+    const sandbox = { root, ids, folder: '/', read, allAttributes: true };
+    await runInRoot(sandbox, '/usr/bin/tar', [...tarOptions, ...members], {
+      onData,
+      onLine,
+      signal: task.signal,
+    }).catch((error: unknown) => {
+      if (!(error instanceof ExecError) || task.signal.aborted) throw error;
+      const reason = stderrLines.find((line) => line.trim() !== '') ?? error.message;
+      throw new RyokanError(
+        'failed',
+        msg('backup.filesUnreadable')`The files of CT ${vmid} could not be read: ${reason.slice(0, 300)}`,
+        { cause: error },
+      );
+    });
+    const unread = stderrLines.find(isUnreadAttribute)?.slice(0, 300);
+    if (unread)
+      task.warn(msg('backup.attributeUnread')`The backup of CT ${vmid} lacks an attribute or ACL: ${unread}`);
+  } finally {
+    await rm(config, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Returns the tar arguments that select what is archived. tar crosses file system boundaries, because only volumes
+ * that belong in the backup are mounted below `root`, and a subvolume of btrfs also counts as a file system.
+ */
+export async function memberOptions(
+  root: string,
+  { exclude, asTree, isChosen }: { exclude: readonly string[]; asTree: boolean; isChosen: boolean },
+): Promise<string[]> {
+  // A pct.fw among the container's own files would be restored as its firewall rules.
+  const patterns = [...exclude, ...(await lostAndFoundPatterns(root)), `/${configFolder}/pct.fw`];
+  return [
+    // The config comes before the patterns, so that `*.conf` or `/etc` does not exclude it.
+    ...(asTree ? [] : ['--directory=/config', `./${configFolder}`]),
+    '--directory=/rootfs',
+    ...(isChosen
+      ? ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`]
+      : [...excludeOptions(patterns), '.']),
+  ];
+}
+
+/**
+ * Options for tar. atime and ctime are omitted because a restore cannot set them, and because a deduplicated
+ * backup would otherwise store a file again after it had merely been read.
+ */
+export const tarOptions = [
+  ...['--create', '--file=-', '--format=posix', '--sparse', '--numeric-owner', '--sort=name'],
+  ...allAttributeOptions,
+  '--pax-option=delete=atime,delete=ctime',
+  ...['--warning=no-file-ignored', '--warning=no-xattr-write'],
+];
