@@ -1,9 +1,11 @@
 /** Compares a guest of a joining node with the cluster's guest of the same VMID. */
+
 import type { ConfigStore } from '../../config-store/store.ts';
 import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
+import { readVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import { isShared, parseStorageConfig } from '../../storage/storage-config.ts';
 
 type Documents = Pick<ConfigStore, 'get' | 'list'>;
@@ -43,7 +45,7 @@ export function isOtherGuest(own: Documents, cluster: Documents, vmid: number): 
 
 /**
  * Returns the volumes on the cluster's shared storages that both configs of the VMID refer to, except for ISO images.
- * Shared host disks count too if both configs are of the same VM.
+ * Shared host disks count too if both configs are of the same guest.
  */
 export function commonSharedVolumes(own: Documents, cluster: Documents, vmid: number): string[] {
   const volumesOf = (store: Documents) =>
@@ -63,6 +65,14 @@ function sharedHostDisks(own: Documents, cluster: Documents, vmid: number): stri
   const [mine, theirs] = [configOf(own, vmid), configOf(cluster, vmid)];
   if (!mine || !theirs || !isSameGuest(identityOf(mine.properties), identityOf(theirs.properties))) return [];
   return Object.entries(theirs.properties)
-    .filter(([key, text]) => guestDrivers.qemu.config.hostPathKind(key, text) === 'shared')
+    .filter(([key, text]) => isSharedHostDisk(key, text))
     .map(([, text]) => text.split(',')[0] ?? '');
+}
+
+/** A container's bind mounts other than its root do not count, because several containers can use one directory. */
+function isSharedHostDisk(key: string, text: string): boolean {
+  if (!/^(?:rootfs|mp\d+)$/.test(key)) return guestDrivers.qemu.config.hostPathKind(key, text) === 'shared';
+  const value = readVolume(key, text);
+  if (!value?.shared) return false;
+  return volumeKind(value) === 'device' || (volumeKind(value) === 'bind' && key === 'rootfs');
 }

@@ -120,3 +120,17 @@ test('reports no conflict for a guest that was kept in a forced leave and is sti
   expect((await joinWith(own, cluster)).conflicts).toEqual([]);
   expect(cluster.list('vmlist/').map(({ text }) => text)).toEqual(['qemu pve1\n']);
 });
+
+test.each([
+  ['rootfs: /mnt/nas/root,shared=1', 1],
+  ['rootfs: /dev/sdb,shared=1', 1],
+  ['rootfs: local:100/vm-100-disk-0.raw\nmp0: /dev/sdb,mp=/data,shared=1', 1],
+  ['rootfs: local:100/vm-100-disk-0.raw\nmp0: /mnt/nas/media,mp=/data,shared=1', 2],
+  ['rootfs: /srv/root', 2],
+])('a rejoin with a recovered container that has %j leaves %i guests', async (volumes, count) => {
+  const containerOn = (node: string) =>
+    storeOf({ 'vmlist/100': `lxc ${node}\n`, [`nodes/${node}/lxc/100.conf`]: `meta: uid=a\n${volumes}\n` });
+  const cluster = await containerOn('pve1');
+  await joinWith(await containerOn('pve2'), cluster);
+  expect(cluster.list('vmlist/')).toHaveLength(count);
+});

@@ -39,7 +39,7 @@ export function salvageVolume(key: string, text: string): VolumeValue | undefine
   return volume === undefined ? undefined : { volume };
 }
 
-function readVolume(key: string, text: string): VolumeValue | undefined {
+export function readVolume(key: string, text: string): VolumeValue | undefined {
   const fields = fieldsOf(key);
   return fields && (readPropertyString(fields, text).value as unknown as VolumeValue | undefined);
 }
