@@ -106,3 +106,20 @@ it.each([
   const skewed = { get: (path: string) => texts[path] && { path, text: texts[path] } } as ConfigStore;
   expect(replicaAge(skewed, 100, 'pve2', [])).toBe(300_000);
 });
+
+it.each(['full', 'local'])('does not let HA use a replica whose job has remove_job %s', async (removal) => {
+  const memory = new MemoryStore();
+  await memory.commit(
+    [],
+    [
+      { path: 'replication.cfg', text: `local: 100-0\n\ttarget pve2\n\tremove_job ${removal}\n` },
+      { path: 'replication-state/100-0.json', text: JSON.stringify(state) },
+    ],
+  );
+  for (const atAnyAge of [false, true])
+    expect(
+      String(replicaBlockingReason(memory, { vmid: 100, node: 'pve2', volids: [], atAnyAge })),
+    ).toContain('being removed');
+  // A manual recovery asks only for the age.
+  expect(replicaAge(memory, 100, 'pve2', ['local:a'])).toBeDefined();
+});

@@ -261,6 +261,9 @@ export function replicaBlockingReason(
 ): Text | undefined {
   const age = replicaAge(store, vmid, node, volids);
   if (age === undefined) return msg('replication.noCopy')`node '${node}' has no copy of its disks`;
+  // The replica can disappear at any time. Until it does, the user can still recover the guest from it by hand.
+  if (jobOfCopy(store, vmid, node)?.removal)
+    return msg('replication.copyBeingRemoved')`its replication job to node '${node}' is being removed`;
   if (atAnyAge) return undefined;
   if (stateOfCopy(store, vmid, node)?.lacksFinalRun)
     return msg(
@@ -304,11 +307,15 @@ export function replicaAge(
   return Math.max(0, clusterTime(store) - lastSync * 1000);
 }
 
+/** Returns the job that copies the guest to `node`. A job that is marked for removal comes last. */
+function jobOfCopy(store: ConfigStore, vmid: number, node: string): ReplicationJob | undefined {
+  const jobs = replicationJobs(store).filter((job) => job.vmid === vmid && job.target === node);
+  return jobs.find(({ removal }) => !removal) ?? jobs[0];
+}
+
 /** Returns the state of the job that copies the guest to `node`, unless its replica is that of an earlier guest. */
 function stateOfCopy(store: ConfigStore, vmid: number, node: string): ReplicationState | undefined {
-  const job = replicationJobs(store).find(
-    (candidate) => candidate.vmid === vmid && candidate.target === node,
-  );
+  const job = jobOfCopy(store, vmid, node);
   if (!job) return undefined;
   const state = replicationState(store, job.id);
   const isOfOtherGuest =

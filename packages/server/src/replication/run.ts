@@ -101,7 +101,7 @@ export async function syncReplica(
     ...stopped,
     ...runInfo(begin, task),
     ...(formerNode === undefined ? {} : { formerNode }),
-    // A guest that powers itself off does not interrupt the run, so the replica lacks its last writes.
+    // If the guest powered itself off and the run still completed, the replica lacks its last writes.
     ...(lacksFinalRun && wasRunning && !guest.isRunning() ? { lacksFinalRun, lastTry: 0 } : {}),
   }));
 }

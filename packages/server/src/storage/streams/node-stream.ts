@@ -95,6 +95,7 @@ export async function openStream(
   { host, port, key }: StreamAddress,
   signal: AbortSignal,
 ): Promise<TLSSocket> {
+  signal.throwIfAborted();
   const psk = Buffer.from(key, 'hex');
   const socket = connect({
     host,

@@ -133,6 +133,7 @@ export class GuestWatch {
       this.refreshAgain = false;
       const before = [this.qmpstatus, String(this.currentProblem)];
       this.qmpstatus = await this.queryRunState();
+      if (this.qmpstatus === 'shutdown' && before[0] !== 'shutdown') void this.interruptReplication();
       this.currentProblem = await this.diagnose();
       if (before[0] !== this.qmpstatus || before[1] !== String(this.currentProblem)) this.onChange();
     } while (this.refreshAgain);
@@ -172,6 +173,21 @@ export class GuestWatch {
     const disks = await failingDisks(this.services, this.vmid, this.qmp, errors);
     if (this.qmpstatus === 'io-error' && canResumeAfterNoSpace(disks)) await this.resumeAfterSpaceFreed();
     return disks.length === 0 ? undefined : joinTexts(disks.map(failingDiskText), '\n');
+  }
+
+  /**
+   * A replication run keeps QEMU alive after the guest has powered off, so the VM could not be started until the
+   * transfer ends. Asking for the guest lock makes the run give way, and the run then ends QEMU. A backup continues.
+   */
+  private async interruptReplication(): Promise<void> {
+    const { locks, log } = this.services;
+    const { vmid } = this;
+    try {
+      await locks.with(`qemu-${vmid}`, async () => {}, { timeout: 0 });
+    } catch (error) {
+      if (error instanceof RyokanError && error.code === 'locked') return;
+      log.warn({ vmid, reason: messageOf(error) }, 'the replication of a powered-off VM was not interrupted');
+    }
   }
 
   /** Resumes a VM whose storage has free space again. Does nothing while a task holds the guest lock. */

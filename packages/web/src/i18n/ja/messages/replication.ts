@@ -11,6 +11,7 @@ export const replication = {
     'ボリューム「{0}」はノード「{1}」にすでに存在し、このゲストのコピーではありません。そのノードで削除するか、名前を変更してください。',
   'replication.keptAfterLeave':
     'ゲスト {0} のコピーはこのノードに残ります: {1}。不要な場合は、「pvesm free」でボリュームを削除してください。',
+  'replication.copyBeingRemoved': 'ノード「{0}」へのレプリケーションジョブは削除中です',
   'replication.noCopy': 'ノード「{0}」にディスクのコピーがありません',
   'replication.noGuest': 'ゲスト {0} は存在しません。',
   'replication.noJob': 'レプリケーションジョブ「{0}」は存在しません。',
