@@ -26,7 +26,7 @@ import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
-import { involvedStorages, onLocalStorageOf } from './storages.ts';
+import { involvedStorages, onLocalStorage, onLocalStorageOf, withoutLeftBehind } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
 import type { MigrationOffer } from './strategy.ts';
 import { cleanUpMigrationTargetUndo } from './undo-names.ts';
@@ -68,6 +68,14 @@ export async function migrateGuest(
   await completePendingFailover(services, vmid, task);
   const current = loadLocalGuest(services, type, vmid);
   const replica = await planReplica(services, strategy, current, target);
+  const local = onLocalStorage(services, strategy.volumesIn(current.config));
+  const present = await withoutLeftBehind(services, current, local);
+  for (const { key, volid } of local.filter((volume) => !present.includes(volume)))
+    task.warn(
+      msg(
+        'migration.unusedNotHere',
+      )`The unused disk '${volid}' is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need it, remove '${key}' from the guest`,
+    );
   const rateLimit = limitFor(involvedStorages(services, current, request.storages));
   const send = (guest: LockedGuest) =>
     withPeerWatch(clusterPeer(services.store, target), task.signal, (watch) =>

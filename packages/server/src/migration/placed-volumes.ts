@@ -18,11 +18,15 @@ export function withPlacedVolumes(
   file: GuestConfigFile,
   placed: ReadonlyMap<string, PlacedVolume>,
 ): GuestConfigFile {
+  const copies = new Set([...placed.values()].map(({ volid }) => volid));
   const replaced = (properties: ConfigProperties) =>
     Object.fromEntries(
-      Object.entries(properties).map(([key, text]) => {
-        const copy = rules.isVolumeKey(key) ? placed.get(rules.volumeOf(key, text) ?? '') : undefined;
-        return [key, copy ? rules.withVolume(key, text, copy.volid, copy.size) : text];
+      Object.entries(properties).flatMap(([key, text]) => {
+        const volid = (rules.isVolumeKey(key) ? rules.volumeOf(key, text) : undefined) ?? '';
+        const copy = placed.get(volid);
+        // An unused disk that stayed on another node must not come to mean the copy that has taken its name.
+        if (!copy && copies.has(volid) && rules.unusedKeys.includes(key)) return [];
+        return [[key, copy ? rules.withVolume(key, text, copy.volid, copy.size) : text]];
       }),
     );
   return {

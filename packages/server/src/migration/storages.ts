@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { storagesIn } from '../guests/core/owned-volumes.ts';
+import { storagesIn, volumeExists } from '../guests/core/owned-volumes.ts';
 import type { Guest } from '../guests/guest.ts';
 import { foreignOwner } from '../storage/deletion/foreign-volumes.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
@@ -31,6 +31,27 @@ export function onLocalStorageOf<V extends GuestDisk>(
     .filter((config) => !isShared(config) && isOnNode(services, config.storage, node))
     .map(({ storage }) => storage);
   return volumes.filter(({ volid }) => names.includes(parseVolumeId(volid).storage));
+}
+
+/**
+ * Drops the unused volumes that this node does not have from a list of local volumes. They stayed on another node in a
+ * failover. Their config entries are kept, and are valid again when the guest returns there.
+ */
+export async function withoutLeftBehind<V extends GuestDisk>(
+  services: Pick<GuestServices, 'storage' | 'settings'>,
+  { driver, config }: Pick<Guest, 'driver' | 'config'>,
+  volumes: readonly V[],
+): Promise<V[]> {
+  const isHere = async (volid: string) =>
+    isForNode(services.storage.config(parseVolumeId(volid).storage), services.settings.node) &&
+    (await volumeExists(services, volid));
+  const kept: V[] = [];
+  for (const volume of volumes) {
+    const { key, volid } = volume;
+    const isUnused = driver.config.unusedKeys.includes(key) && !driver.config.inSnapshot(config, volid);
+    if (!isUnused || (await isHere(volid))) kept.push(volume);
+  }
+  return kept;
 }
 
 /** Throws 'state' for a local volume of another guest, because a migration would rename it and remove the original. */

@@ -18,6 +18,7 @@ import {
   assertSharedStoragesOnTarget,
   onLocalStorage,
   requireTargetStorage,
+  withoutLeftBehind,
 } from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
 
@@ -58,11 +59,10 @@ export async function planContainerMigration(migration: ProposedMigration): Prom
       )`cannot migrate local ${bound.kind} mount point '${bound.key}'. Remove it, or set shared=1 if all nodes have the same content there`,
     );
   assertSharedStoragesOnTarget(migration, usedVolumes(file));
-  assertOwnsLocalVolumes(guest.vmid, localTrees(services, file));
+  const local = await withoutLeftBehind(services, guest, localTrees(services, file));
+  assertOwnsLocalVolumes(guest.vmid, local);
   const inSnapshot = (volid: string) => guest.driver.config.inSnapshot(file, volid);
-  const placed = await Promise.all(
-    localTrees(services, file).map((tree) => planVolume(migration, tree, inSnapshot(tree.volid))),
-  );
+  const placed = await Promise.all(local.map((tree) => planVolume(migration, tree, inSnapshot(tree.volid))));
   const isReplica = ({ volid }: MovingTree) =>
     hasUsableReplica(migration, { volid, inSnapshot: inSnapshot(volid) });
   for (const volume of placed) assertMovable(file, volume, isReplica(volume));

@@ -2,6 +2,7 @@
  * Source side of a container migration. Copies the files while the container is running, shuts it down and
  * sends the remaining changes. The target node then starts it.
  */
+
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -22,6 +23,7 @@ import { lockForMigration } from '../handover.ts';
 import { releaseSource } from '../release.ts';
 import { updateReplica } from '../replica.ts';
 import { defaultShutdownTimeoutSeconds } from '../request.ts';
+import { withoutLeftBehind } from '../storages.ts';
 import type { OutgoingMigration } from '../strategy.ts';
 import { settleContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
@@ -65,7 +67,8 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   const begin = performance.now();
   if (running) {
     await guest.shutdown({ timeout: shutdownTimeoutSeconds, forceStop: true });
-    for (const { volid } of usedVolumes(origin.file)) await releaseImage(services, volid);
+    const present = await withoutLeftBehind(services, guest, usedVolumes(origin.file));
+    for (const { volid } of present) await releaseImage(services, volid);
   }
   await updateReplica(migration);
   await sendStopped(sending, firstPass);

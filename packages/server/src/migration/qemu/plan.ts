@@ -7,7 +7,12 @@ import type { Guest } from '../../guests/guest.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
 import { hasUsableReplica } from '../replica.ts';
-import { assertOwnsLocalVolumes, assertSharedStoragesOnTarget, requireTargetStorage } from '../storages.ts';
+import {
+  assertOwnsLocalVolumes,
+  assertSharedStoragesOnTarget,
+  requireTargetStorage,
+  withoutLeftBehind,
+} from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
 import { type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
 import { liveMigrationBlockers, localHostDisks, nodeDevices } from './node-devices.ts';
@@ -52,7 +57,7 @@ export async function planVmMigration(migration: ProposedMigration): Promise<VmM
       )`can't migrate VM which uses local devices: ${unmapped.map(({ key }) => key).join(', ')}. Detach them, or use resource mappings with devices of both nodes`,
     );
   assertSharedStoragesOnTarget(migration, volumesIn(config));
-  const local = localVolumes(services, config);
+  const local = await withoutLeftBehind(services, guest, localVolumes(services, config));
   assertOwnsLocalVolumes(vmid, local);
   for (const volume of local) assertMovable(volume, running && !hasUsableReplica(migration, volume));
   const moving = local.filter(

@@ -1,4 +1,5 @@
 /** Handlers for container migration within a cluster, for both the source and the target node. */
+
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   lxcMigrate,
@@ -13,6 +14,7 @@ import { boundMounts, localTrees } from '../../../migration/lxc/plan.ts';
 import { migrateGuest, receiveGuest } from '../../../migration/migrate.ts';
 import { parseNameMapping } from '../../../migration/name-mapping.ts';
 import type { MigrationRequest } from '../../../migration/request.ts';
+import { withoutLeftBehind } from '../../../migration/storages.ts';
 import type { MigrationOffer } from '../../../migration/strategy.ts';
 import type { Services } from '../../../node/services.ts';
 import { streamAddressOf } from '../../../transfer/endpoint.ts';
@@ -51,7 +53,8 @@ export function lxcMigrationCheckHandler(table: HandlerTable, services: DaemonSe
   table.on(lxcMigratePrecondition, async ({ vmid, target }) => {
     const guest = loadLocalGuest(services, 'lxc', vmid);
     const nodes = await migrationTargets(services, guest, target);
-    const disks = localTrees(services, guest.config).map(async ({ volid }) => ({
+    const local = await withoutLeftBehind(services, guest, localTrees(services, guest.config));
+    const disks = local.map(async ({ volid }) => ({
       volid,
       size: (await storage.info(volid)).size,
     }));

@@ -1,4 +1,5 @@
 /** Handlers for VM migration within a cluster, for both the source and the target node. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -17,6 +18,7 @@ import { parseNameMapping } from '../../../migration/name-mapping.ts';
 import { localVolumes } from '../../../migration/qemu/local-volumes.ts';
 import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
 import type { MigrationRequest } from '../../../migration/request.ts';
+import { withoutLeftBehind } from '../../../migration/storages.ts';
 import type { MigrationOffer } from '../../../migration/strategy.ts';
 import { trackConnections } from '../../../network/tracked-connections.ts';
 import type { Services } from '../../../node/services.ts';
@@ -62,7 +64,8 @@ export function qemuMigrationCheckHandler(table: HandlerTable, services: DaemonS
     const devices = nodeDevices(guest.config.properties);
     const mapped = mappedDevices(devices);
     const nodes = await migrationTargets(services, guest, target);
-    const disks = localVolumes(services, guest.config).map(async ({ volid, kind }) => ({
+    const local = await withoutLeftBehind(services, guest, localVolumes(services, guest.config));
+    const disks = local.map(async ({ volid, kind }) => ({
       volid,
       size: (await storage.info(volid)).size,
       cdrom: kind === 'cdrom' || kind === 'cloudinit',

@@ -1,5 +1,7 @@
 /** Japanese messages about guest migration between nodes. */
 export const migration = {
+  'migration.unusedNotHere':
+    '未使用ディスク「{0}」はこのノードにないため、マイグレーションされません。フェイルオーバーの際に別のノードに残った可能性があります。不要な場合は、ゲストから「{1}」を削除してください',
   'migration.foreignVolume':
     'ローカルのボリューム「{0}」はゲスト {1} のものであるため、マイグレーションできません。切り離すか、移動してこのゲスト専用のコピーを作成してください。',
   'migration.boundResources':

@@ -1,0 +1,52 @@
+/** An unused disk that stayed on a failed node does not block later migrations. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { registerGuest } from '../guests/core/guest-store.ts';
+import { guestDrivers } from '../guests/drivers.ts';
+import { loadGuest } from '../guests/guest.ts';
+import { withPlacedVolumes } from './placed-volumes.ts';
+import { migrationStrategies } from './strategies.ts';
+
+let bed: Testbed;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const text = `dir: own\n\tpath ${bed.services.paths.storage}\n\tcontent images,rootdir\n\ndir: away\n\tpath /nonexistent\n\tnodes pve3\n`;
+  await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+});
+afterEach(() => bed.cleanup());
+
+async function plannedVolumes(type: 'qemu' | 'lxc', config: string): Promise<string[]> {
+  const { services } = bed;
+  await registerGuest(services.store, type, 'pve1', 100, config, 'test');
+  const request = { type, vmid: 100, target: 'pve2', storages: new Map() };
+  const migration = { services, guest: loadGuest(services, 100), request };
+  const { volumes } = await migrationStrategies[type].plan(migration as never);
+  return volumes.map((volume) => (volume as unknown as { volid: string }).volid);
+}
+
+test.each(['qemu', 'lxc'] as const)('migrates only the unused disks that the node has (%s)', async (type) => {
+  const volid = await bed.services.storage.allocate('own', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  const config = `unused0: ${volid}\nunused1: own:100/vm-100-disk-7.raw\nunused2: away:100/vm-100-disk-0.raw\n`;
+  expect(await plannedVolumes(type, config)).toEqual([volid]);
+});
+
+test('refuses a migration if an attached disk is missing', async () => {
+  await expect(plannedVolumes('qemu', 'scsi0: own:100/vm-100-disk-7.raw\n')).rejects.toThrow('disk-7');
+});
+
+test('refuses a migration if an unused disk cannot be read', async () => {
+  vi.spyOn(bed.services.storage, 'info').mockRejectedValue(new Error('EIO'));
+  await expect(plannedVolumes('qemu', 'unused0: own:100/vm-100-disk-7.raw\n')).rejects.toThrow('EIO');
+});
+
+test('drops the entry of a disk that was left behind only if a copy takes its name', () => {
+  const disk = (number: number) => `own:100/vm-100-disk-${number}.raw`;
+  const file = parseConfigFile(`scsi0: ${disk(1)}\nunused0: ${disk(0)}\nunused1: ${disk(2)}\n`, '100.conf');
+  const placed = new Map([[disk(1), { volid: disk(0) }]]);
+  expect(withPlacedVolumes(guestDrivers.qemu.config, file, placed).properties).toEqual({
+    scsi0: disk(0),
+    unused1: disk(2),
+  });
+});
