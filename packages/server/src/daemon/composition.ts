@@ -42,7 +42,10 @@ import { quorumLoss } from '../cluster/quorum.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { withDryRunSupport } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
+import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
+import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
 import { createLogger, type Logger } from '../host/log.ts';
 import { type NodeSettings, readSettings } from '../host/node-settings.ts';
@@ -145,7 +148,13 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     locks,
     clusterLog,
     log,
-    beforeStart: (vmid, context) => promoteReplica(services, vmid, context),
+    async beforeStart(vmid, context) {
+      await promoteReplica(services, vmid, context);
+      const owner = guestOwner(store, vmid);
+      const isRunning = (other: number) => isGuestRunning(paths, other);
+      if (owner?.node === settings.node)
+        warnOfDisksInUse(services, guestDrivers[owner.type].config, vmid, isRunning, context);
+    },
     beforeConfigRemoval: (vmid, author) => requestReplicaRemoval(store, vmid, author),
   };
   guestUndos(undos, services);

@@ -1,4 +1,5 @@
 /** Promotes a replica to the guest itself after the guest's node has failed. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,6 +12,7 @@ import { lockOf, readGuest, updateGuestConfigFile } from '../../guests/core/gues
 import { currentIdentity } from '../../guests/core/identity.ts';
 import { attachedVolumesIn, volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
+import { findWriteConflict, imageAccess } from '../../guests/core/snapshots/shared-disks.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { areDifferentGuests, maxClockDifferenceMs } from '../jobs.ts';
@@ -99,8 +101,17 @@ async function syncConfigWithReplica(
   const kept = snapshotsToKeep(services, file, replica);
   for (const name of lost) {
     // Disks on shared storage still have the lost snapshot, so remove it from them too.
-    for (const { volid } of disksIn(driver, sectionOf(file, name)))
-      await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name && !kept.includes(name));
+    for (const { volid } of disksIn(driver, sectionOf(file, name))) {
+      const conflict = await findWriteConflict(services, volid, imageAccess(driver, vmid));
+      if (conflict)
+        task.warn(msg('snapshot.kept')`failed to remove the snapshot of '${volid}': ${textOf(conflict)}`);
+      else
+        await removeReplicaSnapshots(
+          services,
+          volid,
+          (snapshot) => snapshot === name && !kept.includes(name),
+        );
+    }
     task.warn(
       msg(
         'replication.snapshotLost',

@@ -15,6 +15,7 @@ import { removeWithVolumes } from '../removal.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { removeSnapshot } from './removal.ts';
 import { rollbackGuest } from './rollback.ts';
+import { warnOfDisksInUse } from './shared-disks.ts';
 import { takeSnapshot } from './snapshot.ts';
 
 const { qemu } = guestDrivers;
@@ -123,4 +124,19 @@ test('does not check, resize or mount a file system that is attached on another 
     () => mountVolumes({ services, vmid: 100, ids: [] }, [{ key: 'rootfs', value: { volume } }], task),
   ])
     await expect(operation()).rejects.toThrow('used by guest 101');
+});
+
+test.each([
+  { other: 'scsi0', node: 'pve1', isRunning: true, options: '', count: 1 },
+  { other: 'scsi0', node: 'pve2', isRunning: false, options: '', count: 1 },
+  { other: 'scsi0', node: 'pve1', isRunning: false, options: '', count: 0 },
+  { other: 'unused0', node: 'pve1', isRunning: true, options: '', count: 0 },
+  { other: 'scsi0', node: 'pve2', isRunning: true, options: ',shared=1', count: 0 },
+])('warns at a start if another guest may be writing to a disk: %j', async (given) => {
+  await register(100, `${given.other}: ${volid}\n`, given.node);
+  await register(101, `scsi0: ${volid}${given.options}\n`);
+  const warnings: string[] = [];
+  const warn = (text: unknown) => void warnings.push(String(text));
+  warnOfDisksInUse(bed.services, qemu.config, 101, () => given.isRunning, { warn });
+  expect(warnings).toEqual(Array(given.count).fill(expect.stringContaining('Guest 100')));
 });

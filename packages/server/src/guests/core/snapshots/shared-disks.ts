@@ -5,20 +5,22 @@ import { msg } from '@ryokan/api/text.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import {
   findVolumeUsers,
+  indexVolumeUsers,
   isAttached,
   type VolumeUser,
   volumeInUseError,
 } from '../../../storage/deletion/volume-users.ts';
-import type { GuestDriver } from '../driver.ts';
-import type { GuestServices } from '../guest-services.ts';
-import { type GuestType, guestPath } from '../guest-store.ts';
-import { volumeExists } from '../owned-volumes.ts';
+import type { ConfigRules, GuestDriver } from '../driver.ts';
+import type { ChangeContext, GuestServices } from '../guest-services.ts';
+import { type GuestType, guestPath, readGuest } from '../guest-store.ts';
+import { attachedVolumesIn, volumeExists } from '../owned-volumes.ts';
 
 /** Returns the lines that attach the volume in the current or pending config of any guest. */
 const currentUsers = (services: GuestServices, volid: string) =>
-  findVolumeUsers(services, volid).filter(
-    (user) => user.isSameVolume && isAttached(user) && [undefined, 'PENDING'].includes(user.section),
-  );
+  findVolumeUsers(services, volid).filter(isCurrentUser);
+
+const isCurrentUser = (user: VolumeUser): boolean =>
+  user.isSameVolume && isAttached(user) && [undefined, 'PENDING'].includes(user.section);
 
 /** Throws 'state' if a rollback of the volume would discard data that another guest has written, or may have. */
 export function assertRollbackAffectsNoOther(services: GuestServices, vmid: number, volid: string): void {
@@ -79,4 +81,38 @@ export async function assertNoWriteConflict(
 ): Promise<void> {
   const conflict = await findWriteConflict(services, volid, access);
   if (conflict) throw conflict;
+}
+
+/**
+ * Warns a starting guest of each disk that another guest may be writing to. The start is not refused, because a
+ * cluster file system is meant to be used this way. Disks with `shared=1` or `ro=1` cause no warning.
+ */
+export function warnOfDisksInUse(
+  services: GuestServices,
+  rules: ConfigRules,
+  vmid: number,
+  isRunning: (vmid: number) => boolean,
+  context: Pick<ChangeContext, 'warn'>,
+): void {
+  const { node } = services.settings;
+  const { properties } = readGuest(services.store, rules.type, node, vmid).file;
+  const disks = attachedVolumesIn(properties, rules).filter(
+    ({ key }) => !/,(?:shared|ro)=(?:1|on|yes|true)\b/.test(properties[key] ?? ''),
+  );
+  for (const { storage } of services.storage.configs()) {
+    const volids = disks.map(({ volid }) => volid).filter((volid) => volid.startsWith(`${storage}:`));
+    if (volids.length === 0) continue;
+    const usersOf = indexVolumeUsers(services, storage);
+    for (const volid of volids) {
+      const other = usersOf(volid).find(
+        (user) => user.vmid !== vmid && isCurrentUser(user) && (user.node !== node || isRunning(user.vmid)),
+      );
+      if (other)
+        context.warn(
+          msg(
+            'guest.diskAttachedTwice',
+          )`Guest ${other.vmid} on node '${other.node}' also has the disk '${volid}' attached. Two guests that write to one disk destroy its data. Run only one of them, or detach the disk`,
+        );
+    }
+  }
 }

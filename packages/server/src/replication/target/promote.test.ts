@@ -1,0 +1,35 @@
+/** @module-tag safety */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
+import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { promoteReplica } from './promote.ts';
+import { writeReplica } from './replica.ts';
+
+test.each([true, false])(
+  'a failover keeps a lost snapshot on a shared disk only if another guest uses that disk: %s',
+  async (isAttached) => {
+    const bed = await Testbed.make();
+    onTestFinished(() => bed.cleanup());
+    const nas = await mkdtemp(join(tmpdir(), 'ryokan-nas-'));
+    onTestFinished(() => rm(nas, { recursive: true }));
+    const { services } = bed;
+    const { store, storage, paths } = services;
+    const text = `dir: own\n\tpath ${paths.storage}\n\tcontent images\n\ndir: nas\n\tpath ${nas}\n\tcontent images\n\tshared 1\n`;
+    await store.commit([], [{ path: 'storage.cfg', text }]);
+    const replica = await storage.allocate('own', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+    const shared = await storage.allocate('nas', { vmid: 101, format: 'qcow2', size: 1024 ** 2 });
+    const { driver, name } = await driverOf(services, shared);
+    await driver.snapshotCreate(name, 'lost');
+    await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [replica] });
+    const disks = `scsi0: ${replica}\nscsi1: ${shared}\n`;
+    await registerGuest(store, 'qemu', 'pve1', 100, `${disks}\n[lost]\n${disks}snaptime: 7\n`, 'test');
+    if (isAttached) await registerGuest(store, 'qemu', 'pve2', 101, `scsi0: ${shared}\n`, 'test');
+    await promoteReplica(services, 100, { signal: new AbortController().signal, undo() {}, warn() {} });
+    expect(readGuest(store, 'qemu', 'pve1', 100).file.snapshots).toEqual({});
+    expect(await hasSnapshot(services, shared, 'lost')).toBe(isAttached);
+  },
+);
