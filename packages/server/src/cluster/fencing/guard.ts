@@ -28,7 +28,7 @@ const revisionFile = (paths: DataPaths): string => join(paths.run, 'guard.revisi
  * Raise this if the daemon cannot work with an earlier guard or heartbeat process, or if a fix to them cannot wait for
  * the next reboot. The upgrade then replaces the guard, which leaves the guests unprotected for a moment.
  */
-const guardRevision = '1';
+const guardRevision = '2';
 
 export interface GuardStatus {
   /** In phase `alive`, heartbeats succeed and HA guests may run. */
