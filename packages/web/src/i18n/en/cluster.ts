@@ -60,6 +60,7 @@ export const cluster = {
   'cluster.recover': 'Recover guests',
   'cluster.recoverAbout':
     'The guests on shared storages move to the selected node. If they still run on the old node, both copies write to the same disks and destroy them. Guests with local disks stay; restore them from a backup.',
+  'cluster.recoverAddressReused': 'The address of {{node}} belongs to another machine now',
   'cluster.recoverConfirm': 'I have made sure that {{node}} is powered off',
   'cluster.recoverOnline': 'The node is online. Migrate its guests instead.',
   'cluster.recoverStart': 'Start guests that have the option Start at boot',

@@ -62,6 +62,7 @@ export const cluster = {
   'cluster.recover': 'ゲストを復旧',
   'cluster.recoverAbout':
     '共有ストレージ上のゲストを、選択したノードに移します。元のノードでまだ実行中の場合、同じディスクに両方から書き込まれ、データが壊れます。ローカルディスクを持つゲストは移せません。バックアップからリストアしてください。',
+  'cluster.recoverAddressReused': '{{node}} のアドレスは、現在は別のマシンが使用しています',
   'cluster.recoverConfirm': '{{node}} の電源が切れていることを確認しました',
   'cluster.recoverOnline': 'ノードはオンラインです。代わりに、ゲストをマイグレーションしてください。',
   'cluster.recoverStart': '自動起動が有効なゲストを起動する',

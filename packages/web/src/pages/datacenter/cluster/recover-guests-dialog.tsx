@@ -1,3 +1,4 @@
+import { ApiError } from '@ryokan/api/client.ts';
 import { nodeRecoverGuests } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
@@ -21,13 +22,32 @@ export function RecoverGuestsDialog(props: {
   const [target, setTarget] = useState(targets[0] ?? '');
   const [isOff, setOff] = useState(false);
   const [start, setStart] = useState(true);
+  const [addressResponds, setAddressResponds] = useState(false);
+  const [isAddressReused, setAddressReused] = useState(false);
+  const recover = async () => {
+    // Older nodes do not know the parameter.
+    const reused = isAddressReused ? { 'address-reused': true } : {};
+    try {
+      return await api.call(nodeRecoverGuests, {
+        node: target,
+        source: node,
+        'powered-off': isOff,
+        start,
+        ...reused,
+      });
+    } catch (error) {
+      // The option overrides a safety check, so it is offered only after that check has refused.
+      if (error instanceof ApiError && error.text?.id === 'cluster.recoverHostUp') setAddressResponds(true);
+      throw error;
+    }
+  };
   return (
     <ConfirmDialog
       title={t('cluster.recoverTitle', { node })}
       confirm={t('cluster.recover')}
       disabled={!isOff || target === ''}
       onClose={onClose}
-      run={() => api.call(nodeRecoverGuests, { node: target, source: node, 'powered-off': isOff, start })}
+      run={recover}
     >
       <Alert isInline variant="warning" title={t('cluster.recoverWarning', { node })}>
         {t('cluster.recoverAbout')}
@@ -46,6 +66,14 @@ export function RecoverGuestsDialog(props: {
         value={isOff}
         onChange={setOff}
       />
+      {addressResponds ? (
+        <CheckField
+          id="recover-address-reused"
+          label={t('cluster.recoverAddressReused', { node })}
+          value={isAddressReused}
+          onChange={setAddressReused}
+        />
+      ) : null}
     </ConfirmDialog>
   );
 }
