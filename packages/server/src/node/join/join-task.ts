@@ -2,6 +2,7 @@
  * Task that joins this node to a cluster. Until the cluster config replaces the node's own, a task failure or
  * power loss rolls everything back. After that point the node is a member.
  */
+
 import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -17,6 +18,7 @@ import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import type { Services } from '../services.ts';
 import { checkLink } from './change-checks.ts';
 import { type Documents, type JoinPlan, type PlanParts, planJoin, type Renames } from './join-plan.ts';
+import { renameStoragesInNodeDefaults } from './joined-backups.ts';
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
 import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, joinMessages } from './preflight.ts';
 import { renameVolumes } from './rename-volumes.ts';
@@ -106,6 +108,7 @@ export async function joinCluster(
     importIntoCluster(services, plan.renames, cluster),
   );
   task.keep();
+  await renameStoragesInNodeDefaults(plan.renames.storages, task);
   // The node now uses the cluster's users, so its initial password is no longer valid.
   await rm(paths.initialPassword, { force: true });
   task.log(msg('join.done')`'${settings.node}' is a node of the cluster '${admission.cluster}'`);

@@ -1,6 +1,9 @@
-import { expect, test } from 'vitest';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
 import { planJoin } from './join-plan.ts';
 import { documentsOf } from './join-task.ts';
+import { renameStoragesInNodeDefaults } from './joined-backups.ts';
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -59,4 +62,15 @@ test('transfers the record of an unfinished live restore', () => {
   expect(JSON.parse(written('backup-state/200.json') || '{}')).toEqual({
     liveRestore: liveRestore('away-pve2'),
   });
+});
+
+test('points vzdump.conf at the renamed storage and keeps its other lines', async () => {
+  const folder = await mkdtemp(`${tmpdir()}/ryokan-defaults-`);
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const path = `${folder}/vzdump.conf`;
+  const text = (name: string) =>
+    `#storage: away\nstorage: ${name} \nfleecing: 1,storage=${name}\nscript: ${name}:snippets/a.sh\nmailto: away\n`;
+  await writeFile(path, text('away'));
+  await renameStoragesInNodeDefaults(new Map([['away', 'away-pve2']]), { log() {}, warn() {} }, path);
+  expect(await readFile(path, 'utf8')).toBe(text('away-pve2'));
 });

@@ -1,4 +1,6 @@
 /** Keeps the backups and backup jobs of a joining node working in the cluster. */
+import { realpath, stat } from 'node:fs/promises';
+import { textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
@@ -6,7 +8,10 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { backupState } from '../../backup/guest-state.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { backupStatePath } from '../../guests/core/guest-store.ts';
+import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { systemFile } from '../../host/system-files.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 
 type StorageRenames = ReadonlyMap<string, string>;
 
@@ -22,6 +27,35 @@ const storageInOption = new Map([
 export function renameStorageInOption(key: string, value: string, storages: StorageRenames): string {
   const pattern = storageInOption.get(key);
   return pattern ? value.replace(pattern, (storage) => storages.get(storage) ?? storage) : value;
+}
+
+/**
+ * Points /etc/vzdump.conf at the renamed storages. Their old names now mean other storages of the cluster. A failure
+ * is only a warning, because the node has already joined.
+ */
+export async function renameStoragesInNodeDefaults(
+  storages: StorageRenames,
+  task: Pick<TaskContext, 'log' | 'warn'>,
+  path = systemFile('vzdump.conf'),
+): Promise<void> {
+  if (storages.size === 0) return;
+  try {
+    const text = readTextIfPresent(path) ?? '';
+    const renamed = text.replace(
+      /^([ \t]*([\w-]+):[ \t]*)(.*\S)/gm,
+      (_line, start: string, key: string, value: string) =>
+        start + renameStorageInOption(key, value, storages),
+    );
+    if (renamed === text) return;
+    await writeFileAtomic(await realpath(path), renamed, { mode: (await stat(path)).mode & 0o777 });
+    task.log(msg('join.nodeDefaults')`Updated the renamed storages in ${path}`);
+  } catch (error) {
+    task.warn(
+      msg(
+        'join.nodeDefaultsFailed',
+      )`${path} was not updated: ${textOf(error)}. If it names a storage that was renamed, enter the new name there`,
+    );
+  }
 }
 
 /** Returns a conflict if the cluster's definition of a storage may prune backups that the node has kept. */
