@@ -66,6 +66,11 @@ describe.each(names)('%s', (name) => {
   });
 });
 
+it('leaves the shutdown signal to LXC for Alpine, whose containers may run any init', () => {
+  const config: LxcConfig = { ...readCase('privileged'), ostype: 'alpine' };
+  expect(lxcText(config, exampleHost(config))).not.toContain('lxc.signal.halt');
+});
+
 it('uses cgroup v1 file names and a combined memory+swap limit on a v1 host', () => {
   const config = readCase('privileged');
   const lines = lxcText(config, exampleHost(config, 1)).split('\n');

@@ -47,13 +47,6 @@ function basics(config: LxcConfig, host: LxcHost): Line[] {
     ['rootfs.path', `dir:${stagingDir}/root`],
     ['init.cmd', config.entrypoint ?? '/sbin/init'],
     ...(config.env?.split('\0') ?? []).map((variable): Line => ['environment', variable]),
-    // Alpine's init uses different shutdown signals than systemd and SysV init.
-    ...(config.ostype === 'alpine'
-      ? ([
-          ['signal.halt', 'SIGUSR2'],
-          ['signal.reboot', 'SIGTERM'],
-        ] as const)
-      : []),
     ['hook.version', 1],
     ['hook.post-stop', endHook],
     ['cgroup.relative', 0],
