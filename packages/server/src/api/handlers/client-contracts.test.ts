@@ -1,6 +1,7 @@
 /** Tests responses and error messages that the Terraform providers, the CSI driver and go-proxmox depend on. */
 import type { Method } from '@ryokan/api/method.ts';
 import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
+import { containerFirewall, guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { registerGuest } from '../../guests/core/guest-store.ts';
@@ -10,6 +11,7 @@ import { networkRows } from '../../network/host/interface-rows.ts';
 import type { DaemonServices } from '../daemon-services.ts';
 import { type Call, HandlerTable } from '../handler-table.ts';
 import { poolHandlers } from './access/pools.ts';
+import { firewallHandlers } from './firewall/firewall.ts';
 import { replicationHandlers } from './migration/replication.ts';
 import { Testbed } from './storage/storage-testbed.ts';
 
@@ -28,6 +30,7 @@ async function call(method: Method, params: Record<string, unknown>): Promise<un
   const table = new HandlerTable();
   poolHandlers(table, services);
   replicationHandlers(table, services);
+  firewallHandlers(table, services);
   const entry = table.get(method.id);
   if (entry?.kind !== 'call') throw new Error(`${method.id} has no handler`);
   const root = { user: 'root@pam', isRoot: true, can: () => true, authorize: () => {} };
@@ -41,6 +44,18 @@ it.each([
   [/no such job/, replicationDelete, { id: '100-0' }],
 ] as const)('fails with %s', async (text, method, params) => {
   await expect(call(method, params)).rejects.toThrow(text);
+});
+
+it.each([
+  ['VM', guestFirewall],
+  ['container', containerFirewall],
+] as const)('reads the firewall of a removed %s as empty, but refuses to change it', async (_, methods) => {
+  const removed = { node: 'pve1', vmid: 101 };
+  expect(await call(methods.rules.list, removed)).toEqual([]);
+  expect(await call(methods.aliases.list, removed)).toEqual([]);
+  expect(await call(methods.options.get, removed)).toEqual({ digest: expect.any(String) });
+  await expect(call(methods.ipset.members, { ...removed, name: 'a' })).rejects.toThrow(/^no such IPSet/);
+  await expect(call(methods.options.set, { ...removed, enable: true })).rejects.toThrow(/does not exist/);
 });
 
 it('reports a stopped VM to a guest agent request as "is not running"', () => {

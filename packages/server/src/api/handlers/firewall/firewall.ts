@@ -54,11 +54,10 @@ type PathParams = Readonly<{ node?: string; vmid?: number; group?: string }>;
 
 /** A firewall level, which determines the config document to use. */
 interface Level {
-  /**
-   * Returns the path of the config document. Throws the error that clients expect if the guest does not
-   * exist.
-   */
+  /** Returns the path of the config document. */
   readonly path: (params: PathParams) => string;
+  /** Throws if the document must not be changed. */
+  readonly assertChangeable?: (params: PathParams) => void;
   readonly owner: rules.RuleList['owner'];
 }
 
@@ -96,8 +95,9 @@ export function firewallHandlers(table: HandlerTable, services: DaemonServices):
 }
 
 /**
- * Registers the firewall handlers for VMs or containers. `type` selects which kind of guest config must
- * exist.
+ * Registers the firewall handlers for VMs or containers. A change requires a guest of this type on the node.
+ * A read does not, as in Proxmox VE: bpg's Terraform provider reads the firewall of a removed guest before it
+ * recreates the guest, and cannot plan anything if that fails.
  */
 function guestHandlers(
   table: HandlerTable,
@@ -108,10 +108,8 @@ function guestHandlers(
 ): void {
   const guests: Level = {
     owner: 'guest',
-    path: ({ node = '', vmid = 0 }) => {
-      readGuest(services.store, type, node, vmid);
-      return guestFirewall(vmid);
-    },
+    path: ({ vmid = 0 }) => guestFirewall(vmid),
+    assertChangeable: ({ node = '', vmid = 0 }) => void readGuest(services.store, type, node, vmid),
   };
   handlers.rules(records.rules, guests);
   handlers.aliases(records.aliases, guests);
@@ -307,6 +305,7 @@ class LevelHandlers {
     edit: (document: FirewallDocument) => void,
   ): Promise<null> {
     const { store } = this.services;
+    level.assertChangeable?.(params);
     const path = level.path(params);
     const check =
       level.owner === 'guest' ? undefined : await reachabilityCheck(this.services, path, call.remote);
