@@ -10,6 +10,8 @@ export interface Mount {
   readonly source: string;
   /** File system type, such as `ext4` or `nfs4`. */
   readonly type: string;
+  /** True if the file system itself is read-only, and not only this mount of it. */
+  readonly isReadOnlyFileSystem: boolean;
 }
 
 /** Returns the mounts that a process sees, in mount order. */
@@ -18,15 +20,16 @@ export async function readMounts(process: number | 'self' = 'self'): Promise<Mou
   return table.split('\n').flatMap((line) => {
     const [mount = '', device = ''] = line.split(' - ');
     const [, , , root, point] = mount.split(' ');
-    const source = unescapeField(device.split(' ')[1] ?? '');
+    const [type = '', source = '', fileSystemOptions = ''] = device.split(' ');
     return root === undefined || point === undefined
       ? []
       : [
           {
             root: unescapeField(root),
             point: unescapeField(point),
-            source,
-            type: device.split(' ')[0] ?? '',
+            source: unescapeField(source),
+            type,
+            isReadOnlyFileSystem: fileSystemOptions.split(',')[0] === 'ro',
           },
         ];
   });

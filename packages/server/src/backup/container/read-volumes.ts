@@ -179,14 +179,13 @@ function mountLiveFileSystems(services: GuestServices, vmid: number): MountArgsP
     const { format } = await services.storage.info(value.volume);
     if (format === 'subvol')
       return [...(await mountOf(format, await services.storage.path(value.volume), 'ro')), target];
-    const device = mounts.find(({ point }) => point === stagePath(key))?.source;
-    if (device === undefined)
+    const live = mounts.find(({ point }) => point === stagePath(key));
+    if (!live)
       throw new RyokanError(
         'state',
         msg('backup.notMounted')`'${key}' of the running container is not mounted.`,
       );
-    // Mount read-write, as the container does, because the kernel shares this state among all mounts of a
-    // file system.
-    return ['-o', 'nodev,nosuid,noatime', device, target];
+    // The kernel refuses a second mount that would switch the file system between read-only and read-write.
+    return ['-o', `${live.isReadOnlyFileSystem ? 'ro' : 'rw'},nodev,nosuid,noatime`, live.source, target];
   };
 }
