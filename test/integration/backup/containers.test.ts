@@ -258,6 +258,21 @@ async function createPlain(vmid: number): Promise<void> {
   await lab.set(vmid, { delete: 'net0' });
 }
 
+test('backs up a read-only volume of a running container, and keeps a volume that another one hides', async () => {
+  await createPlain(349);
+  const twin = 'local:0.05,mp=/twin,backup=1';
+  await lab.set(349, { mp0: twin, mp1: twin, mp2: 'local:0.05,mp=/fixed,backup=1,ro=1' });
+  const hidden = String((await lab.config(349)).mp0).split(',')[0];
+  await lab.power(349, 'start');
+  await lab.inside(349, 'echo visible > /twin/file');
+  const { volid, log } = await backUp(349);
+  expect(log).toContain('mp0: this volume is not backed up, because mp1');
+  await lab.power(349, 'stop');
+  await restore(349, volid, '--force', '1');
+  expect(Object.values(await lab.config(349))).toContain(hidden);
+  await lab.node.cli('pct', 'destroy', '349');
+});
+
 test('a forced restore keeps the volumes that the backup does not contain', async () => {
   await createPlain(355);
   await lab.set(355, { mp0: 'local:0.05,mp=/excluded' });

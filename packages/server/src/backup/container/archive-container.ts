@@ -18,7 +18,7 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
 import { chownToContainerRoot } from './archived-config.ts';
-import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
+import { hiddenVolumes, hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
 import { findExcludedVolumes } from './excluded-volumes.ts';
 import { readVolumes } from './read-volumes.ts';
 import { writeTrees } from './write-tar.ts';
@@ -80,6 +80,15 @@ async function reportExcludedVolumes(
   const root = await realpath(mountPoint);
   const tree = new ContainerTree(root, ids);
   const volumes = new Map(included.map(({ key, value: { mp } }) => [key, mp ? tree.folderOnNode(mp) : root]));
+  for (const [key, top] of hiddenVolumes(volumes)) {
+    task.warn(
+      msg(
+        'backup.volumeHidden',
+      )`${key}: this volume is not backed up, because ${top} is mounted at the same path and hides its files. Give one of them another path`,
+    );
+    volumes.delete(key);
+    onVolumeExcluded?.(key);
+  }
   for (const key of await findExcludedVolumes(vmid, { root, volumes }, exclude, asTree)) {
     task.warn(
       msg(

@@ -16,7 +16,7 @@ export interface ArchiveContainerOptions {
   readonly limit: RateLimit;
   /** Patterns of files to exclude from the backup. */
   readonly exclude: readonly string[];
-  /** Called with the config key of each volume whose files are all excluded. */
+  /** Called with the config key of each volume whose files are all excluded, or hidden by another volume. */
   readonly onVolumeExcluded?: ((key: string) => void) | undefined;
   /** Directory for the temporary copy of a running container. Defaults to the node's data directory. */
   readonly scratch?: string | undefined;

@@ -18,6 +18,16 @@ export function volumesInBackup(properties: ConfigProperties): {
   return { included: volumes.filter(isIncluded), excluded: volumes.filter((volume) => !isIncluded(volume)) };
 }
 
+/**
+ * Maps the key of each volume that a later one hides to the key of that one. `paths` has the link-free path of each
+ * volume by key, in mount order.
+ */
+export function hiddenVolumes(paths: ReadonlyMap<string, string>): Map<string, string> {
+  const topmost = new Map([...paths].map(([key, path]) => [path, key]));
+  const pairs = [...paths].map(([key, path]) => [key, topmost.get(path) ?? key] as const);
+  return new Map(pairs.filter(([key, top]) => key !== top));
+}
+
 /** Returns the mount points that are directories or devices of the node. They are never backed up. */
 export const hostMountsIn = (properties: ConfigProperties): ContainerVolume[] =>
   lxcMountKeys

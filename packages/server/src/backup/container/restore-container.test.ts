@@ -103,6 +103,17 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
+test.skipIf(process.getuid?.() !== 0).each([
+  ['/usr/lib/x', '/usr/lib/x/', 'mp1'],
+  ['/usr/lib/x', '/lib/x', 'mp0'],
+])('of the mount points at %s and %s, replaces only the topmost one', async (first, second, topmost) => {
+  const mounts = [first, second].map(
+    (path, i) => `mp${i}: tank:subvol-100-disk-${i + 1},mp=${path},backup=1,size=1G\n`,
+  );
+  const { backedUp } = await restore(`rootfs: tank:subvol-100-disk-0,size=1G\n${mounts.join('')}`, 'subvol');
+  expect(Object.keys(backedUp)).toEqual(['rootfs', topmost]);
+});
+
 test.skipIf(process.getuid?.() !== 0)('keeps an excluded mount point of another VMID attached', async () => {
   const mp0 = 'tank:subvol-9999-disk-5,mp=/data,size=1G';
   const config = `rootfs: tank:subvol-100-disk-0,size=1G\nmp0: ${mp0}\n`;

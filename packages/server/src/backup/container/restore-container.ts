@@ -1,5 +1,6 @@
 /** Creates the volumes and the config of a container from its backup, using the code that unpacks templates. */
 
+import { posix } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -30,7 +31,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { volumesIn } from '../restore/replaced-volumes.ts';
 import { noConfig } from '../restore/source.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
-import { volumesInBackup } from './backed-up-volumes.ts';
+import { hiddenVolumes, volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';
@@ -98,9 +99,13 @@ async function restoreVolumes(
         'backup.mountInDev',
       )`${key}: the new volume is empty, because it is mounted in /dev. Use file restore to get its files`,
     );
-  const backedUp = Object.fromEntries(
-    Object.entries(restored).filter(([key]) => !withoutFiles.includes(key) && !inDev.includes(key)),
+  // The files at a path that several volumes shared are those of the topmost volume alone.
+  const savedPaths = volumesInBackup(properties).included.map(
+    ({ key, value: { mp = '' } }) =>
+      [key, posix.resolve('/', (key in restored && mountPaths[key]) || mp)] as const,
   );
+  const missing = [...withoutFiles, ...inDev, ...hiddenVolumes(new Map(savedPaths)).keys()];
+  const backedUp = Object.fromEntries(Object.entries(restored).filter(([key]) => !missing.includes(key)));
   let isComplete = true;
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await provisionContainer(

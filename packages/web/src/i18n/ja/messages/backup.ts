@@ -299,6 +299,8 @@ export const backup = {
   'backup.verifyFailed':
     'バックアップ「{0}」が破損しています ({1})。別のバックアップを使用し、ゲストをもう一度バックアップしてください。',
   'backup.vmaVersion': '形式のバージョン {0} には対応していません',
+  'backup.volumeHidden':
+    '{0}: 同じパスにマウントされた {1} によってファイルが隠れているため、このボリュームはバックアップされません。どちらかのパスを変更してください',
   'backup.volumeAllExcluded':
     '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントから backup=1 を削除してください',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
