@@ -6,12 +6,14 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readDirOrEmpty } from '../../packages/server/src/host/files.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
+import { installRecordGuest } from '../support/vm/record-guest.ts';
 
 const fixtures = join(projectRoot, 'test/fixtures/terraform');
 const { PROVIDER_DIR: providerDir, TOFU, PATH = '' } = process.env;
@@ -35,16 +37,62 @@ function providerFolder(name: string, module: string): string | undefined {
   );
 }
 
-for (const { name, module, removal } of [
+/** The part of `tofu show -json` that describes the planned changes. */
+interface Plan {
+  readonly resource_changes: readonly {
+    readonly address: string;
+    readonly change: Record<'before' | 'after', Record<string, unknown> | null>;
+  }[];
+}
+
+/** Returns each attribute that the plan changes, as `type.name.attribute`. */
+function changedAttributes(plan: Plan): string[] {
+  return plan.resource_changes.flatMap(({ address, change: { before, after } }) =>
+    Object.keys({ ...before, ...after })
+      .filter((key) => !isDeepStrictEqual(before?.[key], after?.[key]))
+      .map((key) => `${address}.${key}`),
+  );
+}
+
+for (const { name, module, removals, providerDrift } of [
   {
     name: 'bpg',
     module: 'github.com/bpg/terraform-provider-proxmox',
-    removal: ['pct', 'destroy', '19104', '--force', '1'],
+    // The provider does not recognize the errors that Proxmox VE returns for a missing user, token or backup job.
+    removals: [
+      'pct destroy 19104 --force 1',
+      'qm stop 19101',
+      'qm destroy 19101',
+      'pvesh delete /cluster/ha/rules/tf',
+      'pvesh delete /cluster/ha/resources/vm:19102',
+      'qm destroy 19102',
+      'qm destroy 19103',
+      'pvesh delete /cluster/firewall/aliases/Office',
+      'pvesh delete /access/groups/tf',
+      'pvesh delete /access/roles/tf',
+      'pvesh delete /pools/tf',
+      'pvesm free local:vztmpl/tf.tar.gz',
+    ],
+    providerDrift: [] as string[],
   },
   {
     name: 'telmate',
     module: 'github.com/Telmate/terraform-provider-proxmox',
-    removal: ['qm', 'destroy', '19112'],
+    removals: [
+      'qm destroy 19112',
+      'qm stop 19111',
+      'qm destroy 19111',
+      'pct destroy 19113 --force 1',
+      'pct destroy 100 --force 1',
+      'pvesh delete /pools/telmate',
+      'pvesm free local:iso/tf-ci-seed.iso',
+    ],
+    // Version 3.0.2-rc09 plans these changes with any server. It loses the node name when it reads a container
+    // (`guestGetActiveRawLxcConfig_Unsafe` in proxmox-api-go), reads the CPU weight that it sent itself back
+    // as a `cpu` block, and always adds an empty `mounts` and `networks` block to the state.
+    providerDrift: ['target_node', 'target_nodes', 'cpu', 'mounts', 'networks'].map(
+      (key) => `proxmox_lxc_guest.main.${key}`,
+    ),
   },
 ]) {
   const provider = providerFolder(name, module);
@@ -62,26 +110,34 @@ for (const { name, module, removal } of [
       let folder: string;
       let env: NodeJS.ProcessEnv;
 
-      /** Rejects with the output of OpenTofu unless it exits with `code`. */
-      async function step(
-        configuration: string,
-        stage: 1 | 2,
-        args: readonly string[],
-        code = 0,
-      ): Promise<void> {
+      /** Runs OpenTofu and returns its output. Rejects with the output if it fails. */
+      async function step(configuration: string, stage: 1 | 2, args: readonly string[]): Promise<string> {
         const result = await run(
           tofu ?? '',
           [`-chdir=${join(folder, configuration)}`, ...args, '-no-color', '-input=false'],
           {
             env: { ...env, TF_VAR_stage: String(stage) },
-            okCodes: [0, 1, 2],
+            okCodes: [0, 1],
             timeout: stepTimeoutMs,
           },
         );
-        expect(result.code, result.stdout + result.stderr).toBe(code);
+        expect(result.code, result.stdout + result.stderr).toBe(0);
+        return result.stdout;
       }
       const apply = ['apply', '-auto-approve'];
-      const plan = ['plan', '-detailed-exitcode'];
+
+      async function expectEmptyPlan(stage: 1 | 2): Promise<void> {
+        const file = join(folder, 'plan');
+        const output = await step(name, stage, ['plan', `-out=${file}`]);
+        const { stdout } = await run(tofu ?? '', [`-chdir=${join(folder, name)}`, 'show', '-json', file], {
+          env,
+        });
+        const changed = changedAttributes(JSON.parse(stdout) as Plan);
+        expect(
+          changed.filter((attribute) => !providerDrift.includes(attribute)),
+          output,
+        ).toEqual([]);
+      }
 
       beforeAll(async () => {
         node = await startNode({ name: `tf-${name}`, natBridge: true, controlGroups: true });
@@ -128,14 +184,14 @@ for (const { name, module, removal } of [
 
       test('creates the resources, and a second plan is empty', async () => {
         await step(name, 1, apply);
-        await step(name, 1, plan);
+        await expectEmptyPlan(1);
       });
 
       if (name === 'bpg') test('reads the data sources', () => step('bpg-data', 1, apply));
 
       test('changes the resources, and a second plan is empty', async () => {
         await step(name, 2, apply);
-        await step(name, 2, plan);
+        await expectEmptyPlan(2);
       });
 
       // Passwords and templates cannot be read back, so this plan is never empty.
@@ -150,11 +206,10 @@ for (const { name, module, removal } of [
         await step('import', 2, ['plan']);
       });
 
-      test('recreates a guest that was removed outside of Terraform', async () => {
-        await node.cli(...removal);
-        await step(name, 2, plan, 2);
-        await step(name, 2, apply);
-        await step(name, 2, plan);
+      test('recreates resources that were removed outside of Terraform', async () => {
+        for (const command of removals) await node.cli(...command.split(' '));
+        expect(await step(name, 2, apply)).toMatch(/Apply complete! Resources: [1-9]\d* added/);
+        await expectEmptyPlan(2);
       });
 
       test('destroys the resources', async () => {
@@ -170,7 +225,11 @@ for (const { name, module, removal } of [
 async function prepareFiles(node: TestNode, folder: string, signal: AbortSignal): Promise<void> {
   const [template, disk] = [join(folder, 'ct.tar.gz'), join(folder, 'disk.qcow2')];
   await writeBusyboxTemplate(template);
-  await run('qemu-img', ['create', '-f', 'qcow2', disk, '64M']);
+  // Telmate's provider reboots a VM after a change, so the guest must react to the power button.
+  const raw = join(folder, 'disk.raw');
+  await run('qemu-img', ['create', '-f', 'raw', raw, '64M']);
+  await installRecordGuest(raw);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, disk]);
   await run('ssh-keygen', [
     '-q',
     '-N',
