@@ -1,7 +1,9 @@
 /** Tests responses and error messages that the Terraform providers, the CSI driver and go-proxmox depend on. */
+
 import type { Method } from '@ryokan/api/method.ts';
+import { groupRead, roleRead } from '@ryokan/api/methods/access/access-rules.ts';
 import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
-import { containerFirewall, guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
+import { clusterFirewall, containerFirewall, guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { registerGuest } from '../../guests/core/guest-store.ts';
@@ -10,6 +12,8 @@ import { parseVmConfigChange } from '../../guests/qemu/config-change.ts';
 import { networkRows } from '../../network/host/interface-rows.ts';
 import type { DaemonServices } from '../daemon-services.ts';
 import { type Call, HandlerTable } from '../handler-table.ts';
+import { accessHandlers } from './access/access.ts';
+import { accessUserHandlers } from './access/access-users.ts';
 import { poolHandlers } from './access/pools.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { replicationHandlers } from './migration/replication.ts';
@@ -28,9 +32,8 @@ async function call(method: Method, params: Record<string, unknown>): Promise<un
   const rows = ['pve2', 'pve1'].map((node) => ({ type: 'storage', storage: 'local', node }));
   const services = { ...bed.services, resources: { list: () => rows } } as unknown as DaemonServices;
   const table = new HandlerTable();
-  poolHandlers(table, services);
-  replicationHandlers(table, services);
-  firewallHandlers(table, services);
+  const areas = [accessHandlers, accessUserHandlers, poolHandlers, replicationHandlers, firewallHandlers];
+  for (const register of areas) register(table, services);
   const entry = table.get(method.id);
   if (entry?.kind !== 'call') throw new Error(`${method.id} has no handler`);
   const root = { user: 'root@pam', isRoot: true, can: () => true, authorize: () => {} };
@@ -42,6 +45,9 @@ it.each([
   [/^delete pool failed: pool 'none' does not exist/, poolDeleteByPath, { poolid: 'none' }],
   [/^pool 'none' does not exist/, poolRead, { poolid: 'none' }],
   [/no such job/, replicationDelete, { id: '100-0' }],
+  [/does not exist/, groupRead, { groupid: 'none' }],
+  [/does not exist/, roleRead, { roleid: 'none' }],
+  [/no such security group/, clusterFirewall.groups.rules.list, { group: 'none' }],
 ] as const)('fails with %s', async (text, method, params) => {
   await expect(call(method, params)).rejects.toThrow(text);
 });

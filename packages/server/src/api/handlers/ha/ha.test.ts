@@ -2,10 +2,12 @@
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
   haMigrate,
+  haResource,
   haResourceCreate,
   haResourceDelete,
   haResources,
   haResourceUpdate,
+  haRule,
   haRuleCreate,
   haRules,
   haStop,
@@ -245,4 +247,9 @@ it('refuses to delete an unmanaged guest with the texts that both Terraform prov
   await expect(call(haResourceDelete, { sid: '100' })).rejects.toThrow(
     /^cannot delete service .*no such resource/,
   );
+});
+
+it("reports a removed resource or rule with the texts that make bpg's Terraform provider recreate it", async () => {
+  await expect(call(haResource, { sid: 'vm:101' })).rejects.toThrow(/no such resource/);
+  await expect(call(haRule, { rule: 'none' })).rejects.toThrow(/no such ha/);
 });
