@@ -43,8 +43,8 @@ export type RestoreDisksOptions = Pick<RestoreOptions, 'source' | 'storage' | 'l
 
 interface RestoreVmOptions extends RestoreOptions {
   /**
-   * If set, the new disks are not filled, except for `stateDiskKeys` and encrypted disks. This callback turns each
-   * into an overlay on the backup instead. See overlays.ts.
+   * If set, the new disks are not filled, except for `stateDiskKeys`, encrypted and read-only disks. This callback
+   * turns each into an overlay on the backup instead. See overlays.ts.
    */
   readonly layOver?: ((disk: NewDisk) => Promise<void>) | undefined;
 }
@@ -84,9 +84,10 @@ export function restoreVmDisks(
           )`the backup contains '${device}', but its configuration assigns no disk to it, so it is not restored. Keep the backup if you need this data`,
         );
     const { layOver } = options;
-    // An overlay is not encrypted. Only the temporary guest of a boot test may use one for an encrypted disk.
+    // An overlay is not encrypted, and QEMU cannot stream into a read-only one. Neither matters to a boot test.
+    const isReadOnly = (key: string) => salvageDrive(key, properties[key] ?? '')?.ro === true;
     const canBeOverlay = ({ key, format }: MappedDisk) =>
-      !stateDiskKeys.includes(key) && (format !== 'luks' || options.isolated);
+      !stateDiskKeys.includes(key) && (options.isolated || (format !== 'luks' && !isReadOnly(key)));
     const layered = layOver ? disks.filter(canBeOverlay) : [];
     const copied = disks.filter((disk) => !layered.includes(disk));
     const overlays = await makeDisks(services, vmid, source, layered, options, task);

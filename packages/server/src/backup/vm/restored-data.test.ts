@@ -43,12 +43,13 @@ afterEach(() => bed.cleanup());
 async function withBackupOf(
   format: string | undefined,
   work: (source: StoredBackup) => Promise<void>,
+  driveOptions = '',
 ): Promise<void> {
   const { datastore } = await bed.services.storage.driver('local');
   if (!datastore) throw new Error('the storage has no datastore');
   const backup = await datastore.begin({ type: 'vm', vmid: 100, time: 1000 });
   const map = format === undefined ? [] : [{ key: 'scsi0', device: 'drive-scsi0', storage: 'local', format }];
-  const config = configForBackup({ scsi0: `local:100/vm-100-disk-0.${format ?? 'raw'}` }, map);
+  const config = configForBackup({ scsi0: `local:100/vm-100-disk-0.${format ?? 'raw'}${driveOptions}` }, map);
   await backup.addBlob('qemu-server.conf', Buffer.from(config));
   const disk = {
     size: content.length,
@@ -98,6 +99,18 @@ test('keeps an encrypted disk encrypted in a live restore', { timeout: 120_000 }
       expect(overlays).toEqual([]);
       await expectContent(restored, 'luks');
     }),
+  ),
+);
+
+test('restores a read-only disk before the start of a live restore', { timeout: 120_000 }, () =>
+  withBackupOf(
+    'raw',
+    (source) =>
+      withOverlays(bed.services, 101, { ...options, source }, task, async (restored, overlays) => {
+        expect(overlays).toEqual([]);
+        await expectContent(restored, 'raw');
+      }),
+    ',ro=1',
   ),
 );
 
