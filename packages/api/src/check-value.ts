@@ -14,6 +14,8 @@ export type Checked = { readonly value: unknown; readonly error?: undefined } | 
 export interface CheckOptions {
   /** In a property string, on/yes/true and off/no/false are also accepted as booleans. */
   readonly inPropertyString?: boolean;
+  /** The value comes from a config file, where a device may have members of a later version. */
+  readonly isStored?: boolean;
 }
 
 export function checkValue(schema: TSchema, value: unknown, options: CheckOptions = {}): Checked {
@@ -26,7 +28,7 @@ export function checkValue(schema: TSchema, value: unknown, options: CheckOption
     case 'array':
       return checkArray(schema, value);
     case 'string':
-      return checkString(schema, value);
+      return checkString(schema, value, options);
     default:
       return { value };
   }
@@ -77,17 +79,17 @@ function checkArray(schema: TSchema, value: unknown): Checked {
   return { value: checked };
 }
 
-function checkString(schema: TSchema, given: unknown): Checked {
+function checkString(schema: TSchema, given: unknown, options: CheckOptions): Checked {
   const value = Array.isArray(given) && String(schema.format).endsWith('-list') ? given.join(',') : given;
   if (typeof value === 'object' || value === undefined) {
     return { error: msg('parameter.notText')`type check ('string') failed - got '${showValue(value)}'` };
   }
   const text = value === true ? '1' : value === false ? '0' : String(value);
-  const error = stringError(schema, text);
+  const error = stringError(schema, text, options);
   return error === undefined ? { value: text } : { error };
 }
 
-function stringError(schema: TSchema, text: string): AnyText | undefined {
+function stringError(schema: TSchema, text: string, { isStored = false }: CheckOptions): AnyText | undefined {
   if (schema.maxLength !== undefined && text.length > schema.maxLength) {
     return msg('parameter.tooLong')`value may only be ${Number(schema.maxLength)} characters long`;
   }
@@ -103,7 +105,7 @@ function stringError(schema: TSchema, text: string): AnyText | undefined {
     return msg('parameter.pattern')`value does not match the regex pattern`;
   }
   if (schema.propertyString) {
-    const { errors } = parseProperties(schema.propertyString, text, checkField);
+    const { errors } = parseProperties(schema.propertyString, text, checkField, isStored);
     if (errors) return msg('parameter.propertyFormat')`invalid format - ${describeErrors(errors)}`;
   }
   if (schema.format !== undefined) {

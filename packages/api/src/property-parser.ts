@@ -5,6 +5,7 @@
  */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import type { Checked } from './check-value.ts';
+import { isLaterMember, laterMembers } from './later-members.ts';
 import { type AnyText, msg, type Text } from './text.ts';
 
 export const missingProperty = msg('parameter.missing')`property is missing and it is not optional`;
@@ -31,15 +32,17 @@ export function describeErrors(errors: Readonly<Record<string, AnyText>>): Text 
   return msg('parameter.formatError')`format error\n${list}\n`;
 }
 
-/** Splits `text` into fields and validates each of them with `checkField`. */
+/** Splits `text` into fields and validates each of them with `checkField`. For `isStored`, see later-members.ts. */
 export function parseProperties<T extends TObject>(
   fields: T,
   text: string,
   checkField: (schema: TSchema, text: string) => Checked,
+  isStored: boolean,
 ): PropertyStringResult<T> {
   const properties = fields.properties as Fields;
   const errors: Record<string, AnyText> = {};
   const raw: Record<string, string> = {};
+  const later: string[] = [];
   const set = (key: string, value: string) => {
     if (key in raw)
       errors[key] = msg('parameter.duplicateKey')`duplicate key in comma-separated list property: ${key}`;
@@ -55,7 +58,8 @@ export function parseProperties<T extends TObject>(
       !Object.hasOwn(properties, part.slice(0, equals))
     )
       continue;
-    if (equals > 0) assign(properties, part.slice(0, equals), part.slice(equals + 1), set, errors);
+    if (equals > 0 && isStored && isLaterMember(fields, part.slice(0, equals))) later.push(part);
+    else if (equals > 0) assign(properties, part.slice(0, equals), part.slice(equals + 1), set, errors);
     else {
       const key = Object.keys(properties).find((name) => properties[name]?.defaultKey === true);
       if (!key)
@@ -65,7 +69,7 @@ export function parseProperties<T extends TObject>(
       else set(key, part);
     }
   }
-  const value: Record<string, unknown> = {};
+  const value: Record<string, unknown> = later.length > 0 ? { [laterMembers]: later } : {};
   for (const [key, rawValue] of Object.entries(raw)) {
     const checked = checkField(properties[key] as TSchema, rawValue);
     if (checked.error !== undefined) errors[key] = checked.error;

@@ -4,6 +4,7 @@
  * newlines.
  */
 import './lxc-formats.ts';
+import { allowLaterMembers } from '../later-members.ts';
 import { allowIdentityMismatch, keepReplaced } from './backup-options.ts';
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
@@ -49,6 +50,8 @@ export const mountPointFields = Type.Object({
   }),
 });
 
+allowLaterMembers(rootfsFields, mountPointFields);
+
 export type MountPoint = Static<typeof mountPointFields>;
 
 export const lxcNetFields = Type.Object({
@@ -72,6 +75,8 @@ export const lxcNetFields = Type.Object({
   'host-managed': flag('The node configures the addresses, not the container.'),
   type: Optional(Enum(['veth'], { description: 'Type of the network device.' })),
 });
+
+allowLaterMembers(lxcNetFields);
 
 export type LxcNet = Static<typeof lxcNetFields>;
 

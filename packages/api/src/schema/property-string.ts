@@ -11,6 +11,7 @@
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import { Type } from '@sinclair/typebox';
 import { checkField } from '../check-value.ts';
+import { laterMembersOf } from '../later-members.ts';
 import {
   describeErrors,
   type Fields,
@@ -30,10 +31,10 @@ export function propertyStringFields(schema: TSchema): TObject | undefined {
 
 /**
  * Parses and validates `text` without throwing. Errors are keyed by field name, or by '' if they apply to the
- * whole string.
+ * whole string. Unlike the validation of API parameters, this accepts the members of later-members.ts.
  */
 export function readPropertyString<T extends TObject>(fields: T, text: string): PropertyStringResult<T> {
-  return parseProperties(fields, text, checkField);
+  return parseProperties(fields, text, checkField, true);
 }
 
 /** Like `readPropertyString`, but throws an `Error` whose message lists all problems. */
@@ -45,7 +46,7 @@ export function parsePropertyString<T extends TObject>(fields: T, text: string):
 
 /**
  * Serializes `value` as a property string. The default key comes first, without `key=`, followed by the other
- * keys in sorted order. Undefined values are omitted.
+ * keys in sorted order and then by the later members. Undefined values are omitted.
  */
 export function formatPropertyString<T extends TObject>(fields: T, value: Static<T>): string {
   const properties = fields.properties as Fields;
@@ -59,5 +60,6 @@ export function formatPropertyString<T extends TObject>(fields: T, value: Static
       const text = fieldValue === true ? '1' : fieldValue === false ? '0' : String(fieldValue);
       return isDefault(key) ? text : `${key}=${text}`;
     })
+    .concat(laterMembersOf(value))
     .join(',');
 }

@@ -2,6 +2,7 @@
  * Property strings of VM disks, such as `local:100/vm-100-disk-0.qcow2,discard=on,size=32G`. Each bus has its
  * own set of options. The `QemuDrive` type combines all of them, for code that handles disks on any bus.
  */
+import { allowLaterMembers } from '../later-members.ts';
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
 
@@ -182,6 +183,16 @@ export const unusedFields = Type.Object({
   'import-from': importFrom,
   format: commonFields.format,
 });
+
+allowLaterMembers(
+  ideDriveFields,
+  sataDriveFields,
+  scsiDriveFields,
+  virtioDriveFields,
+  efidiskFields,
+  tpmstateFields,
+  unusedFields,
+);
 
 /** Disk options of all buses. Options that the disk's bus does not support are never set. */
 export type QemuDrive = Static<typeof scsiDriveFields> & { readonly model?: string };

@@ -1,4 +1,5 @@
 /** Property string of a VM network device, such as `virtio=BC:24:11:12:34:56,bridge=vmbr0,firewall=1`. */
+import { allowLaterMembers } from '../later-members.ts';
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
 
@@ -66,6 +67,8 @@ export const qemuNetFields = Type.Object({
   'host-tunnel': Optional(Type.Boolean({ description: 'Use the tunnel offload of the node (virtio only).' })),
   ...modelKeys,
 });
+
+allowLaterMembers(qemuNetFields);
 
 export type QemuNet = Static<typeof qemuNetFields>;
 

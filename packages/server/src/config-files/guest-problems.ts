@@ -5,6 +5,7 @@ import { lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
 import { qemuStoredFields } from '@ryokan/api/schema/qemu-config.ts';
 import { fileLines } from '../config-store/documents/file-text.ts';
 import { type ConfigProperties, salvageConfigFile } from '../guests/core/config/config-file.ts';
+import { ignoredMembersMessage, laterMembersIn } from '../guests/core/config/config-values.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { type Fields, type FileProblem, invalidValue, unknownOption } from './option-problems.ts';
@@ -27,8 +28,12 @@ export function guestProblems(type: GuestType, vmid: number, text: string): File
       const schema = Object.hasOwn(fields, key) ? fields[key] : undefined;
       const line = () => lineIn(start, (candidate) => candidate.startsWith(`${key}:`));
       if (!schema) return [unknownOption(key, Object.keys(fields), line())];
-      const { error } = checkValue(schema, value);
-      return error === undefined ? [] : [invalidValue(key, error, line())];
+      const { error } = checkValue(schema, value, { isStored: true });
+      if (error !== undefined) return [invalidValue(key, error, line())];
+      const later = laterMembersIn(schema, value);
+      return later.length > 0
+        ? [{ line: line(), reason: ignoredMembersMessage(key, later), isTolerated: true }]
+        : [];
     });
   const found = [
     ...problems.map(({ line, problem }) => ({ line, reason: problem, hasOwnWarning: true })),

@@ -4,9 +4,14 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { featureFields, type LxcConfig, lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TObject, TSchema } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
-import { type ConfigReading, readValues, requireValid } from '../core/config/config-values.ts';
+import {
+  type ConfigReading,
+  describeLaterMembers,
+  readValues,
+  requireValid,
+} from '../core/config/config-values.ts';
 
 export type { LxcConfig };
 
@@ -24,6 +29,9 @@ export function readLxcConfig(properties: ConfigProperties): ConfigReading<LxcCo
 export function requireLxcConfig(properties: ConfigProperties, vmid: number): LxcConfig {
   return requireValid(readLxcConfig(properties), vmid, `CT ${vmid}`);
 }
+
+export const describeIgnoredContainerMembers = (config: object): Text[] =>
+  describeLaterMembers(schemas, config);
 
 /** Parses a property string. Throws RyokanError 'parameter' with the key if the string is invalid. */
 export function fieldsOfKey<T extends TObject>(fields: T, key: string, text: string): Static<T> {

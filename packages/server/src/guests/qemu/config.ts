@@ -8,6 +8,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import {
   type ConfigReading,
+  describeLaterMembers,
   invalidValuesMessage,
   readValues,
   requireValid,
@@ -39,6 +40,8 @@ export function requireQemuConfig(properties: ConfigProperties, vmid: number): Q
 export function describeInvalidVmValues(reading: QemuConfigReading, vmid: number): Text | undefined {
   return invalidValuesMessage(reading, `VM ${vmid}`);
 }
+
+export const describeIgnoredVmMembers = (config: object): Text[] => describeLaterMembers(schemas, config);
 
 /**
  * Parses the property string stored under `key`, or returns undefined if the key is not set. Values are

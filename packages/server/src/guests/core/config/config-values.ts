@@ -2,6 +2,8 @@
 
 import { checkValue } from '@ryokan/api/check-value.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { laterMembersOf } from '@ryokan/api/later-members.ts';
+import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from './config-file.ts';
@@ -32,7 +34,7 @@ export function readValues<C>(
       unknown.push(key);
       continue;
     }
-    const checked = checkValue(schema, text);
+    const checked = checkValue(schema, text, { isStored: true });
     if (checked.error !== undefined) invalid[key] = String(checked.error).trim();
     else config[key] = checked.value;
   }
@@ -57,6 +59,23 @@ export function invalidValuesMessage(
   const problems = Object.entries(invalid).map(([key, problem]) => `${key}: ${problem}`);
   if (problems.length === 0) return undefined;
   return msg('guest.invalidValues')`The configuration of ${guest} has invalid values: ${problems.join('; ')}`;
+}
+
+/** Returns the members of a disk or network device that a later version has written, as `name=value`. */
+export function laterMembersIn(schema: TSchema | undefined, text: string): readonly string[] {
+  const fields = schema && propertyStringFields(schema);
+  return laterMembersOf(fields && readPropertyString(fields, text).value);
+}
+
+export const ignoredMembersMessage = (key: string, members: readonly string[]): Text =>
+  msg('guest.ignoredMembers')`${key}: this version does not know '${members.join(',')}', so it has no effect`;
+
+/** Returns a message for each device that has members of a later version. */
+export function describeLaterMembers(schemas: Readonly<Record<string, TSchema>>, config: object): Text[] {
+  return Object.entries(config).flatMap(([key, value]) => {
+    const members = laterMembersIn(schemas[key], String(value));
+    return members.length > 0 ? [ignoredMembersMessage(key, members)] : [];
+  });
 }
 
 /** Formats a typed value for the config file. */

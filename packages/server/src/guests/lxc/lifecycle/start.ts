@@ -18,7 +18,7 @@ import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { containerCgroup } from '../cgroup.ts';
-import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
+import { describeIgnoredContainerMembers, featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { startDhcpClients } from '../dhcp-client.ts';
@@ -132,6 +132,7 @@ async function configForStart(
 /** Returns task log messages about unavailable features and security caveats. */
 function notes(config: LxcConfig, host: LxcHost): AnyText[] {
   return [
+    ...describeIgnoredContainerMembers(config),
     ...(host.ids.length > 0
       ? []
       : [

@@ -13,8 +13,7 @@ test.each([
   expect(shouldSyncClock({ agent }, override)).toBe(expected);
 });
 
-test('keeps members of later versions in agent and meta, but rejects them in a disk', () => {
+test('keeps members of later versions in agent and meta', () => {
   const properties = { agent: '1,later=x', meta: 'ctime=1,later=x,uid=abcdefghijklmnopqrst' };
   expect(requireQemuConfig(properties, 100)).toEqual(properties);
-  expect(() => requireQemuConfig({ scsi0: 'local:100/vm-100-disk-0.raw,later=x' }, 100)).toThrow('later');
 });

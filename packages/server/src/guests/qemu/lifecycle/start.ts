@@ -28,7 +28,7 @@ import { qemuCommandLine } from '../command-line/command-line.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
 import { keyIdOf, type QemuHost } from '../command-line/host-input.ts';
-import { requireQemuConfig } from '../config.ts';
+import { describeIgnoredVmMembers, requireQemuConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
@@ -110,7 +110,7 @@ export async function startVm(
     throw state ? withStateAdvice(error, vmid, snapshotState !== undefined) : error;
   };
   const { args, notes } = commandLine(config, host, failWithAdvice);
-  for (const note of notes) context.log(note);
+  for (const note of [...notes, ...describeIgnoredVmMembers(config)]) context.log(note);
   const cgroup = guestCgroup(vmid, services.settings.controlGroup);
   for (const warning of cgroup.apply(config)) context.warn(warning);
   rotateLog(services.paths, vmid);

@@ -1,5 +1,7 @@
 /** Dialogs for the mount points and the root file system options of a container. */
+
 import { ExpandableSection } from '@patternfly/react-core';
+import { withoutLaterMembers } from '@ryokan/api/later-members.ts';
 import { lxcConfigFields, mountPointFields, rootfsFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useState } from 'react';
@@ -122,7 +124,7 @@ export function EditMountDialog(props: DeviceDialogProps & { row: HardwareRow })
   const [values, setValues] = useState((before ?? {}) as FieldValues);
   // Fall back to editing the raw text if it does not match the schema.
   if (!before) return <TextDialog {...props} row={row} />;
-  const write = (all: FieldValues) => formatPropertyString(fields, all as typeof before);
+  const write = (all: FieldValues) => formatPropertyString(fields, withoutLaterMembers(all) as typeof before);
   const next = write({ ...values, ...(root ? {} : { mp: String(values.mp ?? '').trim() }) });
   const complete = root || isAbsolute(String(values.mp ?? '').trim());
   const changed = next !== write(before as FieldValues);

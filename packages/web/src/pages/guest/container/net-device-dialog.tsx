@@ -1,4 +1,5 @@
 import { ExpandableSection } from '@patternfly/react-core';
+import { withoutLaterMembers } from '@ryokan/api/later-members.ts';
 import { type LxcNet, lxcConfigFields, lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useEffect, useState } from 'react';
@@ -14,7 +15,7 @@ import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type AddressMode, addressMode, freeInterfaceName } from './container-model.ts';
 import { containerNetFieldTexts } from './field-texts.ts';
 
-const serializeNet = (net: LxcNet) => formatPropertyString(lxcNetFields, net);
+const serializeNet = (net: LxcNet) => formatPropertyString(lxcNetFields, withoutLaterMembers(net));
 
 /** Returns the interface names that the container will have once its pending changes are applied. */
 function interfaceNames(entries: Entries): Set<string> {
