@@ -16,7 +16,7 @@ export interface OptionFacts {
 /** Switches that HA behaves as if they were on, and options that have no effect without HA either. */
 const implied = new Set([
   ...['online', 'restart', 'with-local-disks', 'with-conntrack-state', 'overrule-shutdown', 'forceStop'],
-  ...['without-quorum', 'force', 'skip-config-check'],
+  ...['without-quorum', 'force'],
 ]);
 
 /**

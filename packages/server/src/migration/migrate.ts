@@ -3,6 +3,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
@@ -21,7 +22,7 @@ import { completePendingFailover } from '../replication/run.ts';
 import { replicaLock } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
-import { assertTargetCompatible } from './preflight.ts';
+import { assertTargetCompatible, assertTargetReadsConfig } from './preflight.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
@@ -50,6 +51,13 @@ export async function checkMigration(
   const strategy = migrationStrategies[type];
   const guest = loadLocalGuest(services, type, vmid);
   assertGuestUnlocked(guest.config.properties, type);
+  if (!request.skipConfigCheck && guest.isRunning())
+    assertTargetReadsConfig(
+      type,
+      guest.config.properties,
+      target,
+      readMembers(services.store)?.nodes[target],
+    );
   const replica = await planReplica(services, strategy, guest, target);
   const { volumes } = await strategy.plan({ services, guest, request, replica });
   await assertTargetCompatible(services, guest, target);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { bridgesOf, isUsable } from './preflight.ts';
+import { assertTargetReadsConfig, bridgesOf, isUsable } from './preflight.ts';
 import { neededCpu } from './qemu/cpu-requirements.ts';
 
 it('lists the bridges of a guest without duplicates', () => {
@@ -33,4 +33,15 @@ it('accepts a mapping if its only device on the node is healthy, or if it has se
   expect(isUsable({ id: 'gpu', map, checks }, 'pve3')).toBe(false);
   expect(isUsable({ id: 'gpu', map: [...map, map[1] ?? ''], checks }, 'pve2')).toBe(true);
   expect(isUsable(undefined, 'pve2')).toBe(false);
+});
+
+it.each([
+  ['qemu', 'virtio,later=1'],
+  ['lxc', 'name=eth0,later=1'],
+] as const)('names the options that the target node cannot read (%s)', (type, net0) => {
+  const upgraded = { features: ['later-members'] };
+  const properties = { net0, cores: 'many', later: '1' };
+  expect(() => assertTargetReadsConfig(type, { net0, later: '1' }, 'pve2', upgraded)).not.toThrow();
+  expect(() => assertTargetReadsConfig(type, properties, 'pve2', upgraded)).toThrow('options: cores.');
+  expect(() => assertTargetReadsConfig(type, properties, 'pve2', {})).toThrow('options: net0, cores.');
 });

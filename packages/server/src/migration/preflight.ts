@@ -4,12 +4,16 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
+import { hasFeature } from '../cluster/features.ts';
+import { type Member, readMembers } from '../cluster/members-document.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
 import type { MappingKind } from '../guests/core/mappings.ts';
 import type { Guest } from '../guests/guest.ts';
+import { describeIgnoredContainerMembers, readLxcConfig } from '../guests/lxc/config.ts';
+import { describeIgnoredVmMembers, readQemuConfig } from '../guests/qemu/config.ts';
 import { missingStorages } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
 
@@ -170,6 +174,34 @@ export async function assertTargetCompatible(
   const results = await Promise.all(others.map((node) => findMissingRequirements(services, needs, node)));
   const suitableNodes = others.filter((_node, index) => !hasMissingRequirements(results[index]));
   throw new RyokanError('state', problemOf(target, missing, suitableNodes.join(', ') || '-'));
+}
+
+/**
+ * Throws 'state' if the target node would refuse to start a guest with this config. A running container would be shut
+ * down before that is noticed.
+ */
+export function assertTargetReadsConfig(
+  type: GuestType,
+  properties: ConfigProperties,
+  target: string,
+  member: Pick<Member, 'features'> = {},
+): void {
+  const { invalid } = type === 'qemu' ? readQemuConfig(properties) : readLxcConfig(properties);
+  const describeIgnored = type === 'qemu' ? describeIgnoredVmMembers : describeIgnoredContainerMembers;
+  const isStrict = !hasFeature(member, 'later-members');
+  const keys = Object.entries(properties)
+    .filter(
+      ([key, text]) =>
+        Object.hasOwn(invalid, key) || (isStrict && describeIgnored({ [key]: text }).length > 0),
+    )
+    .map(([key]) => key);
+  if (keys.length === 0) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'migration.unreadableConfig',
+    )`Node '${target}' cannot start the guest, because it cannot read these options: ${keys.join(', ')}. Correct them, or pass --skip-config-check 1`,
+  );
 }
 
 const hasMissingRequirements = (missing: MissingRequirements | undefined): boolean =>

@@ -15,6 +15,8 @@ export interface MigrationRequest {
   readonly storages: NameMapping;
   /** CIDR of the migration network. Overrides the datacenter option. */
   readonly network?: string | undefined;
+  /** Migrate a running guest even if the target node cannot read its config. */
+  readonly skipConfigCheck?: boolean | undefined;
 
   // Only for VMs.
   /** Allow live migration of a VM with local disks. */

@@ -63,7 +63,9 @@ export const lxcMigrate = defineMethod({
     ),
     ...restartOptions,
     'skip-config-check': Optional(
-      Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+      Type.Boolean({
+        description: 'Migrate a running guest even if the target node cannot read its configuration.',
+      }),
     ),
     'target-storage': Optional(
       Format('storage-pair-list', {

@@ -53,7 +53,9 @@ export const qemuMigrate = defineMethod({
     target: Format('pve-node', { description: 'Target node.' }),
     online: Optional(Type.Boolean({ description: 'Migrate the virtual machine while it is running.' })),
     'skip-config-check': Optional(
-      Type.Boolean({ description: 'Accepted for compatibility; has no effect.' }),
+      Type.Boolean({
+        description: 'Migrate a running guest even if the target node cannot read its configuration.',
+      }),
     ),
     'with-local-disks': Optional(Type.Boolean({ description: 'Also migrate disks on local storages.' })),
     targetstorage: Optional(

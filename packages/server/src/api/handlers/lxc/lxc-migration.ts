@@ -75,6 +75,7 @@ function requestOf(params: ParamsOf<typeof lxcMigrate>): MigrationRequest {
     vmid: params.vmid,
     target: params.target,
     online: params.online === true,
+    skipConfigCheck: params['skip-config-check'],
     storages: parseNameMapping(params['target-storage']),
     restart: params.restart,
     shutdownTimeoutSeconds: params.timeout,

@@ -106,6 +106,7 @@ function requestOf(params: MigrateParams): MigrationRequest {
     vmid: params.vmid,
     target: params.target,
     online: params.online === true,
+    skipConfigCheck: params['skip-config-check'],
     storages: parseNameMapping(params.targetstorage),
     network: params.migration_network,
     withLocalDisks: params['with-local-disks'],

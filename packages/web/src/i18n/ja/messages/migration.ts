@@ -24,6 +24,8 @@ export const migration = {
   'migration.memory': 'ノード「{0}」の空きメモリは {1} MiB で、VM {2} に必要な {3} MiB に足りません。',
   'migration.missingBridges':
     'ノード「{0}」には、ゲストが使用するブリッジがありません: {1}。ブリッジがあるノード: {2}',
+  'migration.unreadableConfig':
+    'ノード「{0}」は次のオプションを読み取れないため、ゲストを起動できません: {1}。修正するか、--skip-config-check 1 を指定してください。',
   'migration.otherCpu':
     'ノード「{0}」のプロセッサには、ゲストが使用する機能がありません: {1}。機能があるノード: {2}。すべてのノードで使用できる CPU タイプを選択してください。',
   'migration.missingDevices':
