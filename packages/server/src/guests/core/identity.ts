@@ -117,11 +117,15 @@ export function withRestoredIdentity(
   const { uid } = backup;
   if (present.uid !== undefined && (keepsUid || isSameGuest(present, backup)))
     return withIdentityOf(store, current, restored);
-  return assignUid(store, restored, uid !== undefined && isUidFree(store, uid) ? uid : undefined);
+  return withAdoptedUid(store, restored, uid);
 }
 
-const isUidFree = (store: ConfigStore, uid: string): boolean =>
-  [...usedVmids(store)].every((vmid) => currentIdentity(store, vmid)?.uid !== uid);
+export const vmidWithUid = (store: ConfigStore, uid: string): number | undefined =>
+  [...usedVmids(store)].find((vmid) => currentIdentity(store, vmid)?.uid === uid);
+
+/** Gives a guest the uid that it had elsewhere, or a new one if it had none or another guest has it. */
+export const withAdoptedUid = (store: ConfigStore, properties: ConfigProperties, uid: string | undefined): ConfigProperties =>
+  assignUid(store, properties, uid !== undefined && vmidWithUid(store, uid) === undefined ? uid : undefined);
 
 /** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */
 export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity | undefined {

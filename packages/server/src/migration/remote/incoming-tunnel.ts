@@ -31,6 +31,8 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { migrationStrategies } from '../strategies.ts';
 import { cloudInitFeature } from './cloud-init.ts';
 import type { TunnelValues } from './commands.ts';
+import { acceptUid, identityFeature } from './identity.ts';
+import { withAdoptedUid } from '../../guests/core/identity.ts';
 import { importSocket, resolveTunnelSocket } from './sockets.ts';
 import type { LiveReceiver } from './strategy.ts';
 
@@ -44,7 +46,7 @@ export interface TunnelPermissions {
 }
 
 /** Protocol version (`api`) and the number of earlier versions that are also supported (`age`). */
-const version = { api: 2, age: 0, features: [cloudInitFeature] };
+const version = { api: 2, age: 0, features: [cloudInitFeature, identityFeature] };
 
 export async function listen(path: string): Promise<Server> {
   rmSync(path, { force: true });
@@ -69,6 +71,7 @@ interface Import {
 export class IncomingTunnel {
   hasArrived = false;
   private isOver = false;
+  private uid: string | undefined;
   private import: Import | undefined;
   /** Set during a live migration. */
   private live: LiveReceiver | undefined;
@@ -100,6 +103,9 @@ export class IncomingTunnel {
     switch (command) {
       case 'version':
         return version;
+      case 'identity':
+        this.uid = acceptUid(this.services.store, params);
+        return {};
       case 'bwlimit':
         return typeof params.bwlimit === 'number' ? { bwlimit: params.bwlimit } : {};
       case 'disk-import':
@@ -272,8 +278,9 @@ export class IncomingTunnel {
     const authorize = (storage: string) => this.authorizeTargetStorage(storage);
     const placed = (await createGeneratedVolumes?.(services, vmid, own, authorize, task)) ?? own;
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
+    const adopted = this.uid === undefined ? placed : withAdoptedUid(services.store, placed, this.uid);
     // The lock tells the undo step that the guest is incomplete.
-    await writeGuest(services.store, guest, newConfigFile({ ...placed, lock: 'create' }), task.user);
+    await writeGuest(services.store, guest, newConfigFile({ ...adopted, lock: 'create' }), task.user);
     if (typeof firewall === 'string' && firewall !== '')
       await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
     return {};

@@ -23,6 +23,8 @@ export interface RemoteMigration {
   readonly storages: NameMapping;
   readonly bridges: NameMapping;
   readonly remove: boolean;
+  /** Lets the target assign a new uid if one of its guests has the uid. */
+  readonly allowNewUid: boolean;
   /** Allows live migration of a running VM. */
   readonly online: boolean;
   /**
@@ -59,7 +61,7 @@ export function volumesOf(
 
 /**
  * Returns the config without its lock and snapshots, and with all CD-ROM drives emptied. The uid is left out too,
- * because the target cluster may run a release that rejects it.
+ * because the target cluster may run a release that rejects it. See `offerUid`.
  */
 export function withoutDiscs(driver: GuestDriver, file: GuestConfigFile): GuestConfigFile {
   const own = Object.entries(withoutUid(file.properties)).flatMap(([key, text]) => {

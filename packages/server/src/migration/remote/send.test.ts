@@ -15,6 +15,7 @@ import {
   updateGuestConfigFile,
   withoutConfigLock,
 } from '../../guests/core/guest-store.ts';
+import { currentIdentity } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { recoverGuests } from '../../ha/manual-recovery.ts';
 import { dataPaths } from '../../host/paths.ts';
@@ -175,4 +176,33 @@ test('keeps and unlocks a started container on the target if the tunnel breaks',
   await tunnel.close();
   expect(undos).toEqual([]);
   expect(config().lock).toBeUndefined();
+});
+
+const uid = 'abcdefghij234567klmn';
+
+test.each([
+  ['offers the uid to a target with the feature', { features: ['identity'] }, true, true],
+  ['offers the uid to Proxmox VE 9.3', { api: 3 }, true, true],
+  ['offers no uid to an older target', { api: 2 }, true, false],
+  ['offers no uid if the original is kept', { api: 3 }, false, false],
+])('%s', async (_title, version, remove, isOffered) => {
+  const { migrate, sent } = await setUp('lxc', `meta: uid=${uid}\n`);
+  await expect(migrate({ version, config: refused }, remove)).rejects.toBe(refused);
+  expect(sent.get('identity')).toEqual(isOffered ? { uid, 'allow-new-uid': 0 } : undefined);
+});
+
+test('adopts a free uid on the target, and replaces a taken one only with allow-new-uid', async () => {
+  const { store, services, task } = await setUp('lxc', `meta: uid=${uid}\n`);
+  const receive = async (vmid: number, identity: Record<string, unknown>) => {
+    await registerGuest(store, 'lxc', 'pve1', vmid, 'lock: create\n', 'test');
+    const permissions = { authorizeConfig() {} } as never;
+    const tunnel = new IncomingTunnel(services, guestDrivers.lxc, vmid, permissions, task as never);
+    await tunnel.handle('identity', identity);
+    await tunnel.handle('config', { conf: 'memory: 64\n' });
+    return currentIdentity(store, vmid)?.uid;
+  };
+  await expect(receive(200, { uid, 'allow-new-uid': 0 })).rejects.toThrow('Guest 100 in the target cluster');
+  expect(await receive(201, { uid, 'allow-new-uid': 1 })).toMatch(new RegExp(`^(?!${uid})\\w+$`));
+  expect(await receive(202, { uid: 'b'.repeat(20) })).toBe('b'.repeat(20));
+  await expect(receive(203, { uid: 'a,ctime=1' })).rejects.toThrow("'uid' is invalid");
 });

@@ -22,6 +22,7 @@ import { cloudInitDrivesOf, withCloudInitRequest } from './cloud-init.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
 import { RemoteHandover } from './handover.ts';
+import { offerUid } from './identity.ts';
 import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } from './send-volumes.ts';
 import type { RemoteTransfer } from './strategy.ts';
 
@@ -161,6 +162,7 @@ async function sendThroughTunnel(
     const { api, features = [] } = await tunnel.run<{ api: number; features?: string[] }>('version');
     task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
     const sending: RemoteSendContext = { ...context, socketPath, tunnel };
+    await offerUid(sending, origin.properties, { api, features });
     const placed = await transfer.placeVolumes(sending, origin);
     const file = withCloudInitRequest(sending, origin, placed, features);
     const firewall = services.store.get(guestFirewall(vmid))?.text;

@@ -115,6 +115,7 @@ function optionsOf(
     storages: parseNameMapping(params['target-storage']),
     bridges: parseNameMapping(params['target-bridge']),
     remove: params.delete === true,
+    allowNewUid: params['allow-new-uid'] === true,
     online: params.online === true,
     restartWithin: params.restart ? (params.timeout ?? defaultShutdownTimeoutSeconds) : undefined,
     rateLimit: bandwidthLimitFor(
