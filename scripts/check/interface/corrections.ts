@@ -18,6 +18,8 @@ const interfaceNumbers = ['network: result[]', 'network/{iface}: result'].flatMa
  */
 export const corrections: Readonly<Record<string, string>> = {
   ...Object.fromEntries([...pendingValues, ...interfaceNumbers].map((line) => [line, asProxmox])),
+  'GET /nodes/{node}/lxc/{vmid}/interfaces: result[].ip-addresses[].prefix is string now, not integer':
+    asProxmox,
   'DELETE /nodes/{node}/replication/{id}/arrival: result is undefined now, not null':
     'Only nodes call this operation, and older nodes ignore the result. It is still null unless the copy was kept.',
   'pct restore: --live-restore is gone': 'The API rejected this option for containers, so it never worked.',

@@ -322,7 +322,7 @@ export const lxcInterfaces = defineMethod({
         Type.Object({
           'ip-address': Type.String(),
           'ip-address-type': Enum(['inet', 'inet6']),
-          prefix: Type.Integer(),
+          prefix: Type.String({ description: 'Prefix length.' }),
         }),
       ),
     }),

@@ -32,7 +32,9 @@ const common = {
       'Target bridge: one for all network devices, pairs such as vmbr0:vmbr1, or 1 to keep the current names.',
   }),
   'allow-new-uid': Optional(
-    Type.Boolean({ description: 'With delete: give the guest a new uid if a guest in the target cluster has its uid.' }),
+    Type.Boolean({
+      description: 'With delete: give the guest a new uid if a guest in the target cluster has its uid.',
+    }),
   ),
   delete: Optional(
     Type.Boolean({

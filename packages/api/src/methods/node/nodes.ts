@@ -82,6 +82,8 @@ export const nodeStatus = defineMethod({
       cpus: Type.Integer(),
       cores: Type.Integer(),
       sockets: Type.Integer(),
+      vendor: Optional(Type.String()),
+      family: Optional(Type.String()),
       mhz: Optional(Type.String()),
       hvm: Optional(Type.String()),
       flags: Optional(Type.String()),

@@ -1,5 +1,4 @@
-/** Tests responses and error messages that the Terraform providers, the CSI driver and go-proxmox depend on. */
-
+/** Tests responses and error messages that the Terraform providers, the CSI driver, go-proxmox and Pulse depend on. */
 import type { Method } from '@ryokan/api/method.ts';
 import { groupRead, roleRead } from '@ryokan/api/methods/access/access-rules.ts';
 import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
@@ -7,6 +6,7 @@ import { clusterFirewall, containerFirewall, guestFirewall } from '@ryokan/api/m
 import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { registerGuest } from '../../guests/core/guest-store.ts';
+import { toInterface } from '../../guests/lxc/interfaces.ts';
 import { assertAgentConfigured } from '../../guests/qemu/agent/agent.ts';
 import { parseVmConfigChange } from '../../guests/qemu/config-change.ts';
 import { networkRows } from '../../network/host/interface-rows.ts';
@@ -77,6 +77,11 @@ it('returns the numbers of a network interface as strings', () => {
   expect(networkRows([], [vlan as never], undefined)).toMatchObject([
     { mtu: '9000', 'vlan-id': '5', netmask6: '64', priority: 1 },
   ]);
+});
+
+it('returns the prefix length of a container address as a string', () => {
+  const link = { ifname: 'eth0', addr_info: [{ family: 'inet', local: '192.0.2.1', prefixlen: 24 }] };
+  expect(toInterface(link)).toMatchObject({ inet: '192.0.2.1/24', 'ip-addresses': [{ prefix: '24' }] });
 });
 
 it.each(['none', 'cdrom'])('takes the drive %s for a CD-ROM drive', (file) => {

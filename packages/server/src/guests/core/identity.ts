@@ -124,7 +124,11 @@ export const vmidWithUid = (store: ConfigStore, uid: string): number | undefined
   [...usedVmids(store)].find((vmid) => currentIdentity(store, vmid)?.uid === uid);
 
 /** Gives a guest the uid that it had elsewhere, or a new one if it had none or another guest has it. */
-export const withAdoptedUid = (store: ConfigStore, properties: ConfigProperties, uid: string | undefined): ConfigProperties =>
+export const withAdoptedUid = (
+  store: ConfigStore,
+  properties: ConfigProperties,
+  uid: string | undefined,
+): ConfigProperties =>
   assignUid(store, properties, uid !== undefined && vmidWithUid(store, uid) === undefined ? uid : undefined);
 
 /** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */

@@ -25,7 +25,8 @@ export interface ContainerInterface {
   readonly 'ip-addresses': {
     readonly 'ip-address': string;
     readonly 'ip-address-type': 'inet' | 'inet6';
-    readonly prefix: number;
+    /** Proxmox VE sends a string despite its schema, and Pulse cannot decode a number. */
+    readonly prefix: string;
   }[];
 }
 
@@ -45,11 +46,11 @@ export async function containerInterfaces(paths: DataPaths, vmid: number): Promi
   return links.filter((link) => link.address !== undefined && link.ifname !== undefined).map(toInterface);
 }
 
-function toInterface(link: IpLink): ContainerInterface {
+export function toInterface(link: IpLink): ContainerInterface {
   const addresses = (link.addr_info ?? []).map(({ family, local, prefixlen }) => ({
     'ip-address': local,
     'ip-address-type': family === 'inet6' ? ('inet6' as const) : ('inet' as const),
-    prefix: prefixlen,
+    prefix: String(prefixlen),
   }));
   const first = (type: 'inet' | 'inet6') => {
     const found = addresses.find((address) => address['ip-address-type'] === type);

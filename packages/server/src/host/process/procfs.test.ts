@@ -84,6 +84,8 @@ test('parses cpuinfo with two sockets, two cores per socket and two threads per 
     [
       `processor\t: ${cpu}`,
       'model name\t: Some CPU @ 2.00GHz',
+      'vendor_id\t: GenuineIntel',
+      'cpu family\t: 6',
       'cpu MHz\t\t: 1999.5',
       `physical id\t: ${cpu >> 2}`,
       `core id\t\t: ${(cpu >> 1) & 1}`,
@@ -93,6 +95,8 @@ test('parses cpuinfo with two sockets, two cores per socket and two threads per 
   const text = [0, 1, 2, 3, 4, 5, 6, 7].map(block).join('\n');
   expect(parseCpuInfo(text)).toEqual({
     model: 'Some CPU @ 2.00GHz',
+    vendor: 'GenuineIntel',
+    family: '6',
     cpus: 8,
     cores: 4,
     sockets: 2,

@@ -112,6 +112,9 @@ export function uptime(): number {
 
 export interface CpuInfo {
   readonly model: string;
+  /** For example GenuineIntel. */
+  readonly vendor: string;
+  readonly family: string;
   /** Number of logical CPUs. `cores` is the total across all sockets. */
   readonly cpus: number;
   readonly cores: number;
@@ -145,6 +148,8 @@ export function parseCpuInfo(text: string): CpuInfo {
   const flags = (first.get('flags') ?? '').split(' ').filter(Boolean);
   return {
     model: first.get('model name') ?? 'unknown',
+    vendor: first.get('vendor_id') ?? 'unknown',
+    family: first.get('cpu family') ?? '0',
     cpus: blocks.length,
     cores: cores.size,
     sockets: sockets.size,

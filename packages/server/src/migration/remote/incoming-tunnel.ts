@@ -21,6 +21,7 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../../guests/core/guest-store.ts';
+import { withAdoptedUid } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { type StreamFormat, streamFormats } from '../../storage/streams/format.ts';
@@ -32,7 +33,6 @@ import { migrationStrategies } from '../strategies.ts';
 import { cloudInitFeature } from './cloud-init.ts';
 import type { TunnelValues } from './commands.ts';
 import { acceptUid, identityFeature } from './identity.ts';
-import { withAdoptedUid } from '../../guests/core/identity.ts';
 import { importSocket, resolveTunnelSocket } from './sockets.ts';
 import type { LiveReceiver } from './strategy.ts';
 

@@ -79,6 +79,8 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       rootfs: { total: root.total, free: root.free, avail: root.available, used: root.total - root.free },
       cpuinfo: {
         model: cpu.model,
+        vendor: cpu.vendor,
+        family: cpu.family,
         cpus: cpu.cpus,
         cores: cpu.cores,
         sockets: cpu.sockets,
