@@ -245,6 +245,7 @@ const Rule = Type.Object({
   affinity: Optional(Enum(['positive', 'negative'])),
   disable: Optional(Bit()),
   comment: Optional(Type.String()),
+  order: Optional(Type.Integer({ description: 'Position in the list of all rules, from 1.' })),
   problem: Optional(Type.String({ description: 'Why the rule has no effect (extension).' })),
   texts: Texts(),
   digest: Type.String(),

@@ -113,6 +113,8 @@ it('reports ineffective rules and removes a deleted resource from rules', async 
     ['apart', undefined],
     ['one', 'it needs at least two resources'],
   ]);
+  // Ansible sorts the rules by this field.
+  expect((await call(haRules, {})).map(({ order }) => order)).toEqual([1, 2]);
   await call(haResourceDelete, { sid: 'vm:100' });
   expect(await call(haRules, {})).toEqual([]);
 });

@@ -179,8 +179,9 @@ function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
       ha.env.nodes().map(({ name }) => name),
     );
     const digest = rulesDigest(store);
-    return rules.map((rule) => ({
+    return rules.map((rule, index) => ({
       ...ruleRow(rule),
+      order: index + 1,
       digest,
       ...withTexts({ problem: problems.get(rule.id) }),
     }));
