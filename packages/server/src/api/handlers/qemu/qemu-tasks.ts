@@ -16,17 +16,19 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
+import { convertNewTemplateDisks } from '../../../guests/core/copy/template.ts';
 import { assertLocalGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
 import {
   authorizeAllocateSpace,
   authorizeSkiplock,
   authorizeTagChange,
 } from '../../../guests/core/permissions.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { syncGuestClock } from '../../../guests/qemu/agent/clock.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
-import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
+import { createVm, newDiskKeys, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
 import { requireRunningVm, resetVm, resumeVm, suspendVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { authorizeVmConfigChange, authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
 import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
@@ -77,6 +79,10 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       } else await runVmRestore(services, { ...params, archive: params.archive }, task);
       if (params.pool !== undefined) await addToPool(store, params.pool, params.vmid, task.user);
       task.keep();
+      if (params.template && params.archive === undefined) {
+        const keys = newDiskKeys(parseVmConfigChange(params).set);
+        await convertNewTemplateDisks(services, guestDrivers.qemu, params.vmid, keys, task);
+      }
       if (params['ha-managed'])
         await manageNewGuest(store, `vm:${params.vmid}`, params.start === true, task.user);
       else if (params.start && !params['live-restore']) await startCreated(services, params.vmid, task);

@@ -15,7 +15,7 @@ import {
   tryReadGuest,
   writeGuest,
 } from '../guest-store.ts';
-import { assertNoOtherUser } from '../owned-volumes.ts';
+import { assertNoOtherUser, attachedVolumesIn } from '../owned-volumes.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';
@@ -92,10 +92,15 @@ function assertOwnDisk(vmid: number, { key, volid }: GuestDisk): void {
   );
 }
 
-async function assertSupportsBaseImage(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {
+async function supportsBaseImage(services: GuestServices, volid: string): Promise<boolean> {
   const { format } = await services.storage.info(volid);
   const { capabilities } = await services.storage.driver(parseVolumeId(volid).storage);
-  if (capabilities.linkedClone.includes(format)) return;
+  return capabilities.linkedClone.includes(format);
+}
+
+async function assertSupportsBaseImage(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {
+  if (await supportsBaseImage(services, volid)) return;
+  const { format } = await services.storage.info(volid);
   throw new RyokanError(
     'unsupported',
     msg(
@@ -139,6 +144,27 @@ export async function makeTemplate(
     const plan = await planTemplateConversion(services, driver, vmid, disk);
     context.undo(finishTemplateUndo, { vmid, disk: disk ?? '' });
     await convert(services, driver, plan, author, context);
+  });
+}
+
+/**
+ * Converts the new disks `keys` of a guest that was created as a template, so that it can have linked clones. A disk
+ * whose storage has no base images stays as it is and serves full clones.
+ */
+export async function convertNewTemplateDisks(
+  services: GuestServices,
+  driver: GuestDriver,
+  vmid: number,
+  keys: readonly string[],
+  task: ChangeContext & { readonly user: string },
+): Promise<void> {
+  await guestLock(services, driver.type, vmid, task, async () => {
+    const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
+    if (guest.file.properties.template !== '1') return;
+    const disks: GuestDisk[] = [];
+    for (const disk of attachedVolumesIn(guest.file.properties, driver.config))
+      if (keys.includes(disk.key) && (await supportsBaseImage(services, disk.volid))) disks.push(disk);
+    if (disks.length > 0) await convert(services, driver, { guest, disks }, task.user, task);
   });
 }
 

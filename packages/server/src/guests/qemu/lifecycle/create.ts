@@ -21,7 +21,7 @@ import { withNewIdentity } from '../../core/identity.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
-import { isCdrom, parseDrive } from '../drive-value.ts';
+import { isCdrom, newVolumeRequest, parseDrive } from '../drive-value.ts';
 import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
@@ -64,6 +64,10 @@ export async function planVmCreation(
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(change.set), 'create');
 }
+
+/** Returns the keys for which the values request a new disk. */
+export const newDiskKeys = (values: ConfigProperties): string[] =>
+  qemuVolumeKeys.filter((key) => values[key] !== undefined && newVolumeRequest(parseDrive(key, values[key])));
 
 const volumeKeysOf = (values: ConfigProperties): string[] =>
   [...qemuVolumeKeys, ...qemuUnusedKeys].filter((key) => values[key] !== undefined);
