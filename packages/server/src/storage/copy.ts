@@ -69,17 +69,21 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
   return { source, storage, target };
 }
 
-/** Copies a volume. Runs as a task. */
+/** Writes the content of the source image into the new volume `volid`. */
+export type ImageFiller = (volid: string) => Promise<void>;
+
+/** Copies a volume. Runs as a task. `fill` replaces qemu-img. */
 export async function copyVolume(
   services: CopyServices,
   request: CopyRequest,
   task: TaskContext,
+  fill?: ImageFiller,
 ): Promise<void> {
   const work = await plan(services.storage, request);
   const { target } = work;
   const volid =
     target.kind === 'image'
-      ? await copyImage(services.storage, work, target, task)
+      ? await copyImage(services.storage, work, target, task, fill)
       : await copyPlainFile(services, work, task);
   task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
 }
@@ -89,17 +93,20 @@ async function copyImage(
   { source, storage }: Plan,
   target: ImageName,
   task: TaskContext,
+  fill: ImageFiller | undefined,
 ): Promise<string> {
   const { vmid, format, file } = target;
   const volid = await manager.allocate(storage, { vmid, format, size: source.size, name: file });
   task.undo('volume.remove', { volid });
-  await fillImage({
-    from: await manager.imageSource(source.volid),
-    to: await manager.imageSource(volid),
-    zeroed: await readsAsZeros(manager, volid),
-    signal: task.signal,
-    onProgress: (fraction) => task.progress(fraction, msg('task.copying')`copying`),
-  });
+  if (fill) await fill(volid);
+  else
+    await fillImage({
+      from: await manager.imageSource(source.volid),
+      to: await manager.imageSource(volid),
+      zeroed: await readsAsZeros(manager, volid),
+      signal: task.signal,
+      onProgress: (fraction) => task.progress(fraction, msg('task.copying')`copying`),
+    });
   return volid;
 }
 

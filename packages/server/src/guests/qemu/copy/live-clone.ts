@@ -4,7 +4,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { DiskCopy } from '../../core/copy/clone.ts';
+import type { CopyPlan, NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { addDiskKey } from '../disk-key.ts';
@@ -32,7 +32,7 @@ import { endMirrorUndo, resumeUndo } from './copy-undos.ts';
 export async function copyLive(
   services: GuestServices,
   vmid: number,
-  copies: readonly DiskCopy[],
+  copies: readonly { readonly plan: Pick<CopyPlan, 'key' | 'storage'>; readonly target: NewVolume }[],
   rateLimit: number | undefined,
   task: TaskContext,
 ): Promise<void> {
