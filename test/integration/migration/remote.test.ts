@@ -102,7 +102,9 @@ describe('migration to another cluster', () => {
     await source.cli('pct', 'create', '101', template, '--rootfs', 'local:0.1', '--unprivileged', '1');
     await source.cli('pct', 'start', '101');
     const restart = [...options, '--restart', '1', '--delete', '1'];
+    const [uid = 'no uid'] = /\buid=\w+/.exec(await source.cli('pct', 'config', '101')) ?? [];
     await source.cli('pct', 'remote-migrate', '101', '201', endpoint, ...restart);
+    expect(await target.cli('pct', 'config', '201')).toContain(uid);
     expect(await target.cli('pct', 'status', '201')).toBe('status: running\n');
     expect(await source.cli('pct', 'list')).not.toContain('101');
   });
