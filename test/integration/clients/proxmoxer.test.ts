@@ -53,7 +53,7 @@ describe('login', () => {
       nodes: [{ node: node.name, status: 'online', type: 'node' }],
       nextid: '100',
       vms: [],
-      status: { cpuinfo: { cpus: expect.any(Number) } },
+      status: { cpuinfo: { cpus: expect.any(Number), vendor: expect.any(String) } },
       by_path: { cpus: expect.any(Number) },
     });
   });

@@ -13,7 +13,7 @@ import { lxcDriver } from '../guests/lxc/driver.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
-import { startMigration } from './migrate.ts';
+import { checkMigration, startMigration } from './migrate.ts';
 import type { MigrationServices } from './services.ts';
 
 let services: MigrationServices;
@@ -88,4 +88,12 @@ test('allows the migration of a VM to copy local volumes', async () => {
   await registerGuest(services.store, 'qemu', 'pve1', 100, 'unused0: own:100/vm-100-disk-0.raw\n', 'test');
   await startMigration(services, { vmid: 100, target: 'pve2' }, 'test');
   expect(start.mock.calls[0]?.[1]).toMatchObject({ 'with-local-disks': true });
+});
+
+test('checks the config of a running container unless the caller skips the check', async () => {
+  await registerGuest(services.store, 'lxc', 'pve1', 201, 'cores: many\n', 'test');
+  vi.spyOn(lxcDriver.lifecycle, 'isRunning').mockReturnValue(true);
+  const request = { type: 'lxc', vmid: 201, target: 'pve2', online: false, storages: new Map() } as const;
+  await expect(checkMigration(services, request)).rejects.toThrow('cannot read these options: cores');
+  await expect(checkMigration(services, { ...request, skipConfigCheck: true })).rejects.toThrow('--restart');
 });

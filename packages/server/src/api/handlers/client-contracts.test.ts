@@ -1,9 +1,10 @@
-/** Tests responses and error messages that the Terraform providers, the CSI driver, go-proxmox and Pulse depend on. */
+/** Tests responses and error messages that the Terraform providers, the CSI driver, go-proxmox, Pulse and ProxLB depend on. */
 import type { Method } from '@ryokan/api/method.ts';
 import { groupRead, roleRead } from '@ryokan/api/methods/access/access-rules.ts';
 import { poolDeleteByPath, poolRead } from '@ryokan/api/methods/access/pools.ts';
 import { clusterFirewall, containerFirewall, guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { replicationDelete } from '@ryokan/api/methods/migration/replication.ts';
+import { qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { toInterface } from '../../guests/lxc/interfaces.ts';
@@ -17,6 +18,7 @@ import { accessUserHandlers } from './access/access-users.ts';
 import { poolHandlers } from './access/pools.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { replicationHandlers } from './migration/replication.ts';
+import { metricsHandlers } from './node/metrics.ts';
 import { Testbed } from './storage/storage-testbed.ts';
 
 let bed: Testbed;
@@ -30,10 +32,12 @@ afterEach(() => bed.cleanup());
 
 async function call(method: Method, params: Record<string, unknown>): Promise<unknown> {
   const rows = ['pve2', 'pve1'].map((node) => ({ type: 'storage', storage: 'local', node }));
-  const services = { ...bed.services, resources: { list: () => rows } } as unknown as DaemonServices;
+  const sampler = { series: () => ({ read: () => [{ time: 60, cpu: 0.5 }] }) };
+  const daemon = { resources: { list: () => rows }, sampler, guests: new Map(), membership: {} };
+  const services = { ...bed.services, ...daemon } as unknown as DaemonServices;
   const table = new HandlerTable();
   const areas = [accessHandlers, accessUserHandlers, poolHandlers, replicationHandlers, firewallHandlers];
-  for (const register of areas) register(table, services);
+  for (const register of [...areas, metricsHandlers]) register(table, services);
   const entry = table.get(method.id);
   if (entry?.kind !== 'call') throw new Error(`${method.id} has no handler`);
   const root = { user: 'root@pam', isRoot: true, can: () => true, authorize: () => {} };
@@ -82,6 +86,12 @@ it('returns the numbers of a network interface as strings', () => {
 it('returns the prefix length of a container address as a string', () => {
   const link = { ifname: 'eth0', addr_info: [{ family: 'inet', local: '192.0.2.1', prefixlen: 24 }] };
   expect(toInterface(link)).toMatchObject({ inet: '192.0.2.1/24', 'ip-addresses': [{ prefix: '24' }] });
+});
+
+it('returns the metrics of a container at the path of VMs', async () => {
+  await registerGuest(bed.services.store, 'lxc', 'pve1', 200, 'memory: 64\n', 'test');
+  expect(await call(qemuRrddata, { vmid: 200, timeframe: 'hour' })).toMatchObject([{ cpu: 0.5 }]);
+  await expect(call(qemuRrddata, { vmid: 201, timeframe: 'hour' })).rejects.toThrow('does not exist');
 });
 
 it.each(['none', 'cdrom'])('takes the drive %s for a CD-ROM drive', (file) => {

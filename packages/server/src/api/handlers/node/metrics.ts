@@ -18,7 +18,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../../cluster/rpc/node-calls.ts';
-import { readGuest } from '../../../guests/core/guest-store.ts';
+import { guestOwner, readGuest } from '../../../guests/core/guest-store.ts';
 import { drawGraph } from '../../../metrics/graph.ts';
 import { type GuestPoints, type HistoryQuery, mergePoints } from '../../../metrics/guest-history.ts';
 import { frames } from '../../../metrics/series.ts';
@@ -37,7 +37,8 @@ export function metricsHandlers(table: HandlerTable, services: DaemonServices): 
 
   const nodePoints = ({ timeframe, cf }: HistoryQuery) => sampler.nodeSeries.read(timeframe, cf === 'MAX');
   const guestPoints = async (kind: 'qemu' | 'lxc', vmid: number, query: HistoryQuery) => {
-    readGuest(store, kind, settings.node, vmid);
+    // As in Proxmox VE, either path serves both guest types. ProxLB reads containers through the path of VMs.
+    readGuest(store, guestOwner(store, vmid)?.type ?? kind, settings.node, vmid);
     const { cpus = 1, maxmem = 0, maxdisk = 0 } = guests.get(vmid) ?? {};
     return mergePoints(vmid, await recordedInCluster(services, [vmid], query))
       .slice(-frames[query.timeframe].points)
