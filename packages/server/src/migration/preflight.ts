@@ -11,9 +11,8 @@ import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import type { MappingKind } from '../guests/core/mappings.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import type { Guest } from '../guests/guest.ts';
-import { describeIgnoredContainerMembers, readLxcConfig } from '../guests/lxc/config.ts';
-import { describeIgnoredVmMembers, readQemuConfig } from '../guests/qemu/config.ts';
 import { missingStorages } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
 
@@ -186,15 +185,7 @@ export function assertTargetReadsConfig(
   target: string,
   member: Pick<Member, 'features'> = {},
 ): void {
-  const { invalid } = type === 'qemu' ? readQemuConfig(properties) : readLxcConfig(properties);
-  const describeIgnored = type === 'qemu' ? describeIgnoredVmMembers : describeIgnoredContainerMembers;
-  const isStrict = !hasFeature(member, 'later-members');
-  const keys = Object.entries(properties)
-    .filter(
-      ([key, text]) =>
-        Object.hasOwn(invalid, key) || (isStrict && describeIgnored({ [key]: text }).length > 0),
-    )
-    .map(([key]) => key);
+  const keys = guestDrivers[type].config.invalidKeys(properties, !hasFeature(member, 'later-members'));
   if (keys.length === 0) return;
   throw new RyokanError(
     'state',

@@ -59,6 +59,8 @@ export interface ConfigRules {
   ownedVolumes(vmid: number, file: GuestConfigFile): string[];
   /** Throws 'parameter', listing all invalid values. */
   assertValid(properties: ConfigProperties, vmid: number): void;
+  /** Returns the keys with invalid values. With `isStrict`, members of a later version are invalid too. */
+  invalidKeys(properties: ConfigProperties, isStrict: boolean): string[];
   /** Throws 'parameter' if the raw lines, which have no schema, cannot work. Only containers have such lines. */
   assertRawLinesValid?(properties: ConfigProperties, vmid: number): void;
   /** Returns the name to show for a guest whose config has none. */
@@ -101,6 +103,13 @@ export interface VolumeOperations {
     target: NewVolume,
     options: FillOptions,
   ): Promise<void>;
+  /** Undefined if a running guest of this type cannot copy one of its disks. */
+  readonly liveCopy?: {
+    /** Returns true if the running guest can write to the volume of this key. */
+    isWritable(key: string, text: string): boolean;
+    /** Copies the disk into the new volume `volid`. The caller must hold the guest lock. */
+    fill(services: GuestServices, vmid: number, key: string, volid: string, task: TaskContext): Promise<void>;
+  };
   /** Returns the key's volume. Throws if the volume cannot be reassigned to another guest. */
   requireReassignable(key: string, text: string): string;
   /**

@@ -8,7 +8,7 @@ import type { ConfigProperties } from '../core/config/config-file.ts';
 import { parseSize } from '../core/config/disk-size.ts';
 import type { ConfigRules, GuestDisk } from '../core/driver.ts';
 import type { ConfigSummary } from '../core/summary.ts';
-import { defaultHostname, requireLxcConfig } from './config.ts';
+import { defaultHostname, invalidContainerKeys, requireLxcConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
 import { assertIdmapValid } from './ids.ts';
 import { ownVolumes } from './volumes/owned-volumes.ts';
@@ -33,6 +33,7 @@ export const containerConfigRules: ConfigRules = {
   },
   ownedVolumes: ownVolumes,
   assertValid: requireLxcConfig,
+  invalidKeys: invalidContainerKeys,
   assertRawLinesValid: assertIdmapValid,
   defaultName: defaultHostname,
   summarize,

@@ -9,6 +9,7 @@ import type { ConfigProperties } from '../core/config/config-file.ts';
 import {
   type ConfigReading,
   describeLaterMembers,
+  invalidKeysIn,
   readValues,
   requireValid,
 } from '../core/config/config-values.ts';
@@ -29,6 +30,9 @@ export function readLxcConfig(properties: ConfigProperties): ConfigReading<LxcCo
 export function requireLxcConfig(properties: ConfigProperties, vmid: number): LxcConfig {
   return requireValid(readLxcConfig(properties), vmid, `CT ${vmid}`);
 }
+
+export const invalidContainerKeys = (properties: ConfigProperties, isStrict: boolean): string[] =>
+  invalidKeysIn(schemas, properties, isStrict);
 
 export const describeIgnoredContainerMembers = (config: object): Text[] =>
   describeLaterMembers(schemas, config);

@@ -4,7 +4,7 @@ import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { allProperties } from '../core/config/config-change.ts';
 import type { ConfigRules } from '../core/driver.ts';
 import { keepHardware } from './command-line/hardware-version.ts';
-import { requireQemuConfig } from './config.ts';
+import { invalidVmKeys, requireQemuConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
 import { disksOf } from './copy/guest-disks.ts';
 import { ownVolumes } from './disks.ts';
@@ -35,6 +35,7 @@ export const vmConfigRules: ConfigRules = {
     return [...ownVolumes(vmid, drives).map((volume) => volume.volid), ...states];
   },
   assertValid: requireQemuConfig,
+  invalidKeys: invalidVmKeys,
   defaultName: defaultVmName,
   summarize: summarizeVm,
   keepInternalKeys: keepHardware,

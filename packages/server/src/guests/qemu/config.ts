@@ -9,6 +9,7 @@ import type { ConfigProperties } from '../core/config/config-file.ts';
 import {
   type ConfigReading,
   describeLaterMembers,
+  invalidKeysIn,
   invalidValuesMessage,
   readValues,
   requireValid,
@@ -40,6 +41,9 @@ export function requireQemuConfig(properties: ConfigProperties, vmid: number): Q
 export function describeInvalidVmValues(reading: QemuConfigReading, vmid: number): Text | undefined {
   return invalidValuesMessage(reading, `VM ${vmid}`);
 }
+
+export const invalidVmKeys = (properties: ConfigProperties, isStrict: boolean): string[] =>
+  invalidKeysIn(schemas, properties, isStrict);
 
 export const describeIgnoredVmMembers = (config: object): Text[] => describeLaterMembers(schemas, config);
 

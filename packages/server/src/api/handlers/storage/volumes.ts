@@ -18,7 +18,8 @@ import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { copyVolumeThroughWriter } from '../../../guests/qemu/copy/attached-volume.ts';
+import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
 import type { Services } from '../../../node/services.ts';
 import { checkCopy } from '../../../storage/copy.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
@@ -222,7 +223,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     },
     async run(params, task) {
       const copy = copyOf(params);
-      if (isLocalCopy(params)) await copyVolumeThroughWriter(services, copy, task);
+      if (isLocalCopy(params)) await copyVolumeThroughWriter(services, guestDrivers.qemu, copy, task);
       else await copyToNode(services, { ...copy, node: params.target_node ?? '' }, task);
       if (!params.delete) return;
       // Keep the copy even if removing the source fails.

@@ -78,6 +78,17 @@ export function describeLaterMembers(schemas: Readonly<Record<string, TSchema>>,
   });
 }
 
+/** Implements `ConfigRules.invalidKeys`. */
+export const invalidKeysIn = (
+  schemas: Readonly<Record<string, TSchema>>,
+  properties: ConfigProperties,
+  isStrict: boolean,
+): string[] =>
+  Object.entries(properties).flatMap(([key, text]) => {
+    const schema = Object.hasOwn(schemas, key) ? schemas[key] : undefined;
+    return schema && checkValue(schema, text, { isStored: !isStrict }).error !== undefined ? [key] : [];
+  });
+
 /** Formats a typed value for the config file. */
 export function configValueText(value: string | number | boolean): string {
   return value === true ? '1' : value === false ? '0' : String(value);

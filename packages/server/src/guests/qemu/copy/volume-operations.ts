@@ -1,6 +1,8 @@
 /** `VolumeOperations` for VMs. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { prefersRaw } from '../../../storage/images/preferred-format.ts';
 import { fillImageVolume } from '../../core/copy/volume-copy.ts';
@@ -9,8 +11,9 @@ import { recordChanges } from '../cloud-init/changes.ts';
 import { withoutBootDevice } from '../command-line/boot-order.ts';
 import { applyPending, mergeChange } from '../config-change.ts';
 import { assertDistinctVolumes } from '../disks.ts';
-import { formatDrive, isCdrom, parseDrive, refersToVolume, vmFormats } from '../drive-value.ts';
+import { formatDrive, isCdrom, parseDrive, refersToVolume, salvageDrive, vmFormats } from '../drive-value.ts';
 import { hotplugPendingChanges } from '../hotplug/apply.ts';
+import { copyLive } from './live-clone.ts';
 
 export const vmVolumes: VolumeOperations = {
   content: 'images',
@@ -32,6 +35,17 @@ export const vmVolumes: VolumeOperations = {
   },
   requiredImageSize: async () => 0,
   fill: (services, _vmid, plan, target, options) => fillImageVolume(services, plan, target, options),
+  liveCopy: {
+    isWritable(key, text) {
+      const drive = qemuDriveKeys.some((other) => other === key) ? salvageDrive(key, text) : undefined;
+      return drive !== undefined && !isCdrom(drive) && !drive.ro && !drive.snapshot;
+    },
+    async fill(services, vmid, key, volid, task) {
+      const plan = { key, storage: parseVolumeId(volid).storage };
+      const { size } = await services.storage.info(volid);
+      await copyLive(services, vmid, [{ plan, target: { volid, size } }], undefined, task);
+    },
+  },
   requireReassignable(disk, text) {
     const drive = parseDrive(disk, text);
     if (!refersToVolume(drive)) {
