@@ -112,8 +112,8 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   const hasLog = existsSync(`${backup}-wal`);
   if (hasLog) await copyFile(`${backup}-wal`, `${fresh}-wal`);
   if (existsSync(clusterFiles(paths).cert)) await writeFileAtomic(memberMark(paths), '');
-  await markRestored(paths.root);
   const aside = `${paths.configDb}.replaced-${backupName(new Date(), 'x').slice(7, 23)}`;
+  await markRestored(paths.root, aside);
   let replaced: string | undefined;
   // Move the write-ahead log first. SQLite would otherwise replay it into the restored database.
   for (const ending of ['-wal', '-shm', '']) {
@@ -130,7 +130,11 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
 /** Exists from any restore until a start has cancelled the pending deletions. See node/restored-deletions.ts. */
 const restoreMark = (root: string): string => join(root, 'restored-config');
 
-export const markRestored = (root: string): Promise<void> => writeFileAtomic(restoreMark(root), '');
+export const markRestored = (root: string, replaced = ''): Promise<void> =>
+  writeFileAtomic(restoreMark(root), [...replacedSinceStart(root), replaced].join('\n'));
+/** Returns the files that hold the configs which restores have replaced since the last start, oldest first. */
+export const replacedSinceStart = (root: string): string[] =>
+  (readTextIfPresent(restoreMark(root)) ?? '').split('\n').filter(Boolean);
 export const isRestored = (root: string): boolean => existsSync(restoreMark(root));
 export const removeRestoreMark = (root: string): Promise<void> => rm(restoreMark(root), { force: true });
 

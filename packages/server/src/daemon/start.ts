@@ -30,6 +30,7 @@ import { apiVersion } from '../host/version.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
 import { watchNatBridge } from '../network/nat-watch.ts';
 import { cancelRestoredDeletions } from '../node/restored-deletions.ts';
+import { keepReplacedKeys } from '../node/restored-keys.ts';
 import { correctRestoredOwners } from '../node/restored-owners.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
@@ -64,6 +65,7 @@ export async function startNode(dataDir: string): Promise<() => Promise<void>> {
   await prepareConfigDb(paths, buildName(), createLogger('daemon'));
   await detachRestored(paths);
   await correctRestoredOwners(paths, readSettings(paths).node, createLogger('daemon'));
+  await keepReplacedKeys(paths, createLogger('daemon'));
   await cancelRestoredDeletions(paths, createLogger('daemon'));
   await chooseControlGroup(paths, readSettings(paths).node);
   const daemon = await assembleDaemon(dataDir);
