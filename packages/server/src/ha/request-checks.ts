@@ -23,6 +23,8 @@ function refuse(sid: string, reason: AnyText | undefined): void {
 }
 
 export function assertStartPossible(services: RequestServices, sid: string): void {
+  if (services.guests.get(vmidOf(sid))?.template)
+    refuse(sid, msg('ha.isTemplate')`it is a template. Clone it and start the clone`);
   refuse(
     sid,
     inactionReason(services, sid) ?? lockReason(services, sid, 'suspended') ?? noNodeReason(services, sid),

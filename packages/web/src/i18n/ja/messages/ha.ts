@@ -113,6 +113,7 @@ export const ha = {
   'ha.alreadyOnNode': 'すでにノード「{0}」にあります',
   'ha.nodeOffline': 'ノード「{0}」はオフラインです',
   'ha.armFirst': '高可用性 (HA) が無効化されています。ha-manager crm-command arm-ha で有効にしてください。',
+  'ha.isTemplate': 'テンプレートです。クローンを作成し、そのクローンを起動してください',
   'ha.isLocked': 'ロックされています ({0})',
   'ha.waitsForOwnDisks': '停止中で、最新のデータはノード「{0}」にあります',
 };
