@@ -19,7 +19,7 @@ export function loadOf(resources: ResourceTable): Load {
     const sid = `${row.type === 'qemu' ? 'vm' : 'ct'}:${row.vmid}`;
     const guest = {
       node: row.node,
-      running: row.status === 'running',
+      running: row.status === 'running' || row.status === 'paused',
       size: amount(row.maxcpu, row.maxmem),
       ...used(row),
     };

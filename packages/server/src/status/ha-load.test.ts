@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest';
+import { loadOf } from './ha-load.ts';
+
+test('counts a paused guest as running, because it holds its memory and fails over', () => {
+  const rows = ['running', 'paused', 'stopped'].map((status, index) => ({
+    type: 'qemu',
+    node: 'pve1',
+    vmid: 100 + index,
+    status,
+  }));
+  const { guests } = loadOf({ list: () => rows } as never);
+  expect([...guests.values()].map(({ running }) => running)).toEqual([true, true, false]);
+});
