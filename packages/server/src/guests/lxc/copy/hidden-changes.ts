@@ -37,6 +37,8 @@ export async function findHiddenChanges(
   ];
   const paths: string[] = [];
   let renamed: string | undefined;
+  let maybeRenamed: string | undefined;
+  const changedDirectories = new Set<string>();
   let rest = '';
   const onData = async (bytes: Buffer) => {
     const lines = (rest + bytes.toString('latin1')).split('\0');
@@ -45,13 +47,21 @@ export async function findHiddenChanges(
       const [, kind, ctime, mtime, path = ''] = /^(\S+) (\S+) (\S+) (.*)$/s.exec(line) ?? [];
       // find prints a directory directly before its contents.
       if (renamed !== undefined && !path.startsWith(renamed)) renamed = undefined;
-      // Renaming a directory changes only its ctime. Adding or removing an entry also changes its mtime.
-      if (kind === 'directory' && ctime !== mtime) renamed ??= `${path}/`;
-      if (kind === 'changed' || (kind === 'old' && renamed !== undefined)) paths.push(`./${path}\0`);
+      if (maybeRenamed !== undefined && !path.startsWith(maybeRenamed)) maybeRenamed = undefined;
+      if (kind === 'directory') changedDirectories.add(path);
+      if (kind === 'directory' && path !== '') {
+        // Renaming a directory changes only its ctime. Adding or removing an entry also changes its mtime, and then
+        // only the change of its parent suggests a rename.
+        if (ctime !== mtime) renamed ??= `${path}/`;
+        else if (changedDirectories.has(path.replace(/\/?[^/]*$/, ''))) maybeRenamed ??= `${path}/`;
+      }
+      // That is common, so only mtimes in whole seconds count, as archives and reproducible builds set them.
+      const isSuspect = renamed !== undefined || (maybeRenamed !== undefined && /\.0+$/.test(mtime ?? ''));
+      if (kind === 'changed' || (kind === 'old' && isSuspect)) paths.push(`./${path}\0`);
     }
   };
   const enter = ['--target', String(namespace), '--mount', '--', ...enterRoot(folder)];
-  await run('nsenter', [...enter, '/usr/bin/find', '/rootfs', '-mindepth', '1', ...expression], {
+  await run('nsenter', [...enter, '/usr/bin/find', '/rootfs', ...expression], {
     onData,
     signal,
   });
