@@ -56,7 +56,9 @@ import { migrationUndos } from '../migration/undos.ts';
 import { networkUndos } from '../network/nat-bridge.ts';
 import { joinUndos } from '../node/join/join-task.ts';
 import type { Services } from '../node/services.ts';
+import { markRolledBack } from '../replication/job-state.ts';
 import { requestReplicaRemoval } from '../replication/jobs.ts';
+import { markRemovedVolumes } from '../replication/source/removed-volumes.ts';
 import { forgetMissingReplicaVolumes } from '../replication/target/missing-volumes.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 import { diskUndos } from '../storage/disks/prepare.ts';
@@ -133,7 +135,10 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     node: settings.node,
     log,
     logToTask: options.logToTask,
-    forgetMissingVolumes: (storageId, vmid) => forgetMissingReplicaVolumes(services, storageId, vmid),
+    async forgetMissingVolumes(storageId, vmid) {
+      await forgetMissingReplicaVolumes(services, storageId, vmid);
+      await markRemovedVolumes(services, storageId, vmid);
+    },
     claims: new VolumeClaims(join(paths.run, 'volume-claims'), locks, options.role === 'worker'),
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
@@ -155,6 +160,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
       if (owner?.node === settings.node)
         warnOfDisksInUse(services, guestDrivers[owner.type].config, vmid, isRunning, context);
     },
+    beforeRollback: (vmid) => markRolledBack(store, vmid),
     beforeConfigRemoval: (vmid, author) => requestReplicaRemoval(store, vmid, author),
   };
   guestUndos(undos, services);

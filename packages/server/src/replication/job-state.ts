@@ -67,6 +67,12 @@ export async function setJobSource(store: ConfigStore, vmid: number, node: strin
   });
 }
 
+/** Records that the guest's volumes no longer descend from its replicas. */
+export async function markRolledBack(store: ConfigStore, vmid: number): Promise<void> {
+  for (const job of replicationJobs(store).filter((job) => job.vmid === vmid))
+    await changeReplicationState(store, job, (state) => ({ ...state, wasRolledBack: true }));
+}
+
 /** Counts a failed or skipped run and sends a notification if one is due. */
 export async function recordFailure(
   services: Pick<GuestServices, 'store' | 'paths' | 'settings'>,

@@ -82,6 +82,10 @@ export interface ReplicationState {
   readonly lacksFinalRun?: boolean;
   /** The guest's epoch at the last successful run, if the guest was stopped then. */
   readonly stoppedEpoch?: number;
+  /** True if the guest was rolled back to a snapshot after the last successful run. */
+  readonly wasRolledBack?: boolean;
+  /** The members of `volumes` that the guest has lost since. A volume with such a name is a different disk. */
+  readonly removedVolumes?: readonly string[];
 }
 
 /** Returns true if the job has never had data on its target, so that no volume there can be its own. */
@@ -301,8 +305,9 @@ export function replicaAge(
   node: string,
   volids: readonly string[],
 ): number | undefined {
-  const { lastSync, volumes } = stateOfCopy(store, vmid, node) ?? noState;
-  if (lastSync === 0 || !volids.every((volid) => volumes.includes(withoutBase(volid)))) return undefined;
+  const { lastSync, volumes, removedVolumes = [] } = stateOfCopy(store, vmid, node) ?? noState;
+  const isCopied = (volid: string) => volumes.includes(volid) && !removedVolumes.includes(volid);
+  if (lastSync === 0 || !volids.map(withoutBase).every(isCopied)) return undefined;
   // A run succeeds only if the clocks of its two nodes agree. This node's clock may be wrong all the same.
   return Math.max(0, clusterTime(store) - lastSync * 1000);
 }

@@ -23,6 +23,8 @@ export interface GuestServices {
    * uses this hook to request the removal of the guest's replicas.
    */
   beforeConfigRemoval(vmid: number, author: string): Promise<void>;
+  /** Runs under the guest lock before a rollback changes the volumes. If it rejects, the rollback is canceled. */
+  beforeRollback?(vmid: number): Promise<void>;
 }
 
 /** Logging and undo registration for a change. `TaskContext` implements this interface. */

@@ -5,14 +5,19 @@
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
-import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
+import {
+  forEachMountedTree,
+  type TreeBaseline,
+  updateMountedTree,
+} from '../../guests/lxc/copy/tree-transfer.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
 import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, SyncResult } from '../strategy.ts';
-import { hasDisk, isSameReplicaSnapshot } from '../target/snapshots.ts';
+import { hasDisk, isSameReplicaSnapshot, type ReplicaSnapshot } from '../target/snapshots.ts';
+import { Baselines } from './baselines.ts';
 import type { TreesGreeting } from './receive.ts';
 
 /** Name of the temporary volume snapshots that the run reads from. */
@@ -30,12 +35,16 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
     // Nodes on older releases do not accept snapshots. For such a target, treat all snapshots as already
     // present.
     const known = greeting.startsWith('{') ? (JSON.parse(greeting) as TreesGreeting).snapshots : snapshots;
-    const send = (sent: readonly ReplicaVolume[], snapshot?: string) =>
-      sendVolumes(outgoing, address, sent, snapshot);
+    const baselines = new Baselines(outgoing.previous);
+    const send = (sent: readonly ReplicaVolume[], name?: string, snapshot?: ReplicaSnapshot) => {
+      const section = snapshot ? guest.config.snapshots[snapshot.name] : guest.config.properties;
+      const baselineOf = (volid: string) => baselines.next(volid, section?.parent, snapshot);
+      return sendVolumes(outgoing, address, sent, name, baselineOf);
+    };
     for (const snapshot of snapshots) {
       if (known.some((existing) => isSameReplicaSnapshot(existing, snapshot))) continue;
       const sent = volumes.filter(({ volid }) => hasDisk(snapshot, volid));
-      await send(sent, snapshot.name);
+      await send(sent, snapshot.name, snapshot);
       control.write(`${JSON.stringify(snapshot)}\n`);
       await readLine(input);
     }
@@ -57,14 +66,15 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
 }
 
 async function sendVolumes(
-  { services, job: { rate }, previous, task }: OutgoingReplica,
+  { services, job: { rate }, task }: OutgoingReplica,
   address: StreamAddress,
   volumes: readonly ReplicaVolume[],
   snapshot: string | undefined,
+  baselineOf: (volid: string) => TreeBaseline,
 ): Promise<void> {
   await forEachMountedTree(services, volumes, snapshot, async (tree, volume) => {
     const { key, volid } = volume;
-    await updateMountedTree(address, tree, previous.lastSync, {
+    await updateMountedTree(address, tree, baselineOf(volid), {
       signal: task.signal,
       rateLimit: rate === undefined ? undefined : rate * 1024 ** 2,
       onProgress: (fraction) => task.progress((volumes.indexOf(volume) + fraction) / volumes.length, key),

@@ -185,7 +185,7 @@ export async function removeIfUnreferenced(
 }
 
 /** Returns a test for whether a local guest or one of its snapshots references a replica volume. */
-function usesVolume(services: GuestServices, vmid: number): (volid: string) => boolean {
+export function usesVolume(services: GuestServices, vmid: number): (volid: string) => boolean {
   const driver = guestDriver(services, vmid);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
   const plain = renameVolumes(driver.config, file, withoutBase);

@@ -85,6 +85,7 @@ export async function rollbackGuest(
       services.store,
       readGuest(services.store, driver.type, services.settings.node, vmid),
     );
+    await services.beforeRollback?.(vmid);
     task.undo(awaitQuorumUndo, { vmid });
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.

@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-async function copyWithRsync(only?: Buffer): Promise<void> {
+async function copyWithRsync(only?: Buffer, comparesContent = false): Promise<void> {
   const path = join(folder, 'socket');
   const server = createServer().listen(path);
   const connection = connect(path);
@@ -41,7 +41,14 @@ async function copyWithRsync(only?: Buffer): Promise<void> {
   await Promise.all([
     sendTree(
       connection,
-      { namespace, folder: source, key: 'rootfs', isInUse: false, ...(only ? { only } : {}) },
+      {
+        namespace,
+        folder: source,
+        key: 'rootfs',
+        isInUse: false,
+        comparesContent,
+        ...(only ? { only } : {}),
+      },
       options,
     ),
     receiveTree(accepted, () => ({ namespace, folder: copy }), options.signal),
@@ -86,12 +93,14 @@ test.skipIf(process.getuid?.() !== 0)(
       write(`${name}/app`, name);
     }
     write('my file', 'old');
+    utimesSync(join(source, 'rest/app'), 1.5, 1.5);
     await copyWithRsync();
     // The search allows for a second of clock error, so the files above must be older than that.
     const since = Math.ceil(statSync(join(source, 'my file')).ctimeMs / 1000) + 1;
     await sleep(Math.max(0, since * 1000 - 900 - Date.now()));
     renameSync(join(source, 'live'), join(source, 'old'));
     renameSync(join(source, 'next'), join(source, 'live'));
+    writeFileSync(join(source, 'live/log'), '');
     write('my file', 'new');
     writeFileSync(join(source, 'rest/log'), '');
     const only = await findHiddenChanges({ namespace, folder: source }, since, options.signal);
@@ -104,3 +113,12 @@ test.skipIf(process.getuid?.() !== 0)(
   },
   30_000,
 );
+
+test.skipIf(process.getuid?.() !== 0)('compares all files by content on request', async () => {
+  for (const tree of [source, copy]) {
+    writeFileSync(join(tree, 'version'), tree === source ? 'v1' : 'v2');
+    utimesSync(join(tree, 'version'), 1, 1);
+  }
+  await copyWithRsync(undefined, true);
+  expect(readFileSync(join(copy, 'version'), 'utf8')).toBe('v1');
+});

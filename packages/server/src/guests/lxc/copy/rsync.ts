@@ -35,6 +35,8 @@ export interface SentTree extends TreePlace {
   readonly isInUse: boolean;
   /** NUL-terminated paths. If given, only these files are sent, and they are compared by content. */
   readonly only?: Buffer;
+  /** If true, all files are compared by content. */
+  readonly comparesContent?: boolean;
 }
 
 export interface SyncOptions {
@@ -67,7 +69,8 @@ export async function sendTree(connection: Duplex, tree: SentTree, options: Sync
   // `pipeBothWays` handles a connection that fails before rsync has started.
   connection.on('error', () => {});
   const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
-  const args = tree.only ? ['--checksum', '--force', '--from0', '--files-from=-'] : skipped;
+  const all = tree.comparesContent ? ['--checksum', ...skipped] : skipped;
+  const args = tree.only ? ['--checksum', '--force', '--from0', '--files-from=-'] : all;
   await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args }));
 }
 

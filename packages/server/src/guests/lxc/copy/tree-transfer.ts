@@ -39,15 +39,19 @@ export async function sendMountedTree(
 }
 
 /**
- * Like `sendMountedTree`, for a tree that is not in use and that the other node has in a state from `since` (seconds
- * since the epoch) or later. Pass 0 if the other node has no files yet.
+ * What the other node has of a tree: an earlier state from this time (seconds since the epoch) or later, 0 for no files,
+ * or 'unrelated' for a state from which the tree may not descend, as after a rollback.
  */
+export type TreeBaseline = number | 'unrelated';
+
+/** Like `sendMountedTree`, for a tree that is not in use. Also sends changed files with an equal size and mtime. */
 export async function updateMountedTree(
   address: StreamAddress,
   tree: SentTree,
-  since: number,
+  since: TreeBaseline,
   options: SyncOptions,
 ): Promise<void> {
+  if (since === 'unrelated') return sendMountedTree(address, { ...tree, comparesContent: true }, options);
   const only = since > 0 ? await findHiddenChanges(tree, since, options.signal) : undefined;
   // This pass comes first, because the full pass restores the hard links and the times of directories.
   if (only?.length) await sendMountedTree(address, { ...tree, only }, { ...options, onProgress: () => {} });
