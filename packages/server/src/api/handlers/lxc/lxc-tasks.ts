@@ -72,6 +72,12 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
     async run(params, task) {
       const { vmid, ostemplate, storage, password, pool } = params;
       const sshKeys = keysOf(params);
+      if (params.restore && (password !== undefined || sshKeys !== undefined))
+        task.log(
+          msg(
+            'lxc.restoreKeepsLogin',
+          )`the password and the SSH keys are not set: a restore keeps those of the backup`,
+        );
       if (params.restore) await runContainerRestore(services, params, task);
       else {
         const archive = await services.storage.path(ostemplate);

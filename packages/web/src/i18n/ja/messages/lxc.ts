@@ -175,6 +175,8 @@ export const lxc = {
   'lxc.sizeNotLimited':
     '{0}: ストレージ「{1}」はクォータに対応していないため、ボリュームのサイズは制限されません',
   'lxc.backupAsTemplate': '「{0}」はバックアップです。pct restore でリストアしてください。',
+  'lxc.restoreKeepsLogin':
+    'パスワードと SSH 鍵は設定しません。リストアではバックアップ内のものが使われます。',
   'lxc.forceWithoutRestore': 'コンテナを置き換えられるのはバックアップだけです',
   'lxc.monitorKilled':
     'コンテナの LXC モニタプロセスが {0} に強制終了され、コンテナも停止しました。もう一度起動してください。',
