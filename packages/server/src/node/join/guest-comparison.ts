@@ -5,7 +5,6 @@ import { type ConfigProperties, salvageConfigFile } from '../../guests/core/conf
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
-import { readVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import { isShared, parseStorageConfig } from '../../storage/storage-config.ts';
 
 type Documents = Pick<ConfigStore, 'get' | 'list'>;
@@ -72,7 +71,8 @@ function sharedHostDisks(own: Documents, cluster: Documents, vmid: number): stri
 /** A container's bind mounts other than its root do not count, because several containers can use one directory. */
 function isSharedHostDisk(key: string, text: string): boolean {
   if (!/^(?:rootfs|mp\d+)$/.test(key)) return guestDrivers.qemu.config.hostPathKind(key, text) === 'shared';
-  const value = readVolume(key, text);
-  if (!value?.shared) return false;
-  return volumeKind(value) === 'device' || (volumeKind(value) === 'bind' && key === 'rootfs');
+  const { config } = guestDrivers.lxc;
+  if (config.invalidKeys({ [key]: text }, false).length > 0) return false;
+  const isDisk = key === 'rootfs' || /(?:^|,)(?:volume=)?\/dev\//.test(text);
+  return isDisk && config.hostPathKind(key, text) === 'shared';
 }
