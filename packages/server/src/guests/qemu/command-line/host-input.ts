@@ -22,6 +22,8 @@ export interface ResolvedVolume {
   readonly readOnly?: boolean;
   /** False if the storage does not support O_DIRECT, in which case the host's page cache is used. */
   readonly directIo?: boolean;
+  /** True if the file's size rules out O_DIRECT at present. The page cache is used, even with `aio=native`. */
+  readonly isMisaligned?: boolean;
   /** False if the volume is not a SCSI disk and so cannot handle SCSI passthrough (`scsiblock`). */
   readonly scsiDisk?: boolean;
 }

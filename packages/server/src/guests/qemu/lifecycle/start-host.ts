@@ -20,7 +20,7 @@ import { customCpuOf } from '../command-line/cpu-models.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
 import { hostDrive } from '../command-line/host-drive.ts';
 import type { QemuHost, ResolvedTap, ResolvedVolume } from '../command-line/host-input.ts';
-import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
+import { type DriveValue, isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { cpuFacts, hasIoUring, ovmfFolder, qemuVersion } from '../qemu-facts.ts';
 import { grantAccessTo, grantPortAccess, grantRenderAccess } from '../resources/device-ownership.ts';
 import { hostPci, hostUsb } from '../resources/host-devices.ts';
@@ -30,6 +30,7 @@ import { createVmTap } from '../resources/net-device-tap.ts';
 import { tpm } from '../resources/tpm.ts';
 import { virtiofs } from '../resources/virtiofs.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import { isMisalignedForDirectIo } from './direct-io.ts';
 
 /** Context passed to each step of a VM start. */
 export interface VmStartContext {
@@ -141,7 +142,12 @@ export async function resolveVolume(
   key: string,
   text: string,
 ): Promise<ResolvedVolume | undefined> {
-  const drive = parseDrive(key, text);
+  const volume = await locateVolume(services, parseDrive(key, text));
+  if (!volume || volume.readOnly || volume.directIo === false) return volume;
+  return (await isMisalignedForDirectIo(volume)) ? { ...volume, isMisaligned: true } : volume;
+}
+
+async function locateVolume(services: GuestServices, drive: DriveValue): Promise<ResolvedVolume | undefined> {
   if (!refersToVolume(drive)) return hostDrive(drive);
   const volume = await services.storage.info(drive.file);
   const format =

@@ -118,7 +118,7 @@ export function imageNodes(
 ): JsonObject {
   const common = commonOptions(drive, volume);
   const local = localDrivers.has(volume.source.driver);
-  const aio = local ? { aio: asyncIo(drive, common, ioUring) } : {};
+  const aio = local ? { aio: asyncIo(drive, volume, common, ioUring) } : {};
   return layeredImage(drive.key, volume, names, (layer, { format, file }) => ({
     'node-name': format,
     driver: volume.format,
@@ -156,7 +156,8 @@ function commonOptions(drive: ConfiguredDrive, volume: ResolvedVolume): NodeOpti
   // CD-ROM images are read repeatedly, often by several VMs, so they benefit from the host's page cache. A
   // disk is used by a single VM, so it bypasses the page cache.
   const cache = drive.options.cache ?? (drive.cdrom ? 'writeback' : 'none');
-  const direct = (cache === 'none' || cache === 'directsync') && volume.directIo !== false;
+  const direct =
+    (cache === 'none' || cache === 'directsync') && volume.directIo !== false && !volume.isMisaligned;
   return {
     'read-only': drive.cdrom || Boolean(drive.options.ro) || Boolean(volume.readOnly),
     cache: { direct, 'no-flush': cache === 'unsafe' },
@@ -164,9 +165,14 @@ function commonOptions(drive: ConfiguredDrive, volume: ResolvedVolume): NodeOpti
   };
 }
 
-function asyncIo(drive: ConfiguredDrive, common: NodeOptions, ioUring: boolean): string {
+function asyncIo(
+  drive: ConfiguredDrive,
+  volume: ResolvedVolume,
+  common: NodeOptions,
+  ioUring: boolean,
+): string {
   const direct = (common.cache as { readonly direct: boolean }).direct;
-  const { aio } = drive.options;
+  const aio = volume.isMisaligned && drive.options.aio === 'native' ? undefined : drive.options.aio;
   if (aio === 'native' && !direct) {
     throw invalidConfigError(
       drive.key,
