@@ -53,6 +53,22 @@ test('copies replaced files with the same size and mtime again, but not unchange
   expect(await Promise.all(['live/app', 'old/app', 'file'].map(read))).toEqual(['next', 'live', 'new']);
 });
 
+test('corrects the copy of a directory that was swapped out during the first pass and back again', async () => {
+  await mkdir(join(from, 'live'));
+  await writeFile(join(from, 'live/app'), 'live');
+  await utimes(join(from, 'live/app'), 1, 1);
+  const directories = await directoryIds(trees());
+  await copy(0);
+  await writeFile(join(to, 'live/app'), 'next');
+  await utimes(join(to, 'live/app'), 1, 1);
+  const since = Math.ceil(Date.now() / 1000);
+  await sleep(since * 1000 + 50 - Date.now());
+  await rename(join(from, 'live'), join(from, 'old'));
+  await rename(join(from, 'old'), join(from, 'live'));
+  await copyChanges(trees(), { since, directories });
+  expect(await readFile(join(to, 'live/app'), 'utf8')).toBe('live');
+});
+
 test('copies all extended attributes of a privileged container', async () => {
   const names = ['security.NTACL', 'trusted.overlay.opaque', 'user.rsync.%stat'];
   await mkdir(join(from, 'srv'));

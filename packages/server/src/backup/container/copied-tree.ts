@@ -127,12 +127,16 @@ export async function directoryIds(trees: Trees): Promise<Map<string, string>> {
 
 /** Brings the copy up to date with the suspended container. */
 export async function copyChanges(trees: Trees, baseline: Baseline): Promise<void> {
-  const { stale, devices } = await findChanges(trees, baseline);
+  const { stale, doubtful, devices } = await findChanges(trees, baseline);
   // rsync would take a file with the same size and mtime for unchanged, so remove what may be out of date.
   if (stale.length > 0)
     await runOnTrees(trees, '/usr/bin/xargs', ['--null', 'rm', '--recursive', '--force', '--'], {
       inputFrom: nameList(stale.map((path) => `/rootfs/${path}`)),
     });
+  if (doubtful.length > 0) {
+    const args = ['--recursive', '--checksum', '--existing', '--from0', '--files-from=-'];
+    await synchronize(trees, args, [0], { inputFrom: nameList(doubtful.map((path) => `./${path}`)) });
+  }
   if (devices.length > 0) {
     // Root of a user namespace can create whiteouts, but only the host can create other device nodes.
     const args = ['--archive', '--numeric-ids', '--from0', '--files-from=-', '/source/', '/rootfs/'];
@@ -143,18 +147,20 @@ export async function copyChanges(trees: Trees, baseline: Baseline): Promise<voi
 }
 
 /**
- * Returns the paths whose copies may be out of date, and the device nodes of an unprivileged container other
- * than whiteouts (0:0).
+ * Returns the paths whose copies may be out of date, the directories to compare by content, and the device nodes of
+ * an unprivileged container other than whiteouts (0:0).
  */
 async function findChanges(
   trees: Trees,
   { since, directories }: Baseline,
-): Promise<{ stale: string[]; devices: string[] }> {
+): Promise<{ stale: string[]; doubtful: string[]; devices: string[] }> {
   const entries = await find(trees, [
     ...['-newerct', `@${since}`, '-printf', `%y${entryFormat}`, ','],
     ...['-type', 'b,c', '-printf', `!${entryFormat}`],
   ]);
   const stale: string[] = [];
+  const doubtful: string[] = [];
+  const changedDirectories = new Set<string>();
   const devices: string[] = [];
   // find prints a directory directly before its contents.
   for (const { kind, id, path } of entries) {
@@ -167,8 +173,14 @@ async function findChanges(
     // Renaming a directory does not change the ctime of the files in it, so check whether the path still refers
     // to the same directory.
     if (kind !== 'd' || (path !== '' && directories.get(path) !== id)) stale.push(path);
+    else {
+      // Another directory may have had this path during the first pass. A rename also changes the parent's ctime.
+      const isCovered = doubtful.length > 0 && path.startsWith(`${doubtful.at(-1)}/`);
+      if (!isCovered && changedDirectories.has(path.replace(/\/?[^/]*$/, ''))) doubtful.push(path);
+      changedDirectories.add(path);
+    }
   }
-  return { stale, devices };
+  return { stale, doubtful, devices };
 }
 
 /** `-printf` format of an entry, after one character for its kind. */
@@ -200,11 +212,17 @@ async function* nameList(paths: readonly string[]): AsyncGenerator<Buffer> {
   for (const path of paths) yield encodeName(`${path}\0`);
 }
 
-async function synchronize(trees: Trees, args: readonly string[], okCodes: readonly number[]): Promise<void> {
+async function synchronize(
+  trees: Trees,
+  args: readonly string[],
+  okCodes: readonly number[],
+  input: Pick<RunOptions, 'inputFrom'> = {},
+): Promise<void> {
   const excluded = (await lostAndFoundPatterns(trees.from)).map((pattern) => `--exclude=${pattern}`);
   // Flush first, so that the timestamps reflect changes that programs made in memory.
   await flushVolumes(trees.from);
   await runOnTrees(trees, '/usr/bin/rsync', [...options, ...excluded, ...args, '/source/', '/rootfs/'], {
+    ...input,
     okCodes,
   });
 }

@@ -84,16 +84,16 @@ describe.skipIf(process.getuid?.() !== 0).each([
 test.skipIf(process.getuid?.() !== 0)(
   'sends changed files that have the same size and mtime again',
   async () => {
-    const write = (path: string, content: string) => {
+    const write = (path: string, content: string, mtime = 1.5) => {
       writeFileSync(join(source, path), content);
-      utimesSync(join(source, path), 1, 1);
+      utimesSync(join(source, path), mtime, mtime);
     };
-    for (const name of ['live', 'next', 'rest']) {
+    for (const name of ['live', 'next', 'rest', 'rest/deep']) {
       mkdirSync(join(source, name));
       write(`${name}/app`, name);
     }
-    write('my file', 'old');
-    utimesSync(join(source, 'rest/app'), 1.5, 1.5);
+    const future = 2 ** 31 - 1;
+    write('my file', 'old', future);
     await copyWithRsync();
     // The search allows for a second of clock error, so the files above must be older than that.
     const since = Math.ceil(statSync(join(source, 'my file')).ctimeMs / 1000) + 1;
@@ -101,10 +101,17 @@ test.skipIf(process.getuid?.() !== 0)(
     renameSync(join(source, 'live'), join(source, 'old'));
     renameSync(join(source, 'next'), join(source, 'live'));
     writeFileSync(join(source, 'live/log'), '');
-    write('my file', 'new');
-    writeFileSync(join(source, 'rest/log'), '');
+    write('my file', 'new', future);
+    writeFileSync(join(source, 'rest/deep/log'), '');
     const only = await findHiddenChanges({ namespace, folder: source }, since, options.signal);
-    expect(only.toString().split('\0').sort()).toEqual(['', './live/app', './my file', './old/app']);
+    expect(only.toString().split('\0').sort()).toEqual([
+      '',
+      './live/app',
+      './live/log',
+      './my file',
+      './old/app',
+      './rest/deep/log',
+    ]);
     await copyWithRsync(only);
     expect(existsSync(join(copy, 'rest/app'))).toBe(true);
     await copyWithRsync();

@@ -7,8 +7,8 @@ import { enterRoot } from '../template/root-sandbox.ts';
 import type { TreePlace } from './rsync.ts';
 
 /**
- * Returns the NUL-terminated paths of the files that were changed, or whose directory was renamed, after `since`, but
- * whose mtime is older. `since` is in seconds since the epoch.
+ * Returns the NUL-terminated paths of the files that were changed, or whose directory may have been renamed, after
+ * `since` (seconds since the epoch). Only ctimes count, because a program can set any mtime.
  */
 export async function findHiddenChanges(
   { namespace, folder }: TreePlace,
@@ -17,26 +17,12 @@ export async function findHiddenChanges(
 ): Promise<Buffer> {
   // Subtract a second, because file timestamps come from a coarser clock.
   const time = `@${since - 1}`;
-  const print = (kind: string) => ['-printf', `${kind} %C@ %T@ %P\\0`];
+  const print = (kind: string) => ['-printf', `${kind} %P\\0`];
   const expression = [
     ...['-type', 'd', '-newerct', time, ...print('directory'), '-o'],
-    ...[
-      '-type',
-      'f',
-      '!',
-      '-newermt',
-      time,
-      '(',
-      '-newerct',
-      time,
-      ...print('changed'),
-      '-o',
-      ...print('old'),
-      ')',
-    ],
+    ...['-type', 'f', '(', '-newerct', time, ...print('changed'), '-o', ...print('old'), ')'],
   ];
   const paths: string[] = [];
-  let renamed: string | undefined;
   let maybeRenamed: string | undefined;
   const changedDirectories = new Set<string>();
   let rest = '';
@@ -44,20 +30,14 @@ export async function findHiddenChanges(
     const lines = (rest + bytes.toString('latin1')).split('\0');
     rest = lines.pop() ?? '';
     for (const line of lines) {
-      const [, kind, ctime, mtime, path = ''] = /^(\S+) (\S+) (\S+) (.*)$/s.exec(line) ?? [];
+      const [, kind, path = ''] = /^(\S+) (.*)$/s.exec(line) ?? [];
       // find prints a directory directly before its contents.
-      if (renamed !== undefined && !path.startsWith(renamed)) renamed = undefined;
       if (maybeRenamed !== undefined && !path.startsWith(maybeRenamed)) maybeRenamed = undefined;
-      if (kind === 'directory') changedDirectories.add(path);
-      if (kind === 'directory' && path !== '') {
-        // Renaming a directory changes only its ctime. Adding or removing an entry also changes its mtime, and then
-        // only the change of its parent suggests a rename.
-        if (ctime !== mtime) renamed ??= `${path}/`;
-        else if (changedDirectories.has(path.replace(/\/?[^/]*$/, ''))) maybeRenamed ??= `${path}/`;
-      }
-      // That is common, so only mtimes in whole seconds count, as archives and reproducible builds set them.
-      const isSuspect = renamed !== undefined || (maybeRenamed !== undefined && /\.0+$/.test(mtime ?? ''));
-      if (kind === 'changed' || (kind === 'old' && isSuspect)) paths.push(`./${path}\0`);
+      if (kind === 'directory') {
+        // A rename changes the ctime of the directory and of its new parent, but not that of its files.
+        if (changedDirectories.has(path.replace(/\/?[^/]*$/, ''))) maybeRenamed ??= `${path}/`;
+        changedDirectories.add(path);
+      } else if (kind === 'changed' || maybeRenamed !== undefined) paths.push(`./${path}\0`);
     }
   };
   const enter = ['--target', String(namespace), '--mount', '--', ...enterRoot(folder)];

@@ -33,7 +33,7 @@ export interface SentTree extends TreePlace {
    * True if the container is running. Files that vanish or cannot be read are then left for the next pass.
    */
   readonly isInUse: boolean;
-  /** NUL-terminated paths. If given, only these files are sent, and they are compared by content. */
+  /** NUL-terminated paths. If given, only these files are compared, by content, and none is created on the target. */
   readonly only?: Buffer;
   /** If true, all files are compared by content. */
   readonly comparesContent?: boolean;
@@ -70,7 +70,7 @@ export async function sendTree(connection: Duplex, tree: SentTree, options: Sync
   connection.on('error', () => {});
   const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
   const all = tree.comparesContent ? ['--checksum', ...skipped] : skipped;
-  const args = tree.only ? ['--checksum', '--force', '--from0', '--files-from=-'] : all;
+  const args = tree.only ? ['--checksum', '--existing', '--force', '--from0', '--files-from=-'] : all;
   await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args }));
 }
 
