@@ -47,7 +47,11 @@ export interface ServiceStatus {
    * A user command that is deferred until the service is in the started or stopped state, such as
    * `['migrate', 'pve2']` or `['stop', '30']`.
    */
-  readonly cmd?: readonly [command: 'migrate' | 'relocate' | 'stop', argument: string];
+  readonly cmd?: readonly [
+    command: 'migrate' | 'relocate' | 'stop',
+    argument: string,
+    moveAfterStop?: string,
+  ];
   /** Set if the agent has reported the service as running. */
   readonly running?: 1;
   /** Nodes on which the service has failed to start since it last ran. */

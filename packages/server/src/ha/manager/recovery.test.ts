@@ -226,3 +226,12 @@ it('restarts a crashed guest that cannot leave a node in maintenance mode', asyn
   simulation.world.stop('vm:100', 'node3');
   expect(await run(20)).toBe('started node3 [node3]');
 });
+
+it.each([
+  ['service vm:100 migrate node1', 'service vm:100 stopped'],
+  ['service vm:100 migrate node1', 'service vm:100 stop 0', 'service vm:100 stopped'],
+  ['service vm:100 stop 0', 'service vm:100 stopped', 'service vm:100 migrate node1'],
+])('carries out a migration and a stop from the same round: %s, %s', async (...commands) => {
+  const { run } = await cluster();
+  expect(await run(30, ...commands)).toBe('stopped node1 []');
+});

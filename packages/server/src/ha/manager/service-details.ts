@@ -41,3 +41,9 @@ export function persistentDetails(status: ServiceStatus | undefined): ServiceDet
   const { cmd, failed_nodes, maintenance_node } = status;
   return { cmd, failed_nodes, maintenance_node };
 }
+
+/** Returns the accepted move that is still to be carried out once the service has stopped. */
+export function pendingMove({ cmd }: ServiceStatus): ServiceStatus['cmd'] {
+  if (cmd?.[0] !== 'stop') return cmd;
+  return cmd[2] === undefined ? undefined : ['relocate', cmd[2]];
+}

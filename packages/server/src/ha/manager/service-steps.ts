@@ -5,7 +5,7 @@ import type { ServiceStatus } from '../status.ts';
 import type { CrmCommand } from './crm-commands.ts';
 import type { FailoverSteps } from './failover-steps.ts';
 import type { RoundView } from './manager-round.ts';
-import { moving, persistentDetails, resumedState, targetState } from './service-details.ts';
+import { moving, pendingMove, persistentDetails, resumedState, targetState } from './service-details.ts';
 import { ServiceOrders } from './service-orders.ts';
 
 type ServiceCommand = Extract<CrmCommand, { readonly sid: string }>;
@@ -31,7 +31,10 @@ export class ServiceSteps {
     const status = services.get(command.sid);
     if (!status) return refuse('it is not managed');
     if (command.kind === 'stop') {
-      services.note(command.sid, { cmd: ['stop', String(command.timeout)] });
+      const [timeout, target] = [String(command.timeout), pendingMove(status)?.[1]];
+      services.note(command.sid, {
+        cmd: target === undefined ? ['stop', timeout] : ['stop', timeout, target],
+      });
       return;
     }
     if (status.state === 'error') return refuse('it is in state error');
@@ -42,7 +45,12 @@ export class ServiceSteps {
     if (refusal === 'node-affinity') return refuse(`a rule keeps it off node '${command.node}'`);
     if (refusal === 'resource-affinity')
       return refuse(`it must not run with ${placement.opponentsOn(command.sid, command.node).join(', ')}`);
-    for (const sid of group) services.note(sid, { cmd: [command.kind, command.node] });
+    for (const sid of group) {
+      const cmd = services.get(sid)?.cmd;
+      services.note(sid, {
+        cmd: cmd?.[0] === 'stop' ? ['stop', cmd[1], command.node] : [command.kind, command.node],
+      });
+    }
   }
 
   /** Advances each service by one step. Returns false if nothing changed. */
@@ -98,7 +106,8 @@ export class ServiceSteps {
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { configuration, nodes, placement, env } = this.view;
-    if (config.state !== 'started') return this.orders.change(sid, 'request_stop');
+    if (config.state !== 'started')
+      return this.orders.change(sid, 'request_stop', { cmd: pendingMove(status) });
     // The guest is already running. If it has to move, it is migrated live later.
     if (isRunning(env.load(), sid, status.node))
       return this.orders.change(sid, 'started', persistentDetails(status));
@@ -127,8 +136,10 @@ export class ServiceSteps {
   private started(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { services, nodes } = this.view;
     const [command, argument = ''] = status.cmd ?? [];
-    if (command === 'stop') return this.orders.change(sid, 'request_stop', { timeout: Number(argument) });
-    if (config.state !== 'started') return this.orders.change(sid, 'request_stop');
+    if (command === 'stop')
+      return this.orders.change(sid, 'request_stop', { timeout: Number(argument), cmd: pendingMove(status) });
+    if (config.state !== 'started')
+      return this.orders.change(sid, 'request_stop', { cmd: pendingMove(status) });
     const result = this.orders.resultOf(sid, status);
     if (result && result.exit_code !== 0) return this.startFailed(sid, status, config);
     if (result && !status.running) services.note(sid, { running: 1, failed_nodes: undefined });
@@ -203,7 +214,10 @@ export class ServiceSteps {
   private requestStop(sid: string, status: ServiceStatus): void {
     // A forced stop overrides a shutdown that is taking too long.
     if (status.cmd?.[0] === 'stop')
-      return this.orders.change(sid, 'request_stop', { timeout: Number(status.cmd[1]) });
+      return this.orders.change(sid, 'request_stop', {
+        timeout: Number(status.cmd[1]),
+        cmd: pendingMove(status),
+      });
     const result = this.orders.resultOf(sid, status);
     if (!result) return;
     if (result.exit_code === 0)
@@ -226,10 +240,10 @@ export class ServiceSteps {
     // The node of a guest whose stop was never confirmed has returned.
     if (status.running && this.view.nodes.isOnline(status.node))
       return this.orders.change(sid, 'request_stop', persistentDetails(status));
-    const [command, argument = ''] = status.cmd ?? [];
-    if (command === 'stop') this.view.services.note(sid, { cmd: undefined });
-    else if (command && this.view.nodes.isOnline(status.node))
-      return this.executeMoveCommand(sid, status, argument, 'relocate');
+    const move = pendingMove(status);
+    if (move && this.view.nodes.isOnline(status.node))
+      return this.executeMoveCommand(sid, status, move[1], 'relocate');
+    if (status.cmd?.[0] === 'stop') this.view.services.note(sid, { cmd: move });
     if (config.state === 'started') this.orders.change(sid, 'request_start', persistentDetails(status));
   }
 
