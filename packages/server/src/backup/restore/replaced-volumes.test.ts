@@ -75,3 +75,15 @@ test('a restore fails if no unusedN key is free for a volume that it must keep',
   const kept = keepOldVolumes({} as GuestServices, strategy, 100, replacement, undefined, { log() {} });
   await expect(kept).rejects.toThrow(/cannot hold more unused disks/);
 });
+
+test('a second restore replaces the disk of the first, unless the kept original was attached again', () => {
+  const replacedWith = (key: string) =>
+    classifyOldVolumes(backupStrategies.qemu, 100, {
+      before: newConfigFile({ scsi0: disk(1), [key]: disk(0) }),
+      restored: newConfigFile({ scsi0: disk(2) }),
+      backedUp: { scsi0: disk(0) },
+      replacedEarlier: [disk(0)],
+    }).replaced;
+  expect(replacedWith('unused0')).toEqual([disk(1)]);
+  expect(replacedWith('scsi1')).toEqual([]);
+});

@@ -12,6 +12,8 @@ export interface Replacement {
   readonly restored: GuestConfigFile;
   /** Entries of the backed-up config for the disks whose data is in the backup. */
   readonly backedUp: ConfigProperties;
+  /** Volumes that an earlier restore replaced and kept for a limited time. */
+  readonly replacedEarlier?: readonly string[];
 }
 
 export interface OldVolumes {
@@ -61,13 +63,16 @@ export function classifyOldVolumes(
 function backupReplaces(
   { driver, restorer }: BackupStrategy,
   key: string,
-  { before, backedUp }: Replacement,
+  { before, backedUp, replacedEarlier = [] }: Replacement,
 ): boolean {
   const [current, saved] = [before.properties[key], backedUp[key]];
   if (current === undefined || saved === undefined) return false;
   const original = driver.config.volumeOf(key, saved);
+  // If a restore has made the original an unused disk, the disk under `key` is its successor.
+  const isSuperseded = (use: { key: string; volid: string }) =>
+    use.key.startsWith('unused') && replacedEarlier.includes(use.volid);
   const originalHasMoved = volumesIn(driver, before.properties).some(
-    (use) => use.volid === original && use.key !== key,
+    (use) => use.volid === original && use.key !== key && !isSuperseded(use),
   );
   return !originalHasMoved && restorer.replacesVolume(key, current, saved);
 }

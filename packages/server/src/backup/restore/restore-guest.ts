@@ -135,7 +135,12 @@ export async function commitRestore(
         'backup.otherGuestReplaced',
       )`the backup belongs to another guest, so the present disks are kept. --allow-identity-mismatch would remove them`,
     );
-  const replacement = { before: present.file, restored: config, backedUp: isOtherGuest ? {} : backedUp };
+  const replacement = {
+    before: present.file,
+    restored: config,
+    backedUp: isOtherGuest ? {} : backedUp,
+    replacedEarlier: (backupState(store, vmid).replaced ?? []).map(({ volume }) => volume),
+  };
   const { kept, old } = await keepOldVolumes(services, strategy, vmid, replacement, keepReplaced, task);
   const properties = withRestoredIdentity(
     store,
