@@ -153,6 +153,8 @@ export interface AllocateRequest {
    * number.
    */
   readonly name?: string;
+  /** File names whose disk numbers count as taken when the driver chooses the name. */
+  readonly reserved?: readonly string[] | undefined;
   /**
    * Called with the path of the staging file before it is created, so that the file can be removed if the
    * task dies.
@@ -203,7 +205,7 @@ export interface LinkedCloneOptions extends Pick<AllocateRequest, 'onStaged' | '
   readonly snapshot?: string;
 }
 
-export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced'> {
+export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced' | 'reserved'> {
   /** New name, such as `vm-200-disk-5.qcow2`. Defaults to the new owner's next free disk number. */
   readonly name?: string;
   /** Renames the snapshots too. Without this option, a driver may refuse an image that has snapshots. */

@@ -40,6 +40,7 @@ import { diskKey, keyFile } from './images/disk-keys.ts';
 import { addOwner, dropOwner } from './images/disk-owners.ts';
 import { formatLuks } from './images/luks.ts';
 import { PendingRenames } from './images/pending-renames.ts';
+import { referencedNames } from './images/referenced-names.ts';
 import type { VolumeClaims } from './images/volume-claims.ts';
 import { createAndReportOnce, isEncrypted, ownerOf, withVolumeIdInErrors } from './images/volume-ids.ts';
 import type { StorageManager, StorageSummary, Volume } from './manager.ts';
@@ -187,7 +188,7 @@ class Manager implements StorageManager {
     const driver = await this.driver(storage);
     await this.beforeCreate(storage, request.vmid);
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
-      driver.allocate({ ...request, onPlaced }),
+      driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
     );
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
@@ -309,8 +310,9 @@ class Manager implements StorageManager {
     // Add the new owner's key before the rename, so that the disk can still be opened if the operation is
     // interrupted at any point.
     if (changes) await addOwner(this, volid, ownerOf(volid), vmid);
+    const reserved = referencedNames(this, storage, vmid);
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
-      withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced })),
+      withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced, reserved })),
     );
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);

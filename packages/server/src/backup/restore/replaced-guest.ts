@@ -1,6 +1,6 @@
 /** Handles the existing disks of a guest when a backup is restored over it. */
 
-import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
@@ -146,6 +146,8 @@ export async function removeOldVolumes(
       await services.storage.remove(volid, 'requested');
       task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
     } catch (error) {
+      // The loss of this volume may be the reason for the restore.
+      if (error instanceof RyokanError && error.code === 'not-found') continue;
       task.warn(
         msg(
           'backup.replacedNotRemoved',

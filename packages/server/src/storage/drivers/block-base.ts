@@ -24,7 +24,7 @@ import type {
   VolumeFormat,
   VolumeInfo,
 } from '../driver.ts';
-import { freeDiskNumber, imagePrefix } from '../images/image-names.ts';
+import { freeDiskNumber, imagePrefix, type Naming } from '../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
 import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
 import { withVolumeRules } from '../volumes.ts';
@@ -188,10 +188,16 @@ class FlatDriver implements StorageDriver {
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }
 
-  allocate({ vmid, name, size, format, onPlaced }: AllocateRequest): Promise<string> {
+  allocate({ vmid, name, size, format, reserved, onPlaced }: AllocateRequest): Promise<string> {
     const kind = format as DeviceFormat;
     const bytes = volumeSizeFor(format, size);
-    return this.place(vmid, kind, name, (file) => this.backend.create(file, bytes, kind), onPlaced);
+    return this.place(
+      vmid,
+      kind,
+      { name, reserved },
+      (file) => this.backend.create(file, bytes, kind),
+      onPlaced,
+    );
   }
 
   async remove(name: string): Promise<void> {
@@ -281,20 +287,20 @@ class FlatDriver implements StorageDriver {
     const isIndependent = this.capabilities.independentClones.includes(format) || snapshot !== undefined;
     const named = (ownName: string) => (isIndependent ? ownName : `${file}/${ownName}`);
     const make = (ownName: string) => this.snapshots.clone(file, snapshot, ownName);
-    const ownName = await this.place(vmid, format as DeviceFormat, undefined, make, (placed) =>
+    const ownName = await this.place(vmid, format as DeviceFormat, {}, make, (placed) =>
       onPlaced?.(named(placed)),
     );
     return named(ownName);
   }
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
-    const { name: wanted, onPlaced, withSnapshots } = options;
+    const { onPlaced, withSnapshots } = options;
     const { file, format } = this.parse(name);
     if (!withSnapshots) await this.assertNoSnapshots(name, file);
     const { parent } = await this.info(name);
     const named = (ownName: string) => (parent === undefined ? ownName : `${parent}/${ownName}`);
     const move = (ownName: string) => this.backend.rename(file, ownName);
-    const ownName = await this.place(vmid, format as DeviceFormat, wanted, move, (placed) =>
+    const ownName = await this.place(vmid, format as DeviceFormat, options, move, (placed) =>
       onPlaced?.(named(placed)),
     );
     if (withSnapshots) await this.backend.snapshots?.followRename?.(file, ownName);
@@ -365,12 +371,13 @@ class FlatDriver implements StorageDriver {
   private async placeNow(
     vmid: number,
     format: DeviceFormat,
-    wanted: string | undefined,
+    naming: Naming,
     make: (file: string) => Promise<boolean>,
     onPlaced: ((name: string) => void) | undefined,
   ): Promise<string> {
     // A name can be taken by a volume that is not listed, such as one in another thin pool of the volume group.
-    const tried: string[] = [];
+    const { name: wanted, reserved = [] } = naming;
+    const tried = [...reserved];
     for (;;) {
       const file = wanted ?? (await this.freeName(vmid, format, tried));
       tried.push(file);

@@ -4,6 +4,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { StorageStatus, VolumeFormat } from '../driver.ts';
 
+/** The requested name of a new image, or else the names that count as taken. */
+export interface Naming {
+  readonly name?: string | undefined;
+  readonly reserved?: readonly string[] | undefined;
+}
+
 /** Returns the lowest free disk number of a guest, given the file names that are in use. */
 export function freeDiskNumber(vmid: number, taken: Iterable<string>): number {
   // A new disk would take over the orphaned snapshot files of its name, which would then no longer be listed.

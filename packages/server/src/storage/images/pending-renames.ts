@@ -34,7 +34,7 @@ export class PendingRenames {
     const { driver } = this;
     const from = imageNamed(name);
     if (!from || !options.withSnapshots || !driver.finishRename) return driver.rename(name, vmid, options);
-    const file = options.name ?? (await this.freeName(from, vmid));
+    const file = options.name ?? (await this.freeName(from, vmid, options.reserved));
     const names = { from: formatImageName(from), to: formatImageName({ ...from, vmid, file }) };
     const path = `${this.folder()}${createHash('sha256').update(names.from).digest('hex').slice(0, 32)}.json`;
     return this.exclusive(path, async () => {
@@ -94,10 +94,14 @@ export class PendingRenames {
     );
   }
 
-  private async freeName({ format, file }: ImageName, vmid: number): Promise<string> {
+  private async freeName(
+    { format, file }: ImageName,
+    vmid: number,
+    reserved: readonly string[] = [],
+  ): Promise<string> {
     const volumes = await this.driver.list({ content: 'images', vmid });
     const taken = volumes.flatMap(({ name }) => imageNamed(name)?.file ?? []);
-    return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, taken)}${imageExtension(file)}`;
+    return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, [...taken, ...reserved])}${imageExtension(file)}`;
   }
 
   private records(): PendingRename[] {

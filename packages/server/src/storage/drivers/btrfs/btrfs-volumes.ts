@@ -32,7 +32,7 @@ import {
   subvolumePath,
 } from './btrfs-layout.ts';
 
-export interface NewSubvolume extends Pick<AllocateRequest, 'onStaged' | 'onPlaced'> {
+export interface NewSubvolume extends Pick<AllocateRequest, 'onStaged' | 'onPlaced' | 'reserved'> {
   readonly vmid: number;
   readonly format: SubvolumeFormat;
   /** File name of the new image. Defaults to the next free disk number. */
@@ -156,9 +156,9 @@ export class BtrfsVolumes {
   }
 
   async rename(image: SubvolumeImage, request: NewSubvolume): Promise<string> {
-    const { vmid, format, name: wanted } = request;
+    const { vmid, format } = request;
     await this.makeImageFolder(vmid, format);
-    const file = await this.claim(image.subvolume, { vmid, format, wanted }, request.onPlaced);
+    const file = await this.claim(image.subvolume, request, request.onPlaced);
     await this.followRename(image, { vmid, file });
     return `${vmid}/${file}`;
   }
@@ -180,19 +180,19 @@ export class BtrfsVolumes {
 
   /** Builds an image in a staging directory and renames it into place once it is complete. */
   private async place(request: NewSubvolume, make: (path: string) => Promise<void>): Promise<string> {
-    const { vmid, format, name: wanted, onStaged, onPlaced } = request;
+    const { vmid, format, onStaged, onPlaced } = request;
     await this.makeImageFolder(vmid, format);
     return this.stage(vmid, async (staged) => {
       onStaged?.(staged);
       const path = join(staged, 'new');
       await make(path);
-      return `${vmid}/${await this.claim(path, { vmid, format, wanted }, onPlaced)}`;
+      return `${vmid}/${await this.claim(path, request, onPlaced)}`;
     });
   }
 
   private async claim(
     from: string,
-    nameRequest: { vmid: number; format: SubvolumeFormat; wanted: string | undefined },
+    nameRequest: NewSubvolume,
     onPlaced?: (name: string) => void,
   ): Promise<string> {
     return takeImageName(this.layout, nameRequest, async (file) => {

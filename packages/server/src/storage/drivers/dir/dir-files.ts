@@ -9,7 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, type Owner, openForSync, syncFolder } from '../../../host/files.ts';
-import { freeDiskNumber, imagePrefix } from '../../images/image-names.ts';
+import { freeDiskNumber, imagePrefix, type Naming } from '../../images/image-names.ts';
 import type { DirLayout } from './dir-layout.ts';
 
 /**
@@ -120,7 +120,7 @@ async function claimWithoutLinks(staged: string, path: string, onPlaced?: () => 
  */
 export async function takeImageName(
   layout: DirLayout,
-  { vmid, format, wanted }: { vmid: number; format: ImageFormat; wanted: string | undefined },
+  { vmid, format, name: wanted, reserved = [] }: Naming & { vmid: number; format: ImageFormat },
   take: (file: string) => Promise<boolean>,
 ): Promise<string> {
   if (wanted !== undefined) {
@@ -129,7 +129,7 @@ export async function takeImageName(
   }
   for (;;) {
     // Reread the directory on each attempt, because another process may have taken the name.
-    const taken = await readdir(layout.imageFolder(vmid));
+    const taken = [...reserved, ...(await readdir(layout.imageFolder(vmid)))];
     const file = `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, taken)}.${format}`;
     if (await take(file)) return file;
   }

@@ -38,6 +38,7 @@ import type {
   VolumeInfo,
 } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
+import type { Naming } from '../../images/image-names.ts';
 import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
 import { isOn } from '../../storage-config.ts';
@@ -183,7 +184,7 @@ class DirDriver implements StorageDriver {
       const bytes = volumeSizeFor(format, size);
       return createImage(path, { format: encrypted ? 'raw' : format, size: bytes, preallocation });
     };
-    return this.place(vmid, format, name, make, onPlaced);
+    return this.place(vmid, format, { name, reserved: request.reserved }, make, onPlaced);
   }
 
   async remove(name: string): Promise<void> {
@@ -295,7 +296,7 @@ class DirDriver implements StorageDriver {
       return createImage(path, { format: 'qcow2', backing });
     };
     const onPlaced = (volumeName: string) => options.onPlaced?.(`${formatImageName(volume)}/${volumeName}`);
-    const name = await this.place(vmid, 'qcow2', undefined, make, onPlaced);
+    const name = await this.place(vmid, 'qcow2', {}, make, onPlaced);
     // Check the base again. A concurrent removal may have deleted it before this clone became visible.
     await this.findImage(base).catch(async (error: unknown) => {
       await unlink(this.path(name));
@@ -312,7 +313,7 @@ class DirDriver implements StorageDriver {
     const named = (volumeName: string) => (parent === undefined ? volumeName : `${parent}/${volumeName}`);
     const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
-    const file = await this.claimName(vmid, volume.format, options.name, path, onPlaced);
+    const file = await this.claimName(vmid, volume.format, options, path, onPlaced);
     if (hasLayers) await this.followRename(name, `${vmid}/${file}`);
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
     return named(`${vmid}/${file}`);
@@ -358,7 +359,7 @@ class DirDriver implements StorageDriver {
   private async place(
     vmid: number,
     format: ImageFormat,
-    wanted: string | undefined,
+    naming: Naming,
     make: (path: string) => Promise<void>,
     onPlaced?: (name: string) => void,
   ): Promise<string> {
@@ -370,7 +371,7 @@ class DirDriver implements StorageDriver {
       try {
         await make(staged);
         await finalizeFile(staged, 0o600, this.owner);
-        return `${vmid}/${await this.claimName(vmid, format, wanted, staged, onPlaced)}`;
+        return `${vmid}/${await this.claimName(vmid, format, naming, staged, onPlaced)}`;
       } catch (error) {
         // Retry if the directory is gone. A concurrent removal of the guest's last image may have deleted it.
         if (attempt >= 3 || (await pathExists(folder))) throw error;
@@ -384,13 +385,13 @@ class DirDriver implements StorageDriver {
   private async claimName(
     vmid: number,
     format: ImageFormat,
-    wanted: string | undefined,
+    naming: Naming,
     staged: string,
     onPlaced?: (name: string) => void,
   ): Promise<string> {
     const take = (file: string) => claim(staged, pathOf(file), () => onPlaced?.(`${vmid}/${file}`));
     const pathOf = (file: string) => this.layout.imagePath({ vmid, file, format, folder: true });
-    return takeImageName(this.layout, { vmid, format, wanted }, take);
+    return takeImageName(this.layout, { ...naming, vmid, format }, take);
   }
 
   private async find(

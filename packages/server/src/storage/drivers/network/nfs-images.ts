@@ -33,7 +33,7 @@ import type {
 } from '../../driver.ts';
 import { needsNfsMountError, serverUnreachableError } from '../../errors.ts';
 import { type ImageHeader, readImageHeaderOf } from '../../images/image-header.ts';
-import { freeDiskNumber } from '../../images/image-names.ts';
+import { freeDiskNumber, type Naming } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
 import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
 import { assertSnapshotFits } from '../../images/snapshot-size.ts';
@@ -138,7 +138,7 @@ class NfsImages implements StorageDriver {
       await createImage(this.url(staged), { format: plain, size: volumeSizeFor(format, size) });
       const owner = findUser(guestUser) ?? { uid: 0, gid: 0 };
       await this.translateErrors(this.client.setOwner(staged, owner, 0o600));
-      return await this.claim(staged, vmid, format, name, onPlaced);
+      return await this.claim(staged, vmid, format, { name, reserved: request.reserved }, onPlaced);
     } finally {
       await this.client.remove(staged).catch(() => {});
       await this.client.removeFolder(folder).catch(() => {});
@@ -220,7 +220,7 @@ class NfsImages implements StorageDriver {
     const { format, vmid: owner } = parse(name);
     await this.assertNoLayers(name);
     await this.translateErrors(this.client.makeFolder(`images/${vmid}`, 0o711));
-    const renamed = await this.claim(`images/${name}`, vmid, format, options.name, options.onPlaced);
+    const renamed = await this.claim(`images/${name}`, vmid, format, options, options.onPlaced);
     await this.translateErrors(this.client.remove(`images/${name}`));
     await this.client.removeFolder(`images/${owner}`).catch(() => {});
     return renamed;
@@ -241,12 +241,12 @@ class NfsImages implements StorageDriver {
     path: string,
     vmid: number,
     format: ImageFormat,
-    wanted: string | undefined,
+    { name: wanted, reserved = [] }: Naming,
     onPlaced: ((name: string) => void) | undefined,
   ): Promise<string> {
     for (;;) {
       const taken = (await this.entries(`images/${vmid}`)).map((entry) => entry.name);
-      const file = wanted ?? `vm-${vmid}-disk-${freeDiskNumber(vmid, taken)}.${format}`;
+      const file = wanted ?? `vm-${vmid}-disk-${freeDiskNumber(vmid, [...taken, ...reserved])}.${format}`;
       const name = `${vmid}/${file}`;
       try {
         await this.translateErrors(this.client.link(path, `images/${name}`));
