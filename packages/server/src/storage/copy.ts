@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type ImageName,
+  isDeduplicated,
   parseVolumeId,
   parseVolumeName,
   type VolumeName,
@@ -43,10 +44,38 @@ export async function checkCopy(services: CopyServices, request: CopyRequest): P
   await plan(services.storage, request);
 }
 
+/** Throws for a deduplicated backup, whose data is spread over the chunks of its storage. */
+export function assertNotDeduplicated(volid: string): void {
+  if (!isDeduplicated(volid)) return;
+  throw new RyokanError(
+    'unsupported',
+    msg(
+      'storage.deduplicatedNotCopied',
+    )`'${volid}' is a deduplicated backup and cannot be copied or exported as a file. Copy it to another storage with 'vzdump copy'`,
+  );
+}
+
+/** Throws if removing the source of a copy would destroy snapshots, which a copy does not include. */
+export async function assertNoSnapshotsLost(manager: StorageManager, volid: string): Promise<void> {
+  const { storage, name } = parseVolumeId(volid);
+  const volume = parseVolumeName(name);
+  const driver = await manager.driver(storage);
+  if (volume.kind !== 'image' || !driver.capabilities.snapshot.includes(volume.format)) return;
+  const snapshots = (await driver.snapshotList(name)).filter((snapshot) => snapshot !== '__base__');
+  if (snapshots.length === 0) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.copyLosesSnapshots',
+    )`'${volid}' has snapshots that a copy does not include: ${snapshots.join(', ')}. Copy it without 'delete', and remove it once you no longer need them`,
+  );
+}
+
 async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan> {
   const { storage, name } = parseVolumeId(request.target);
   const target = parseVolumeName(name);
   const source = await manager.info(request.source);
+  assertNotDeduplicated(source.volid);
   const kind = source.content === 'images' || source.content === 'rootdir' ? 'image' : source.content;
   if (kind !== (target.kind === 'image' ? 'image' : target.content)) {
     throw new RyokanError(

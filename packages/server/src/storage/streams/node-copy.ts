@@ -8,6 +8,7 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { assertNotDeduplicated } from '../copy.ts';
 import { isForNode } from '../storage-config.ts';
 import { offerStream } from './node-stream.ts';
 import { type StreamServices, sendFormats, sendVolume } from './volume-streams.ts';
@@ -126,6 +127,7 @@ export async function checkCopyToNode(
   copy: NodeCopyRequest,
 ): Promise<void> {
   await manager.info(copy.source);
+  assertNotDeduplicated(copy.source);
   const target = parseVolumeId(copy.target).storage;
   if (readMembers(store)?.nodes[copy.node] === undefined)
     throw new ParameterError({

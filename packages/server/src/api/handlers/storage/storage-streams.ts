@@ -5,6 +5,7 @@ import { volumeExport, volumeFetch, volumeImport } from '@ryokan/api/methods/sto
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../node/services.ts';
+import { assertNotDeduplicated } from '../../../storage/copy.ts';
 import { fileSink } from '../../../storage/streams/file-sink.ts';
 import { openStream } from '../../../storage/streams/node-stream.ts';
 import { volumeSpecOf } from '../../../storage/streams/volume-spec.ts';
@@ -17,6 +18,7 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
   table.onTask(volumeExport, {
     async check({ volume, format, snapshot, base, 'with-snapshots': withSnapshots }) {
       const info = await manager.info(volume);
+      assertNotDeduplicated(volume);
       const state = { snapshot, base, withSnapshots } as Parameters<typeof sendFormats>[2];
       const possible = await sendFormats(services, info, state);
       if (possible.includes(format)) return;

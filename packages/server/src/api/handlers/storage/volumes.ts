@@ -21,7 +21,7 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import type { Services } from '../../../node/services.ts';
-import { checkCopy } from '../../../storage/copy.ts';
+import { assertNoSnapshotsLost, checkCopy } from '../../../storage/copy.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import {
   assertLeftoverRemovable,
@@ -217,7 +217,10 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     async check(params, call) {
       const copy = copyOf(params);
       authorizeCopy(call, copy);
-      if (params.delete) await checkVolumeRemoval(params, call);
+      if (params.delete) {
+        await checkVolumeRemoval(params, call);
+        await assertNoSnapshotsLost(manager, copy.source);
+      }
       if (isLocalCopy(params)) return checkCopy(services, copy);
       await checkCopyToNode(services, { ...copy, node: params.target_node ?? '' });
     },

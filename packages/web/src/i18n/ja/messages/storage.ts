@@ -221,6 +221,10 @@ export const storage = {
   'storage.volumeWithoutStorage': 'ボリュームのストレージを指定してください。',
   'storage.wrongExtension': '拡張子が正しくありません: 「{0}」は「{1}」には使用できません ({2})',
   'storage.wrongTarget': '「{0}」には、コンテンツ「{1}」を保存できません。',
+  'storage.deduplicatedNotCopied':
+    '「{0}」は重複排除されたバックアップのため、ファイルとしてコピーまたはエクスポートできません。別のストレージへのコピーには「vzdump copy」を使用してください',
+  'storage.copyLosesSnapshots':
+    '「{0}」には、コピーに含まれないスナップショットがあります: {1}。「delete」を指定せずにコピーし、スナップショットが不要になってから削除してください',
   'storage.downloadFailed': '{0} をダウンロードできませんでした: {1}',
   'storage.serverUntrusted': 'サーバの証明書を検証できません ({0})',
   'storage.serverUnknown': 'サーバの名前を解決できません',
