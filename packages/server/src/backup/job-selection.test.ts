@@ -5,7 +5,7 @@ import { guestsInJobs } from './job-selection.ts';
 const guests = [
   { vmid: 100, node: 'a' },
   { vmid: 101, node: 'b', tags: 'db;prod' },
-  { vmid: 102, node: 'a', pool: 'web', tags: 'prod' },
+  { vmid: 102, node: 'a', pool: 'web', tags: 'Prod' },
   { vmid: 103, node: 'b', pool: 'web' },
   { vmid: 104, node: 'a', pool: 'web/inner' },
 ];
@@ -19,6 +19,7 @@ const rows: readonly (readonly [job: string, expected: readonly number[], why: s
   ['vzdump: one\n\tpool web\n', [102, 103], 'a pool without those inside it'],
   ['vzdump: one\n\tpool web\n\tnode b\n', [103], 'a pool on one node'],
   ['vzdump: one\n\ttags db,prod\n', [101, 102], 'by tags'],
+  ['vzdump: one\n\ttags DB\n', [101], 'by tags in another letter case'],
   ['vzdump: one\n\ttags prod\n\texclude 101\n', [102], 'by tags but one'],
   ['realm-sync: one\n\tall 1\n', [], 'a job of another kind'],
   ['vzdump: one\n\tvmid 100\nvzdump: two\n\tpool web\n', [100, 102, 103], 'jobs add up'],

@@ -52,11 +52,13 @@ export function selectionOf(selection: Selection): (guest: Candidate) => boolean
     const named = vmidsIn(vmid);
     return (guest) => onNode(guest) && named.has(guest.vmid);
   }
-  const named = new Set(splitList(tags ?? ''));
-  if (named.size > 0)
-    return (guest) => onNode(guest) && splitList(guest.tags ?? '').some((tag) => named.has(tag));
+  const named = new Set(tagsIn(tags));
+  if (named.size > 0) return (guest) => onNode(guest) && tagsIn(guest.tags).some((tag) => named.has(tag));
   return all || excluded.size > 0 ? onNode : () => false;
 }
+
+/** Tags match in any letter case, because those of a guest are converted to lowercase when they are set. */
+const tagsIn = (text = ''): string[] => splitList(text.toLowerCase());
 
 /**
  * Returns the option that `selectionOf` follows and one that it ignores, if the selection has both. `all` with a pool

@@ -28,9 +28,9 @@ export function GuestSelectionFields(props: {
   const named = ids.map((id) => rows.find((row) => isGuest(row) && String(row.vmid) === id));
   const unknown = ids.filter((_, index) => named[index] === undefined);
   const names = named.flatMap((row) => (row && isGuest(row) ? [guestDisplayName(row)] : []));
-  const tags = tagsIn(value);
+  const tags = tagsIn(value).map((tag) => tag.toLowerCase());
   const tagged = rows.flatMap((row) =>
-    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag)) ? [guestDisplayName(row)] : [],
+    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag.toLowerCase())) ? [guestDisplayName(row)] : [],
   );
   return (
     <>
