@@ -6,6 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../../guests/qemu/drive-value.ts';
 import { type ReadVmOptions, readVm, type VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
@@ -39,7 +40,8 @@ export const vmWriter: BackupWriter = {
     const keys = options.disks.map(({ key }) => key);
     const last = await lastDisks(backup, keys);
     const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
-    const tracking = { storage: request.settings.storage, uuid: backup.uuid, since };
+    const untracked = sharedDiskKeys(services, request.guest.vmid, request.guest.config.properties);
+    const tracking = { storage: request.settings.storage, uuid: backup.uuid, since, untracked };
     await readWithHooks(services, request, { ...options, tracking }, task, async (content) => {
       await storeVm(
         content,
@@ -84,6 +86,18 @@ function coverage(properties: ConfigProperties): DiskCoverage {
     (refersToVolume(drive) && drive.backup !== false ? included : excluded).push({ key, volid: drive.file });
   }
   return { included, excluded };
+}
+
+/** Returns the keys of the backed-up disks that another guest may write to. */
+export function sharedDiskKeys(
+  services: GuestServices,
+  vmid: number,
+  properties: ConfigProperties,
+): Set<string> {
+  const isShared = ({ key, volid }: GuestDisk) =>
+    parseDrive(key, properties[key] ?? '').shared === true || isAttachedElsewhere(services, vmid, volid);
+  const { included } = coverage(properties);
+  return new Set(included.filter(isShared).map(({ key }) => key));
 }
 
 const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({

@@ -22,6 +22,10 @@ const currentUsers = (services: GuestServices, volid: string) =>
 const isCurrentUser = (user: VolumeUser): boolean =>
   user.isSameVolume && isAttached(user) && [undefined, 'PENDING'].includes(user.section);
 
+/** Returns true if a guest other than `vmid` has the volume in its current or pending config. */
+export const isAttachedElsewhere = (services: GuestServices, vmid: number, volid: string): boolean =>
+  currentUsers(services, volid).some((user) => user.vmid !== vmid);
+
 /** Throws 'state' if a rollback of the volume would discard data that another guest has written, or may have. */
 export function assertRollbackAffectsNoOther(services: GuestServices, vmid: number, volid: string): void {
   const users = currentUsers(services, volid);

@@ -20,6 +20,8 @@ export interface Tracking {
   readonly uuid: string;
   /** UUID of the previous backup, by disk key. */
   readonly since: ReadonlyMap<string, string>;
+  /** Keys of the disks that get no bitmap, because it would miss the writes of other guests. */
+  readonly untracked?: ReadonlySet<string>;
   /** Number of bytes covered by one bit. Defaults to the datastore chunk size. */
   readonly granularity?: number;
 }
@@ -42,18 +44,19 @@ export interface DirtyBitmapRef {
 export async function startDirtyBitmap(
   qmp: QmpClient,
   key: string,
-  { storage, uuid, since, granularity = chunkSize }: Tracking,
+  { storage, uuid, since, untracked, granularity = chunkSize }: Tracking,
 ): Promise<DirtyBitmapRef | undefined> {
   const { name: node } = await imageNode(qmp, key);
   const last = nameOf(storage, since.get(key) ?? '');
+  const isTracked = !untracked?.has(key);
   let found = false;
   for (const { name, recording } of await bitmapsOf(qmp, node)) {
     if (!name.startsWith(`${prefix}${storage}:`)) continue;
-    if (name === last && recording) found = true;
+    if (isTracked && name === last && recording) found = true;
     else await qmp.execute('block-dirty-bitmap-remove', { node, name });
   }
   const next = { node, name: nameOf(storage, uuid), granularity };
-  await qmp.execute('block-dirty-bitmap-add', next);
+  if (isTracked) await qmp.execute('block-dirty-bitmap-add', next);
   return found ? { node, name: last } : undefined;
 }
 

@@ -142,7 +142,8 @@ export async function withFleecing<T>(
     });
     const result = await work(async (key) => {
       const bitmap = changes.get(key)?.name;
-      const path = options.tracking && (await rawImage(services, disks, key));
+      const isTracked = options.tracking && !options.tracking.untracked?.has(key);
+      const path = isTracked ? await rawImage(services, disks, key) : undefined;
       const later = () =>
         openLaterWrites(services, vmid, key, images.get(key) ?? '', options.tracking as Tracking, task);
       return {

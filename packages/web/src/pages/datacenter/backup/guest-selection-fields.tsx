@@ -30,7 +30,9 @@ export function GuestSelectionFields(props: {
   const names = named.flatMap((row) => (row && isGuest(row) ? [guestDisplayName(row)] : []));
   const tags = tagsIn(value).map((tag) => tag.toLowerCase());
   const tagged = rows.flatMap((row) =>
-    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag.toLowerCase())) ? [guestDisplayName(row)] : [],
+    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag.toLowerCase()))
+      ? [guestDisplayName(row)]
+      : [],
   );
   return (
     <>
