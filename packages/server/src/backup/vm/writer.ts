@@ -29,14 +29,15 @@ export const vmWriter: BackupWriter = {
   async writeArchive(services, request, output, task) {
     const { vmid } = request.guest;
     const pace = readLimitsOf(request.settings);
-    await readWithHooks(services, request, readOptions(request, task), task, async (content) =>
+    const options = await readOptions(services, request, task);
+    await readWithHooks(services, request, options, task, async (content) =>
       archiveVm(vmid, content, await configFiles(services, request.guest, content.disks), output, pace, task),
     );
   },
 
   async writeDeduplicated(services, request, { backup }, task) {
     const pace = readLimitsOf(request.settings);
-    const options = readOptions(request, task);
+    const options = await readOptions(services, request, task);
     const keys = options.disks.map(({ key }) => key);
     const last = await lastDisks(backup, keys);
     const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
@@ -105,7 +106,11 @@ const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({
   workers,
 });
 
-function readOptions({ guest, settings, restart }: WriteRequest, task: TaskLog): ReadVmOptions {
+async function readOptions(
+  services: GuestServices,
+  { guest, settings, restart }: WriteRequest,
+  task: TaskLog,
+): Promise<ReadVmOptions> {
   const { properties } = guest.config;
   const { included, excluded } = coverage(properties);
   for (const { key, volid } of excluded)
@@ -115,11 +120,20 @@ function readOptions({ guest, settings, restart }: WriteRequest, task: TaskLog):
           'backup.hostDiskSkipped',
         )`${key}: '${volid}' is a device or file of the node and is not backed up. Set backup=0 on the disk to confirm this`,
       );
-  // By default, the fleecing images go on the storage of the first disk. They need the same amount of space
-  // on any storage.
-  const [first] = included;
-  const scratch = settings.scratch ?? (first ? parseVolumeId(first.volid).storage : 'local');
+  const scratch = settings.scratch ?? (await defaultFleecingStorage(services, included));
   return { disks: included, excluded, mode: settings.mode, restart, ionice: settings.ionice, scratch };
+}
+
+/** Returns the first storage of the disks that can create volumes, which an iSCSI target cannot, or else `local`. */
+export async function defaultFleecingStorage(
+  { storage }: Pick<GuestServices, 'storage'>,
+  disks: readonly GuestDisk[],
+): Promise<string> {
+  for (const { volid } of disks) {
+    const id = parseVolumeId(volid).storage;
+    if ((await storage.driver(id)).capabilities.imageFormats.length > 0) return id;
+  }
+  return 'local';
 }
 
 /** Returns `qemu-server.conf`, plus the firewall rules if there are any. */
