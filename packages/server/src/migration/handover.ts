@@ -117,7 +117,7 @@ export async function takeOver(
 }
 
 /**
- * A copied disk gets the first free name on this node, which on another node may be the replica of a different disk.
+ * A copied disk may get another name on this node, which on another node may be the replica of a different disk.
  * A failover would then attach the wrong data, so that replica no longer counts and its job runs at once.
  */
 async function invalidateRenamedReplicas(

@@ -11,7 +11,7 @@ import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { assertNoOtherUser } from '../guests/core/owned-volumes.ts';
+import { assertNoOtherUser, volumeExists } from '../guests/core/owned-volumes.ts';
 import type { Guest } from '../guests/guest.ts';
 import { changeReplicationState } from '../replication/job-state.ts';
 import { isFirstRun, type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
@@ -115,6 +115,30 @@ export async function invalidateReplica({ services, replica }: OutgoingMigration
       lastSync: 0,
       lastTry: 0,
     }));
+}
+
+/**
+ * Returns the volumes of an incoming guest in the order in which to create them. A volume that has a replica on a third
+ * node gets its present `name` if that is free here, because a failover finds the replica only under this name.
+ */
+export async function withReplicaNames<Volume extends { readonly volid: string; readonly storage: string }>(
+  services: GuestServices,
+  vmid: number,
+  volumes: readonly Volume[],
+): Promise<(Volume & { readonly name?: string })[]> {
+  const replicated = replicationJobs(services.store)
+    .filter((job) => job.vmid === vmid)
+    .flatMap(({ id }) => replicationState(services.store, id).volumes);
+  const named: (Volume & { readonly name: string })[] = [];
+  const others: Volume[] = [];
+  for (const volume of volumes) {
+    const volid = withoutBase(volume.volid);
+    const { storage, name } = parseVolumeId(volid);
+    if (storage === volume.storage && replicated.includes(volid) && !(await volumeExists(services, volid)))
+      named.push({ ...volume, name: name.slice(name.lastIndexOf('/') + 1) });
+    else others.push(volume);
+  }
+  return [...named, ...others];
 }
 
 /**

@@ -31,6 +31,7 @@ import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { takeOver } from '../handover.ts';
 import { withPlacedVolumes } from '../placed-volumes.ts';
+import { withReplicaNames } from '../replica.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import { finishContainerUndo } from '../undo-names.ts';
@@ -88,7 +89,7 @@ async function allocateTrees(
   task: TaskContext,
 ): Promise<PlacedTree[]> {
   const placed: PlacedTree[] = [];
-  for (const volume of volumes) {
+  for (const { name, ...volume } of await withReplicaNames(services, vmid, volumes)) {
     const { key, volid, storage, format, size, room } = volume;
     const { capabilities } = await services.storage.driver(storage);
     const placedFormat = lxcDriver.volumes.copyFormat({ key, format }, capabilities, undefined);
@@ -104,6 +105,7 @@ async function allocateTrees(
       key,
       source,
       storage,
+      name: placedFormat === format ? name : undefined,
       format: placedFormat,
       size: placedFormat === 'subvol' ? size : room,
     };

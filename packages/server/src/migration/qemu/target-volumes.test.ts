@@ -58,6 +58,24 @@ test('gives each disk its own copy if a copy takes the source name of another di
   expect(Object.fromEntries(empty)).toEqual(expected);
 });
 
+test('keeps the names of disks that have a replica on a third node, if they are free', async () => {
+  const volid = (number: number) => `local:100/vm-100-disk-${number}.raw`;
+  await services.store.commit(
+    [],
+    [
+      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve3\n' },
+      { path: 'replication-state/100-0.json', text: JSON.stringify({ volumes: [volid(0), volid(3)] }) },
+    ],
+  );
+  const text = `scsi0: ${volid(2)}\nscsi1: ${volid(3)}\nscsi2: ${volid(0)}\n`;
+  expect((await receive(text)).file.properties).toEqual({
+    scsi0: volid(1),
+    scsi1: volid(3),
+    scsi2: volid(0),
+  });
+  expect((await receive(`scsi1: ${volid(3)}\n`)).file.properties).toEqual({ scsi1: volid(2) });
+});
+
 test('does not send a pending disk into the copy of the disk that it replaces', async () => {
   const { file, empty } = await receive(
     'scsi0: local:100/vm-100-disk-4.raw\n\n[PENDING]\nscsi0: local:100/vm-100-disk-5.raw\n',

@@ -17,6 +17,7 @@ import { openStream, type StreamAddress } from '../../storage/streams/node-strea
 import { receiveVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type PlacedVolume, withPlacedVolumes } from '../placed-volumes.ts';
+import { withReplicaNames } from '../replica.ts';
 import type { MovingVolume, VmOffer } from './offer.ts';
 
 export interface TargetVolumes {
@@ -40,7 +41,8 @@ export async function createTargetVolumes(
   let file = await withLocalVolumeIds(services, qemuDriver, origin, replicas);
   const placed = new Map<string, PlacedVolume>();
   const empty = new Map<string, string>();
-  for (const volume of volumes.filter(({ isReplica, stream }) => !isReplica && !stream)) {
+  const missing = volumes.filter(({ isReplica, stream }) => !isReplica && !stream);
+  for (const volume of await withReplicaNames(services, vmid, missing)) {
     if (volume.generated) {
       file = withCloudInit(file, volume.volid, await placeCloudInit(services, vmid, origin, volume, task));
       continue;
@@ -58,7 +60,7 @@ export async function createTargetVolumes(
 async function allocateDisk(
   services: GuestServices,
   vmid: number,
-  { key, volid, storage, format, size }: MovingVolume,
+  { key, volid, storage, format, size, name }: MovingVolume & { readonly name?: string },
   task: TaskContext,
 ): Promise<string> {
   const { capabilities } = await services.storage.driver(storage);
@@ -67,7 +69,7 @@ async function allocateDisk(
       ? format
       : qemuDriver.volumes.copyFormat({ key, format }, capabilities, undefined);
   const source = { volid, name: '', content: 'images', format, size, used: size } as const;
-  const plan = { key, source, storage, format: preferred ?? format, size };
+  const plan = { key, source, storage, name, format: preferred ?? format, size };
   const onPlaced = (created: string) => task.undo(settleCopyUndo, { vmid, volid: created });
   return (await allocateCopyTarget(services, plan, vmid, task, onPlaced)).volid;
 }

@@ -23,7 +23,7 @@ import { ReplicationScheduler } from '../scheduler.ts';
 import { forgetMissingReplicaVolumes } from './missing-volumes.ts';
 import { modificationTimes } from './ownership.ts';
 import { promoteReplica } from './promote.ts';
-import { prepareReplicaVolumes } from './receive.ts';
+import { prepareReplicaVolumes, removeObsoleteVolumes } from './receive.ts';
 import { endReplica } from './removal.ts';
 import { markReplicaTaken, readReplica, removeReplicaMetadata, writeReplica } from './replica.ts';
 import { reportLostVolumes } from './report.ts';
@@ -123,6 +123,18 @@ test.each([
 ])('sets a volume aside and starts a new replica if the volume %s', async (_title, run) => {
   expect(await run()).toMatchObject({ fresh: ['scsi0'], replica: { unfinished: [volid] } });
   expect(await fateOfData()).toBe('set aside');
+});
+
+test('keeps the replica of a moved disk until the run that replaces it is complete', async () => {
+  const moved = 'local:100/vm-100-disk-1.raw';
+  const volumes = [{ key: 'scsi0', volid: moved, format: 'raw', size: 1024 ** 2 }] as const;
+  // The first run is interrupted.
+  await receive({ volumes });
+  expect(await receive({ volumes })).toMatchObject({ replica: { unfinished: [moved] } });
+  expect(await fateOfData()).toBe('in place');
+  await removeObsoleteVolumes(services, '100-0', { vmid: 100, volumes, hadGuest: false }, task);
+  expect(await fateOfData()).toBe('gone');
+  expect(readReplica(services.paths, '100-0')?.volumes).toEqual([moved]);
 });
 
 test('refuses a volume of unknown origin, and one that a local guest uses', async () => {

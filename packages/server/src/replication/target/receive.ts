@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { findReference } from '../../guests/core/undo-volume.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../../transfer/peer-watch.ts';
 import { backgroundRun } from '../give-way.ts';
@@ -37,6 +38,7 @@ export async function receiveReplica(
   const receive = async (task: TaskContext) => {
     const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
     await replicationStrategies[type].receive({ services, job, offer, replica, fresh, task });
+    await removeObsoleteVolumes(services, job, offer, task);
     // Mounting the image of a container changes its modification time, even without a write.
     const received = type === 'qemu' ? readReplica(paths, job) : undefined;
     if (received)
@@ -53,7 +55,34 @@ export async function receiveReplica(
   await locks.with(replicaLock(job), work, { signal: task.signal, timeout: lockTimeoutMs, onWanted });
 }
 
-/** Creates missing volumes, and removes the volumes and snapshots that the guest no longer has. */
+/** Removes the volumes that the guest no longer has from the replica, except those in `kept`. */
+export async function removeObsoleteVolumes(
+  services: GuestServices,
+  job: string,
+  offer: ReplicaOffer,
+  task: TaskContext,
+  kept: readonly string[] = [],
+): Promise<void> {
+  const isWanted = (volid: string) =>
+    kept.includes(volid) || offer.volumes.some((one) => one.volid === volid);
+  const replica = readReplica(services.paths, job);
+  if (!replica || replica.volumes.every(isWanted)) return;
+  for (const volid of replica.volumes.filter((volid) => !isWanted(volid)))
+    await removeReplicaVolume(services, volid).catch((error: unknown) => task.warn(textOf(error)));
+  await writeReplica(services.paths, job, { ...replica, volumes: replica.volumes.filter(isWanted) });
+}
+
+/**
+ * Returns the volumes that the guest no longer has, but that must stay until the run has ended. A disk that was moved
+ * or renamed arrives as a new volume, and until that is complete, the old volume is the disk's only copy.
+ */
+function volumesBeingReplaced({ volumes }: ReplicaOffer, known: Replica | undefined): string[] {
+  const volids = volumes.map(({ volid }) => volid);
+  if (!known || volids.every((volid) => isReplicaVolumeComplete(known, volid))) return [];
+  return known.volumes.filter((volid) => !volids.includes(volid) && isReplicaVolumeComplete(known, volid));
+}
+
+/** Creates missing volumes, and removes the snapshots and, if that is safe already, the volumes that the guest no longer has. */
 export async function prepareReplicaVolumes(
   services: GuestServices,
   job: string,
@@ -65,16 +94,19 @@ export async function prepareReplicaVolumes(
   if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
   await claimVolumes(services, job, offer, task);
   const known = readReplica(paths, job);
-  const volids = volumes.map(({ volid }) => volid);
-  for (const volid of (known?.volumes ?? []).filter((volid) => !volids.includes(volid)))
-    await removeReplicaVolume(services, volid).catch((error: unknown) => task.warn(textOf(error)));
+  // An interrupted run rolls container volumes back, so a volume that a local guest uses must leave the replica.
+  const replaced = volumesBeingReplaced(offer, known).filter(
+    (volid) => !findReference(services, volid, false, undefined),
+  );
+  await removeObsoleteVolumes(services, job, offer, task, replaced);
   const fresh: string[] = [];
   for (const volume of volumes) {
     if (await volumeExists(services, volume.volid)) continue;
     await createVolume(services, offer, volume, task);
     fresh.push(volume.key);
   }
-  const replica = replicaFor(offer, known, fresh);
+  const wanted = replicaFor(offer, known, fresh);
+  const replica = { ...wanted, volumes: [...wanted.volumes, ...replaced] };
   await writeReplica(paths, job, replica);
   // The volumes are recorded, so a later failure keeps them for the next run.
   task.keep();

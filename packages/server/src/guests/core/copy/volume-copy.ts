@@ -26,6 +26,8 @@ export interface CopyPlan {
   readonly snapshot?: string | undefined;
   /** Target storage. */
   readonly storage: string;
+  /** Name of the target volume. By default, it gets the first free name. */
+  readonly name?: string | undefined;
   readonly format: VolumeFormat;
   /** Size in bytes, or 0 for a directory without a size limit. */
   readonly size: number;
@@ -121,6 +123,7 @@ export async function allocateCopyTarget(
     vmid,
     format: plan.format,
     size: wantedSize,
+    ...(plan.name === undefined ? {} : { name: plan.name }),
     onStaged: (path) => context.undo(stagedFileUndo, { path }),
     onPlaced,
   });
