@@ -115,6 +115,16 @@ describe('an unknown VMID', () => {
   });
 });
 
+test('warns about a requested guest that is on another node', async () => {
+  await registerGuest(services.store, 'qemu', 'test2', 100, 'onboot: 1\n', 'test');
+  const warnings: string[] = [];
+  const warn = (text: unknown) => void warnings.push(String(text));
+  await startInOrder(services, { only: new Set([100]), force: true }, { ...task, warn });
+  expect(warnings).toEqual([
+    expect.stringContaining("Guest 100 was skipped, because it is not on node 'test1'"),
+  ]);
+});
+
 test('starts no more guests once the node has begun to shut down', async () => {
   for (const vmid of [100, 101])
     await registerGuest(services.store, 'qemu', 'test1', vmid, 'onboot: 1\n', 'test');

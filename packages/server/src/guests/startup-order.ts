@@ -7,7 +7,7 @@ import { datacenterOption } from '../config-store/documents/datacenter-options.t
 import type { TaskContext } from '../tasks/task.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { type GuestType, guestPrefix, parseGuestPath } from './core/guest-store.ts';
+import { type GuestType, guestOwner, guestPrefix, parseGuestPath } from './core/guest-store.ts';
 import { haGuests, isFrozenByDisarm } from './core/ha-start.ts';
 import { guestDrivers } from './drivers.ts';
 import { withLockedGuest } from './guest.ts';
@@ -151,12 +151,28 @@ export async function stopInOrder(
   }
 }
 
+/** Warns of each requested guest that this node does not have. HA may have moved it without the user's knowledge. */
+export function warnOfAbsentGuests(
+  { store, settings: { node } }: Pick<GuestServices, 'store' | 'settings'>,
+  vmids: Iterable<number> | undefined,
+  task: Pick<TaskContext, 'warn'>,
+): void {
+  for (const vmid of vmids ?? [])
+    if (guestOwner(store, vmid)?.node !== node)
+      task.warn(
+        msg(
+          'guest.bulkNotOnNode',
+        )`Guest ${vmid} was skipped, because it is not on node '${node}'. Check the VMID and the node`,
+      );
+}
+
 function guestsInOrder(
   services: GuestServices,
   only: ReadonlySet<number> | undefined,
   task: TaskContext,
   wanted: (properties: Readonly<Record<string, string>>) => boolean,
 ): OrderedGuest[] {
+  warnOfAbsentGuests(services, only, task);
   const found: OrderedGuest[] = [];
   const types = Object.keys(guestDrivers) as GuestType[];
   for (const doc of types.flatMap((type) => services.store.list(guestPrefix(type, services.settings.node)))) {

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { assertChecksPassed, checkJobsThatEnd, checkLink } from './change-checks.ts';
+import { assertChecksPassed, checkJobsThatEnd, checkLink, checkSharedDisks } from './change-checks.ts';
 import { planJoin } from './join-plan.ts';
 
 const textOf = async (...args: Parameters<typeof checkLink>) => {
@@ -40,4 +40,17 @@ test('names the replication jobs that a node loses when it leaves and when it jo
   expect(checkJobsThatEnd(own, 'pve2')).toEqual([]);
   const { notes } = planJoin({ node: 'pve1', own, cluster: new MemoryStore(), isRunning: () => false });
   expect(String(notes)).toContain('Replication jobs are not transferred: 100-0.');
+});
+
+test('warns a leaving node of the shared storages that the guests of other nodes use', async () => {
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [{ path: 'nodes/pve2/qemu-server/100.conf', text: 'scsi0: nas:100/vm-100-disk-0.raw\n' }],
+  );
+  const storage = { configs: () => [{ storage: 'nas' }], summary: async () => ({ shared: true }) };
+  const warningsOf = async (node: string) =>
+    (await checkSharedDisks({ store, storage, settings: { node } } as never)).map(({ text }) => String(text));
+  expect(await warningsOf('pve1')).toEqual([expect.stringContaining('guests of the cluster use nas')]);
+  expect(await warningsOf('pve2')).toEqual([expect.stringContaining('disks of 100')]);
 });

@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { etcdVersion } from '../../cluster/etcd/process.ts';
 import { guestsOfNode } from '../../cluster/member-changes.ts';
 import {
@@ -18,7 +18,7 @@ import { isOwnAddress } from '../../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { guestPrefix, parseGuestPath } from '../../guests/core/guest-store.ts';
+import { parseGuestPath } from '../../guests/core/guest-store.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
@@ -133,7 +133,7 @@ export async function checkNodeRemoval(
   });
   for (const results of await Promise.all(memberChecks)) for (const result of results) report(result);
   if (how === 'removed') for (const result of await checkRemoved(parts, members, name)) report(result);
-  else for (const result of await checkGuestsThatLeave(parts)) report(result);
+  else for (const result of await checkSharedDisks(parts)) report(result);
   if (how === 'left') for (const result of checkJobsThatEnd(parts.store, name)) report(result);
   report(checkRemainingVotes(members, name));
 }
@@ -191,25 +191,36 @@ async function checkRemoved({ store }: Parts, members: Members, name: string): P
 }
 
 /**
- * Warns about departing guests that have disks on shared storage. The cluster forgets these guests and may
- * reuse their VMIDs.
+ * Warns about guests that have disks on shared storage. The cluster and the leaving node forget each other's guests,
+ * and may reuse their VMIDs.
  */
-async function checkGuestsThatLeave({ store, settings, storage }: Parts): Promise<readonly Check[]> {
+export async function checkSharedDisks({
+  store,
+  settings,
+  storage,
+}: Pick<Parts, 'store' | 'settings' | 'storage'>): Promise<readonly Check[]> {
   const shared: string[] = [];
   for (const { storage: id } of storage.configs()) if ((await storage.summary(id)).shared) shared.push(id);
-  const concerned = (['qemu', 'lxc'] as const)
-    .flatMap((type) => store.list(guestPrefix(type, settings.node)))
-    .filter(({ text }) => shared.some((id) => text.includes(`: ${id}:`)))
-    .flatMap(({ path }) => parseGuestPath(path)?.vmid ?? []);
-  if (concerned.length === 0) return [];
-  return [
-    check(
-      'warning',
+  const guests = store.list('nodes/').flatMap(({ path, text }) => {
+    const guest = parseGuestPath(path);
+    return guest ? { ...guest, storages: shared.filter((id) => text.includes(`: ${id}:`)) } : [];
+  });
+  const leaving = guests.filter(({ node, storages }) => node === settings.node && storages.length > 0);
+  const inUse = new Set(guests.flatMap(({ node, storages }) => (node === settings.node ? [] : storages)));
+  const warnings: Text[] = [];
+  if (leaving.length > 0)
+    warnings.push(
       msg(
         'preflight.sharedDisks',
-      )`Guests: disks of ${concerned.join(', ')} are on shared storages, where the cluster can give their names to other guests. Move them to a local storage first`,
-    ),
-  ];
+      )`Guests: disks of ${leaving.map(({ vmid }) => vmid).join(', ')} are on shared storages, where the cluster can give their names to other guests. Move them to a local storage first`,
+    );
+  if (inUse.size > 0)
+    warnings.push(
+      msg(
+        'preflight.sharedStorages',
+      )`Storages: guests of the cluster use ${[...inUse].join(', ')}. This node will no longer know these guests, and can take their disks for unused ones. Run 'pvesm remove' for these storages on this node after it has left`,
+    );
+  return warnings.map((text) => check('warning', text));
 }
 
 function checkRemainingVotes(members: Members, name: string): Check {

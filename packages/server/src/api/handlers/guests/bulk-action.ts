@@ -27,6 +27,7 @@ import {
   suspendAction,
 } from '../../../guests/bulk-action.ts';
 import { guestOwner, requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import { warnOfAbsentGuests } from '../../../guests/startup-order.ts';
 import { type HaRequest, waitForHaRequest } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -91,6 +92,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   table.onTask(nodeSuspendall, {
     check: ({ vms }, call) => authorizeGuests(call, listOf(vms), 'VM.PowerMgmt'),
     run({ vms, node, ...params }, task) {
+      warnOfAbsentGuests(services, listOf(vms), task);
       const action = suspendAction({}, workersOf(params, 4));
       // Silently skip guests whose type cannot be suspended. If the caller listed such a guest explicitly,
       // keep it so that it gets a warning.
@@ -122,6 +124,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
         throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
     },
     run: ({ vms, target, node, ...params }, task) => {
+      warnOfAbsentGuests(services, listOf(vms), task);
       return act(services, ofNode(vms, node), migrateAction(target, params, workersOf(params, 1)), task);
     },
   });

@@ -11,6 +11,8 @@ export const guest = {
   'guest.bulkDone': 'ゲスト {0}: 完了しました',
   'guest.bulkFailed': 'ゲスト {0}: {1}',
   'guest.bulkGone': 'ゲスト {0} はすでに存在しません',
+  'guest.bulkNotOnNode':
+    'ゲスト {0} はノード「{1}」にないため、スキップしました。VMID とノードを確認してください。',
   'guest.bulkNotPossible': 'ゲスト {0}: コンテナではこの操作を実行できません',
   'guest.bulkStep': 'ゲスト {0}',
   'guest.changeApplied': '{0}: 実行中のゲストに適用しました',
