@@ -32,10 +32,32 @@ test('empties the drives of missing discs, and removes only a local disc from th
   const warnings: unknown[] = [];
   const context = { warn: (warning: unknown) => warnings.push(warning) } as unknown as ChangeContext;
 
-  const config = await withAvailableMedia(services, 100, requireQemuConfig(drives, 100), context);
+  const config = await withAvailableMedia(services, 100, requireQemuConfig(drives, 100), context, true);
 
   const empty = 'none,media=cdrom';
   expect(config).toMatchObject({ ...drives, ide1: empty, ide2: empty });
   expect(readGuest(store, 'qemu', 'here', 100).file.properties).toMatchObject({ ...drives, ide1: empty });
   expect(warnings).toHaveLength(2);
+});
+
+test('recreates a missing cloud-init drive of a VM without HA, and leaves its discs alone', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-media-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [{ path: 'storage.cfg', text: `dir: own\n\tpath ${folder}\n\tcontent iso,images\n` }],
+  );
+  const volid = 'own:100/vm-100-cloudinit.qcow2';
+  const drives = { ide0: 'own:iso/missing.iso,media=cdrom', ide2: `${volid},media=cdrom,size=4M` };
+  await registerGuest(store, 'qemu', 'here', 100, `ide0: ${drives.ide0}\nide2: ${drives.ide2}\n`, 'test');
+  const paths = dataPaths(join(folder, 'data'));
+  const storage = createStorageManager({ store, paths, node: 'here', log: createLogger('test', 'silent') });
+  const services = { store, storage, settings: { node: 'here' } } as unknown as GuestServices;
+  const context = { log() {}, undo() {} } as unknown as ChangeContext;
+
+  const config = await withAvailableMedia(services, 100, requireQemuConfig(drives, 100), context, false);
+
+  expect(config).toMatchObject(drives);
+  expect(await storage.info(volid)).toMatchObject({ format: 'qcow2' });
 });

@@ -20,18 +20,22 @@ import {
   refersToVolume,
 } from '../drive-value.ts';
 
-/** Returns the config to start with: unavailable discs are ejected, and a missing cloud-init drive is recreated. */
+/**
+ * Returns the config to start with. Unavailable discs are ejected only for an HA guest. A missing cloud-init drive is
+ * always recreated, because a local one stays behind when a guest is recovered on or cloned to another node.
+ */
 export async function withAvailableMedia(
   services: GuestServices,
   vmid: number,
   config: QemuConfig,
   context: ChangeContext,
+  isHaStart: boolean,
 ): Promise<QemuConfig> {
   const changes: Record<string, string> = {};
   for (const key of qemuDriveKeys) {
     const text = config[key];
     const drive = text === undefined ? undefined : parseDrive(key, text);
-    if (!drive || !isCdrom(drive)) continue;
+    if (!drive || !isCdrom(drive) || !(isHaStart || isCloudInit(drive))) continue;
     const error = await mediumError(services, drive);
     if (error === undefined) continue;
     const isMissing = error instanceof RyokanError && error.code === 'not-found';

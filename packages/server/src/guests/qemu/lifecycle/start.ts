@@ -87,8 +87,8 @@ export async function startVm(
   const stored = hardware
     ? configForState(services, vmid)
     : await configForStart(services, vmid, options, context);
-  const isHaStart = !incoming && haGuests(services.store).has(vmid);
-  const config = isHaStart ? await withAvailableMedia(services, vmid, stored, context) : stored;
+  const isHaStart = haGuests(services.store).has(vmid);
+  const config = incoming ? stored : await withAvailableMedia(services, vmid, stored, context, isHaStart);
   assertEnoughMemory(config, vmid);
   assertFirmwareInstalled(config);
   if (!hardware) warnIfSecureBootIsOff(config, context);
