@@ -1,6 +1,7 @@
 /** Tests the built CLI as a real process: invoked through a symlink, on a terminal and in a pipeline. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +19,8 @@ const daemon = new FakeDaemon();
 
 beforeAll(async () => {
   await buildCli({ folder: join(import.meta.dirname, '..'), outdir: join(folder, 'dist'), version: '9.9.9' });
-  for (const name of ['qm', 'pvesh']) symlinkSync(join(folder, 'dist', 'cli.cjs'), join(folder, name));
+  for (const name of ['qm', 'pvesh', 'vzdump'])
+    symlinkSync(join(folder, 'dist', 'cli.cjs'), join(folder, name));
   mkdirSync(join(data, 'run', 'qemu'), { recursive: true });
   writeFileSync(join(data, 'node.json'), '{"node":"pve1"}');
   await daemon.open();
@@ -90,6 +92,20 @@ describe('built CLI', () => {
   it('writes a large response to a pipe without truncating it', async () => {
     const { out } = await run('qm', 'list', '-o', 'json');
     expect(JSON.parse(out)).toHaveLength(20_000);
+  });
+
+  it('fails when the reader of a backup closes the pipe early', async () => {
+    daemon.handle = ({ params }) => {
+      const pipe = params.get('pipe');
+      if (pipe === null) return { body: { data: [{ vmid: 100, node: 'pve1', type: 'qemu' }] } };
+      writeFile(pipe, Buffer.alloc(8 * 1024 ** 2)).catch(() => {});
+      return { body: { data: daemon.upid('vzdump') } };
+    };
+    const script = '"$0" 100 --stdout | head -c 1 >/dev/null; exit "$PIPESTATUS"';
+    const { code, err } = await waitForExit(start('bash', ['--norc', '-c', script, join(folder, 'vzdump')]));
+    expect(err).toContain('The data on standard output is incomplete');
+    expect(code).toBe(1);
+    daemon.received.length = 0;
   });
 
   it('stops its task on SIGINT', async () => {

@@ -4,7 +4,7 @@
  * `pvesm export … - | ssh other pvesm import … -` works.
  */
 import { execFileSync } from 'node:child_process';
-import { constants, createReadStream, createWriteStream, promises as files } from 'node:fs';
+import { constants, createReadStream, createWriteStream, promises as files, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -86,6 +86,20 @@ async function transfer(
   return filename === '-' ? throughPipe(direction, follow) : follow(resolve(filename));
 }
 
+/**
+ * Makes a failed write to standard output an error. That includes EPIPE, which main.ts accepts for text. The exit closes
+ * the FIFO in `folder`, so the task fails too.
+ */
+function exitOnOutputError(folder: string): void {
+  process.stdout.prependListener('error', ({ message }: Error) => {
+    process.stderr.write(
+      `The data on standard output is incomplete (${message}). Check the command or file that receives it\n`,
+    );
+    rmSync(folder, { recursive: true, force: true });
+    process.exit(exitCode.local);
+  });
+}
+
 /** Connects standard output (`export`) or standard input to a FIFO, whose path `follow` passes to a task. */
 export async function throughPipe(
   direction: 'export' | 'import',
@@ -95,6 +109,7 @@ export async function throughPipe(
   const pipe = join(folder, 'pipe');
   try {
     execFileSync('mkfifo', ['-m', '600', pipe]);
+    if (direction === 'export') exitOnOutputError(folder);
     const copied =
       direction === 'export'
         ? pipeline(createReadStream(pipe), process.stdout, { end: false })
