@@ -29,16 +29,19 @@ const author = 'config-files';
 const refusals = '.refused';
 const vmlist = '.vmlist';
 
-/** A config file that was renamed within its directory, as editors do before they save the new content. */
-interface RenamedFile {
+/**
+ * A config file that was deleted, or renamed within its directory. Editors, `install`, `tar` and `mv` from another file
+ * system do that before they write the new content.
+ */
+interface DisplacedFile {
   readonly text: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** Revision of the document that `restoreRenamed` created. */
+  /** Revision of the document that `restoreDisplaced` created. */
   restoredRevision?: number;
 }
 
-/** A file that is created later than this after a rename does not come from the same save. */
+/** A file that is created later than this after a rename or deletion does not come from the same save. */
 const saveWindowMs = 60_000;
 
 export class ConfigTree {
@@ -46,7 +49,7 @@ export class ConfigTree {
   private readonly emptyFolders = new Set<string>();
   private lastRefusal = '';
   /** By the former path. */
-  private readonly renamed = new Map<string, RenamedFile>();
+  private readonly displaced = new Map<string, DisplacedFile>();
   private readonly times: ModificationTimes;
 
   constructor(
@@ -111,7 +114,7 @@ export class ConfigTree {
 
   /** Writes a document that was read at `revision` (0 for a new document). Returns its new revision. */
   async write(path: string, text: string, revision: number): Promise<number> {
-    const expected = revision || (this.recentlyRenamed(path)?.restoredRevision ?? 0);
+    const expected = revision || (this.recentlyDisplaced(path)?.restoredRevision ?? 0);
     try {
       return await this.change(path, () => {
         assertValidDocument(path, text, this.previousText(path));
@@ -122,18 +125,26 @@ export class ConfigTree {
         );
       });
     } catch (error) {
-      await this.restoreRenamed(path);
+      await this.restoreDisplaced(path);
       throw error;
     }
   }
 
   async remove(path: string): Promise<void> {
     const guest = parseGuestPath(path);
+    const text = this.document(path)?.text;
     await this.change(path, () => ({
       conditions: [],
       writes: [{ path, text: null }, ...(guest ? [{ path: claimPath(guest.vmid), text: null }] : [])],
     }));
     this.keepFolderOf(path);
+    if (text !== undefined && hasReader(path)) this.displaced.set(path, { text, time: Date.now() });
+  }
+
+  /** Stores an earlier content without validation, if the document is still at `revision`. Returns the new revision. */
+  revert(path: string, text: string, revision: number): Promise<number> {
+    const { conditions, writes } = this.planWrite(path, this.views.toDocument(path, text), revision);
+    return this.store.commit(conditions, writes, { author });
   }
 
   /**
@@ -145,12 +156,12 @@ export class ConfigTree {
     try {
       await this.move(from, to);
     } catch (error) {
-      await this.restoreRenamed(to);
+      await this.restoreDisplaced(to);
       throw error;
     }
     this.keepFolderOf(from);
     if (hasReader(from) && !hasReader(to) && dirname(from) === dirname(to))
-      this.renamed.set(from, { text, time: Date.now() });
+      this.displaced.set(from, { text, time: Date.now() });
   }
 
   private async move(from: string, to: string): Promise<void> {
@@ -210,33 +221,33 @@ export class ConfigTree {
     };
   }
 
-  private recentlyRenamed(path: string): RenamedFile | undefined {
-    for (const [other, { time }] of this.renamed)
-      if (Date.now() - time > saveWindowMs) this.renamed.delete(other);
-    return this.renamed.get(path);
+  private recentlyDisplaced(path: string): DisplacedFile | undefined {
+    for (const [other, { time }] of this.displaced)
+      if (Date.now() - time > saveWindowMs) this.displaced.delete(other);
+    return this.displaced.get(path);
   }
 
   private previousText(path: string): string | undefined {
-    return this.store.get(path)?.text ?? this.recentlyRenamed(path)?.text;
+    return this.store.get(path)?.text ?? this.recentlyDisplaced(path)?.text;
   }
 
   /**
    * Puts the previous content back after its replacement was refused. `sed -i.bak` would otherwise leave only the
-   * backup copy, and the guest would be gone. The backup copy is kept.
+   * backup copy and `mv` nothing, so the guest would be gone. A backup copy is kept.
    */
-  private async restoreRenamed(path: string): Promise<void> {
-    const renamed = this.recentlyRenamed(path);
-    if (!renamed || this.store.get(path)) return;
+  private async restoreDisplaced(path: string): Promise<void> {
+    const displaced = this.recentlyDisplaced(path);
+    if (!displaced || this.store.get(path)) return;
     try {
-      const { conditions, writes } = this.planWrite(path, renamed.text, 0);
-      renamed.restoredRevision = await this.store.commit(conditions, writes, { author });
+      displaced.restoredRevision = await this.revert(path, displaced.text, 0);
     } catch (error) {
-      this.lastRefusal += `${path}: the previous content remains in the renamed file only: ${messageOf(error)}\n`;
+      this.lastRefusal += `${path}: the previous content could not be restored: ${messageOf(error)}\n`;
     }
   }
 
   private document(path: string): { readonly text: string; readonly revision: number } | undefined {
-    const text = this.defaults[path];
+    // A default that appeared at once would keep the program from creating the new file with O_EXCL.
+    const text = this.recentlyDisplaced(path) ? undefined : this.defaults[path];
     const stored = this.store.get(path) ?? (text === undefined ? undefined : { text, revision: 0 });
     return stored && { ...stored, text: this.views.toFile(path, stored.text) };
   }

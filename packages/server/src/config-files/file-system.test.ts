@@ -235,3 +235,50 @@ test('keeps a directory after its last file is removed, until it is removed itse
   expect([tree.removeFolder('own/deep'), tree.removeFolder('own')]).toEqual([true, true]);
   expect(tree.entry('own')).toBeUndefined();
 });
+
+test('keeps the guest if the file that mv copies over its deleted config is refused', async () => {
+  await tree.remove(guest);
+  await expect(tree.write(guest, 'memory: 4G\n', 0)).rejects.toThrow('memory');
+  expect([store.get(guest)?.text, store.get('vmlist/100')?.text]).toEqual(['memory: 64\n', 'qemu one\n']);
+});
+
+test('lets a program create storage.cfg exclusively after deleting it', async () => {
+  const text = 'dir: nas\n\tpath /srv\n';
+  await tree.write('storage.cfg', text, 0);
+  await fuseRequest(Operation.unlink, root, names('storage.cfg'));
+  await expect(nodeOf('storage.cfg')).rejects.toThrow(`errno ${errno.ENOENT}`);
+  const { node, handle } = await create('storage.cfg');
+  await write(node, handle, text);
+  await close(node, handle);
+  expect(store.get('storage.cfg')?.text).toBe(text);
+});
+
+test('restores the replaced content if a later part of a redirection is refused', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  const handle = await open(node, writeTruncateFlags | 0o2000);
+  await write(node, handle, 'language: de\n');
+  await fuseRequest(Operation.flush, node, handle);
+  await write(node, handle, 'nonsense\n');
+  await expect(fuseRequest(Operation.flush, node, handle)).rejects.toThrow(`errno ${errno.EINVAL}`);
+  await fuseRequest(Operation.release, node, handle);
+  expect(store.get('datacenter.cfg')?.text).toBe('keyboard: ja\n');
+});
+
+test('keeps the lines of all programs that append at the same time', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  const [first, second] = [await open(node, 0o2001), await open(node, 0o2001)];
+  await write(node, first, '#1\n');
+  await write(node, second, '#2\n');
+  await Promise.all([fuseRequest(Operation.flush, node, first), close(node, second)]);
+  await write(node, first, '#3\n');
+  await close(node, first);
+  expect(store.get('datacenter.cfg')?.text).toBe('keyboard: ja\n#1\n#2\n#3\n');
+});
+
+test('does not recreate a removed document for a program that appends to it', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  const handle = await open(node, 0o2001);
+  await store.commit([], [{ path: 'datacenter.cfg', text: null }]);
+  await write(node, handle, '#1\n');
+  await expect(fuseRequest(Operation.flush, node, handle)).rejects.toThrow(`errno ${errno.EBUSY}`);
+});

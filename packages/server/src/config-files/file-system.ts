@@ -19,6 +19,7 @@ import {
   statfsResponse,
   writeResponse,
 } from './fuse-wire.ts';
+import { type Handle, rebaseAppended, storeContent } from './open-file.ts';
 
 const directoryType = 0o040000;
 const symlinkType = 0o120000;
@@ -32,25 +33,6 @@ const noReplaceFlag = 1;
 const writeAccessMask = 0o3;
 const setSizeFlag = 1 << 3;
 
-/** An open file. */
-interface Handle {
-  path: string;
-  readonly isAppending: boolean;
-  data: Buffer;
-  /** Revision of the document when it was read, or 0 for a new file. */
-  revision: number;
-  /**
-   * `emptied` means that the file was truncated and nothing has been written since. The empty content is
-   * stored only on the last close. Storing it earlier would lose the old content if a later write is
-   * rejected.
-   */
-  state: 'as stored' | 'emptied' | 'written';
-  /** True if this open created the file. The file is not in the store until it is closed. */
-  isNew: boolean;
-  /** True if the file was deleted while it was open. Closing it must not create it again. */
-  isDeleted?: boolean;
-}
-
 class FileError extends Error {
   constructor(readonly number: number) {
     super(`error ${number}`);
@@ -63,6 +45,7 @@ export class FileSystem {
   private readonly handles = new Map<number, Handle>();
   private next = root + 1;
   private nextHandle = 1;
+  private lastStore: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly tree: ConfigTree) {}
 
@@ -210,9 +193,12 @@ export class FileSystem {
     if ((flags & writeAccessMask) !== 0) this.tree.assertWritable(path);
     const isEmptied = (flags & truncateFlag) !== 0;
     const data = isEmptied ? Buffer.alloc(0) : bytesOfText(entry.text);
+    const isAppending = (flags & appendFlag) !== 0;
     return this.add({
       path,
-      isAppending: (flags & appendFlag) !== 0,
+      isAppending,
+      appendedFrom: isAppending && !isEmptied ? data.length : undefined,
+      replacedText: isEmptied && entry.revision > 0 ? entry.text : undefined,
       data,
       revision: entry.revision,
       state: isEmptied ? 'emptied' : 'as stored',
@@ -223,7 +209,8 @@ export class FileSystem {
   private create(path: string, flags: number): number {
     this.tree.assertWritable(path);
     const isAppending = (flags & appendFlag) !== 0;
-    return this.add({ path, isAppending, data: Buffer.alloc(0), revision: 0, state: 'emptied', isNew: true });
+    const empty = { data: Buffer.alloc(0), revision: 0, state: 'emptied', isNew: true } as const;
+    return this.add({ path, isAppending, appendedFrom: isAppending ? 0 : undefined, ...empty });
   }
 
   private add(handle: Handle): number {
@@ -266,6 +253,7 @@ export class FileSystem {
       const handle = opened.at(-1) ?? this.handles.get(number ?? 0);
       if (handle) {
         resize(handle, size);
+        handle.appendedFrom = undefined;
         handle.state = size === 0 ? 'emptied' : 'written';
       }
       if (handle && number !== undefined) await this.store(handle).finally(() => this.handles.delete(number));
@@ -283,12 +271,17 @@ export class FileSystem {
     }
   }
 
-  private async store(handle: Handle): Promise<void> {
-    if (handle.isDeleted) return;
-    const text = textOfBytes(handle.data);
-    if (Buffer.byteLength(text) > maxConfigFileBytes) throw new FileError(errno.EFBIG);
-    const revision = await this.tree.write(handle.path, text, handle.revision);
-    Object.assign(handle, { state: 'as stored', isNew: false, revision });
+  /** Stores one file at a time, so that concurrent appends build on each other. */
+  private store(handle: Handle): Promise<void> {
+    const result = this.lastStore.then(() => {
+      if (handle.isDeleted) return;
+      rebaseAppended(this.tree, handle);
+      const text = textOfBytes(handle.data);
+      if (Buffer.byteLength(text) > maxConfigFileBytes) throw new FileError(errno.EFBIG);
+      return storeContent(this.tree, handle, text);
+    });
+    this.lastStore = result.catch(() => {});
+    return result;
   }
 
   private async unlink(path: string): Promise<void> {
@@ -309,7 +302,11 @@ export class FileSystem {
     for (const handle of this.openHandles(to)) handle.isDeleted = true;
     const moved = this.tree.entry(to);
     for (const handle of opened)
-      Object.assign(handle, { path: to, revision: moved?.kind === 'file' ? moved.revision : 0 });
+      Object.assign(handle, {
+        path: to,
+        replacedText: undefined,
+        revision: moved?.kind === 'file' ? moved.revision : 0,
+      });
     // The kernel keeps the node of a renamed file.
     const node = this.nodeOf(from);
     this.nodes.delete(from);
