@@ -56,6 +56,8 @@ function readText(path: string): string | undefined {
 
 const loginOf = (dataDir: string) => remoteSessionStart(readText, process.ppid, dataDir);
 
+let exitsWithReader = true;
+
 const system: System = {
   env: process.env,
   manifest: once(() => readJson<CliManifest>('cli-manifest.json')),
@@ -73,13 +75,16 @@ const system: System = {
   askLine: process.stdin.isTTY ? askLine : undefined,
   hostCertificate,
   onInterrupt,
+  ignoreClosedOutput() {
+    exitsWithReader = false;
+  },
   sleep,
 };
 
 // EPIPE is not an error. The reader closed the pipe early, as in `qm list | head -1`.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code === 'EPIPE') process.exit(0);
-  throw error;
+  if (error.code !== 'EPIPE') throw error;
+  if (exitsWithReader) process.exit(0);
 });
 
 /**

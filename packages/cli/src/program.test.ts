@@ -108,6 +108,17 @@ describe('built CLI', () => {
     daemon.received.length = 0;
   });
 
+  it('exits with the result of its task when the reader of the log is gone', async () => {
+    const upid = daemon.upid();
+    daemon.log(upid, 'starting');
+    daemon.end(upid, 'no such disk');
+    daemon.handle = () => ({ body: { data: upid } });
+    const child = start(join(folder, 'qm'), ['start', '100']);
+    child.stdout?.destroy();
+    expect(await waitForExit(child)).toMatchObject({ code: 255, err: 'no such disk\n' });
+    daemon.received.length = 0;
+  });
+
   it('stops its task on SIGINT', async () => {
     const upid = daemon.upid();
     daemon.handle = () => ({ body: { data: upid } });

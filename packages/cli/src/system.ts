@@ -33,6 +33,8 @@ export interface System {
   readonly hostCertificate: (hostname: string) => Promise<HostCertificate | undefined>;
   /** Calls `handler` on each Ctrl-C. Returns a function that removes the handler. */
   readonly onInterrupt: (handler: () => void) => () => void;
+  /** Keeps the process running if the reader of stdout exits, so that the exit code is that of the command. */
+  readonly ignoreClosedOutput?: () => void;
   readonly sleep: (milliseconds: number, signal?: AbortSignal) => Promise<void>;
 }
 

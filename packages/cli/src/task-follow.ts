@@ -56,6 +56,7 @@ export async function followTask(
   options: FollowOptions = {},
 ): Promise<TaskEnd> {
   const follower = new TaskFollower(session, upid, write, options.watchOnly === true);
+  if (!options.watchOnly) session.system.ignoreClosedOutput?.();
   const release = session.system.onInterrupt(() => follower.interrupt());
   try {
     return await follower.run();
