@@ -34,7 +34,12 @@ export const rollBack: Step = async (simulation) => {
     kind: 'roll back',
     ...apiCall(simulation, 'POST', `${guestPath(guest)}/snapshot/${name}/rollback`),
     faults: taskFaults,
-    guest: { vmid: guest.vmid, expected: () => ({ ...guest, contents }), reattaches: true },
+    guest: {
+      vmid: guest.vmid,
+      expected: () => ({ ...guest, contents }),
+      reattaches: true,
+      leavesToSnapshots: true,
+    },
   });
 };
 
