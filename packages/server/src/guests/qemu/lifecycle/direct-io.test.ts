@@ -25,7 +25,7 @@ test.each([
   const { mtimeMs } = statSync(path);
   const isMisaligned = await isMisalignedForDirectIo(rawFile(path));
   expect(statSync(path).mtimeMs).toBe(mtimeMs);
-  const { stderr } = spawnSync('qemu-io', ['--nocache', '-f', 'raw', '-c', 'length', path], {
+  const { stderr } = spawnSync('qemu-io', ['--nocache', '-f', 'raw', '--cmd=length', path], {
     encoding: 'utf8',
   });
   expect(isMisaligned).toBe(stderr.includes('not a multiple of request alignment'));
