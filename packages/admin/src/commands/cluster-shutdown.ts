@@ -31,11 +31,26 @@ export async function cluster(args: string[]): Promise<number> {
   if (!/^\d+$/.test(values.timeout)) throw new Problem(`--timeout takes seconds, not '${values.timeout}'`, 2);
   const paths = pathsOf(values.data);
   const members = (await get<ClusterNode[]>(paths, '/cluster/status')).filter(({ type }) => type === 'node');
-  const steps = new NodeSteps(paths, values.timeout);
-  for (const { name, online } of members) if (!online) note(`node '${name}' is offline and is skipped`);
+  await shutDownNodes(members, new NodeSteps(paths, values.timeout));
+  return 0;
+}
+
+/** A failed step never stops the shutdown, because the power may fail in any case. Rejects at the end instead. */
+export async function shutDownNodes(
+  members: readonly ClusterNode[],
+  steps: Pick<NodeSteps, 'leaveHa' | 'stopGuests' | 'finish' | 'powerOff'>,
+  report: (line: string) => void = note,
+): Promise<void> {
+  const failed = new Set<string>();
+  const fail = (node: string, reason: string) => {
+    failed.add(node);
+    report(`node '${node}': ${reason}`);
+  };
+  // Guests keep running when only the daemon of their node is down.
+  for (const { name, online } of members) if (!online) fail(name, 'it does not respond and is skipped');
   const nodes = members.filter(({ online }) => online);
   const onAll = (step: (node: string) => Promise<unknown>, some = nodes) =>
-    Promise.all(some.map(({ name }) => step(name).catch((error: unknown) => steps.fail(name, error))));
+    Promise.all(some.map(({ name }) => step(name).catch((error: unknown) => fail(name, messageOf(error)))));
   await onAll((node) => steps.leaveHa(node));
   await onAll((node) => steps.stopGuests(node));
   await onAll((node) => steps.finish(node));
@@ -45,22 +60,17 @@ export async function cluster(args: string[]): Promise<number> {
       (node) => steps.powerOff(node),
       nodes.filter(({ local }) => (local === 1) === isLocal),
     );
-  return steps.hasFailed ? 1 : 0;
+  if (failed.size > 0)
+    throw new Problem(
+      `the shutdown is incomplete on these nodes, whose guests may still run: ${[...failed].join(', ')}. If such a node is still on, power it off with 'poweroff' there`,
+    );
 }
 
-/** A failed step never stops the shutdown, because the power may fail in any case. */
 class NodeSteps {
-  hasFailed = false;
-
   constructor(
     private readonly paths: DataPaths,
     private readonly timeoutSeconds: string,
   ) {}
-
-  fail(node: string, error: unknown): void {
-    this.hasFailed = true;
-    note(`node '${node}': ${messageOf(error)}`);
-  }
 
   /** Tells HA to neither restart nor move the node's guests. Returns whether HA has released the node. */
   async leaveHa(node: string): Promise<boolean> {
