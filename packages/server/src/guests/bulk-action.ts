@@ -21,7 +21,7 @@ export interface BulkAction {
   /** Maximum number of guests to process concurrently. */
   readonly workers: number;
   /** Returns whether the action applies to a guest in this run state. */
-  readonly appliesTo: (isRunning: boolean) => boolean;
+  readonly appliesTo: (isRunning: boolean, vmid: number) => boolean;
   /** Builds the API request for each guest type that supports the action. */
   readonly requests: Partial<Record<GuestType, (isRunning: boolean) => Request>>;
 }
@@ -42,9 +42,18 @@ export const startAction = (timeout: number | undefined, workers: number): BulkA
   },
 });
 
-export function shutdownAction(params: Request['params'], workers: number): BulkAction {
+/** An HA guest that is between two restarts does not run, but needs the request to stay down. */
+export function shutdownAction(
+  params: Request['params'],
+  workers: number,
+  isKeptByHa: (vmid: number) => boolean,
+): BulkAction {
   const request = () => ({ path: 'status/shutdown', params });
-  return { workers, appliesTo: (isRunning) => isRunning, requests: { qemu: request, lxc: request } };
+  return {
+    workers,
+    appliesTo: (isRunning, vmid) => isRunning || isKeptByHa(vmid),
+    requests: { qemu: request, lxc: request },
+  };
 }
 
 export const suspendAction = (params: Request['params'], workers: number): BulkAction => ({
@@ -117,7 +126,7 @@ async function actOn(
   const guest = { vmid, ...owner };
   const client = guestClientFor(services, guest, task);
   const isRunning = await client.isRunning();
-  if (!appliesTo(isRunning)) return;
+  if (!appliesTo(isRunning, vmid)) return;
   const apiRequest = requests[guest.type]?.(isRunning);
   if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
   const { upid, status } = await client.run(apiRequest);

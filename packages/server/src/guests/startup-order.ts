@@ -114,8 +114,10 @@ export async function stopInOrder(
   options: BulkStop,
   task: TaskContext,
 ): Promise<void> {
-  const guests = guestsInOrder(services, options.only, task, () => true).filter((guest) =>
-    guestDrivers[guest.type].lifecycle.isRunning(services.paths, guest.vmid),
+  const guests = guestsInOrder(services, options.only, task, () => true).filter(
+    (guest) =>
+      options.keptByHa.has(guest.vmid) ||
+      guestDrivers[guest.type].lifecycle.isRunning(services.paths, guest.vmid),
   );
   const groups = new Map<number, OrderedGuest[]>();
   for (const guest of guests.reverse()) groups.set(guest.order, [...(groups.get(guest.order) ?? []), guest]);

@@ -141,7 +141,7 @@ export const nodeSuspendall = defineMethod({
   id: 'nodes.suspendall',
   verb: 'POST',
   path: '/nodes/{node}/suspendall',
-  description: 'Pauses the running virtual machines of this node.',
+  description: 'Hibernates the running virtual machines of this node.',
   params: Type.Object({
     node: Node(),
     vms: Optional(Format('pve-vmid-list', { description: 'Only guests with these VMIDs.' })),

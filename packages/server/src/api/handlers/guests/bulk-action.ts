@@ -28,6 +28,7 @@ import {
 } from '../../../guests/bulk-action.ts';
 import { guestOwner, requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
 import { warnOfAbsentGuests } from '../../../guests/startup-order.ts';
+import { guestsKeptRunning } from '../../../ha/kept-running.ts';
 import { type HaRequest, waitForHaRequest } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -72,10 +73,16 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     run: ({ vms, timeout, ...params }, task) =>
       act(services, chosen(vms), startAction(timeout, workersOf(params, 4)), task),
   });
+  const isKeptByHa = (vmid: number) => guestsKeptRunning(services).has(vmid);
   table.onTask(bulkShutdown, {
     check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
     run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) =>
-      act(services, chosen(vms), shutdownAction({ timeout, forceStop }, workersOf(params, 4)), task),
+      act(
+        services,
+        chosen(vms),
+        shutdownAction({ timeout, forceStop }, workersOf(params, 4), isKeptByHa),
+        task,
+      ),
   });
   table.onTask(bulkSuspend, {
     check: ({ vms, statestorage }, call) => {
@@ -93,7 +100,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     check: ({ vms }, call) => authorizeGuests(call, listOf(vms), 'VM.PowerMgmt'),
     run({ vms, node, ...params }, task) {
       warnOfAbsentGuests(services, listOf(vms), task);
-      const action = suspendAction({}, workersOf(params, 4));
+      const action = suspendAction({ todisk: true }, workersOf(params, 4));
       // Silently skip guests whose type cannot be suspended. If the caller listed such a guest explicitly,
       // keep it so that it gets a warning.
       const isWanted = (vmid: number) =>

@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { dataPaths } from '../host/paths.ts';
+import { shutdownAction } from './bulk-action.ts';
+import { registerGuest } from './core/guest-store.ts';
+import { stopInOrder } from './startup-order.ts';
+
+test('a bulk shutdown includes an HA guest that is between restarts', () => {
+  const { appliesTo } = shutdownAction({}, 1, (vmid) => vmid === 100);
+  expect([appliesTo(false, 100), appliesTo(false, 101), appliesTo(true, 101)]).toEqual([true, false, true]);
+});
+
+test('stopall warns of an HA guest that is between restarts', async () => {
+  const store = new MemoryStore();
+  for (const vmid of [100, 101]) await registerGuest(store, 'qemu', 'pve1', vmid, 'memory: 64\n', 'test');
+  const services = { store, paths: dataPaths('/nonexistent'), settings: { node: 'pve1' } };
+  const warnings: string[] = [];
+  const task = { warn: (text: unknown) => warnings.push(String(text)) };
+  const options = { only: undefined, timeout: 1, forceStop: true, keptByHa: new Set([100]) };
+  await stopInOrder(services as never, options, task as never);
+  expect(warnings).toEqual([expect.stringContaining('100 was not shut down')]);
+});
