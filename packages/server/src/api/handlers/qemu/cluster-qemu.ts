@@ -13,6 +13,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { callNode } from '../../../cluster/rpc/node-calls.ts';
 import {
   changeSections,
   type Section,
@@ -40,16 +41,36 @@ export function clusterQemuHandlers(table: HandlerTable, services: DaemonService
 }
 
 function flagHandlers(table: HandlerTable, services: DaemonServices): void {
-  table.on(clusterCpuFlags, async ({ accel = 'kvm', arch }) => {
+  const { paths, settings, membership, peers } = services;
+  table.on(clusterCpuFlags, async ({ accel = 'kvm', arch }, call) => {
     if (arch === 'aarch64') return [];
-    return (await localCpuFlags(services.paths, accel, services.accelerator().accelerator)).map((name) => {
-      const description = flagDescription(name);
-      return {
-        name,
-        ...(description === undefined ? {} : { description }),
-        'supported-on': [services.settings.node],
-      };
-    });
+    const flagsOf = async (node: string) => {
+      if (node === settings.node) return localCpuFlags(paths, accel, services.accelerator().accelerator);
+      const request = { method: 'GET', path: `${clusterCpuFlags.path}?accel=${accel}` } as const;
+      // A node that does not respond is left out, like one that is offline.
+      const rows = await callNode<{ name: string }[]>(services, node, request, call.signal).catch(() => []);
+      return rows.map(({ name }) => name);
+    };
+    // Another node's own call has no client address. It asks for the flags of this node alone, as a migration does.
+    const members = call.remote === '' ? [] : Object.keys(membership.members?.nodes ?? {});
+    const nodes = new Set([settings.node, ...members.filter((node) => peers.isOnline(node))]);
+    return flagRowsOf([...nodes].sort(), flagsOf);
+  });
+}
+
+/** Returns each flag that one of the nodes supports, with all nodes that support it. */
+export async function flagRowsOf(
+  nodes: readonly string[],
+  flagsOf: (node: string) => Promise<readonly string[]>,
+) {
+  const flags = await Promise.all(nodes.map(flagsOf));
+  return [...new Set(flags.flat())].map((name) => {
+    const description = flagDescription(name);
+    return {
+      name,
+      ...(description === undefined ? {} : { description }),
+      'supported-on': nodes.filter((_node, index) => flags[index]?.includes(name)),
+    };
   });
 }
 
