@@ -27,7 +27,13 @@ import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
-import { involvedStorages, onLocalStorage, onLocalStorageOf, withoutLeftBehind } from './storages.ts';
+import {
+  involvedStorages,
+  isSnapshotMemory,
+  onLocalStorage,
+  onLocalStorageOf,
+  withoutLeftBehind,
+} from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
 import type { MigrationOffer } from './strategy.ts';
 import { cleanUpMigrationTargetUndo } from './undo-names.ts';
@@ -80,9 +86,13 @@ export async function migrateGuest(
   const present = await withoutLeftBehind(services, current, local);
   for (const { key, volid } of local.filter((volume) => !present.includes(volume)))
     task.warn(
-      msg(
-        'migration.unusedNotHere',
-      )`The unused disk '${volid}' is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need it, remove '${key}' from the guest`,
+      isSnapshotMemory(current.config, volid)
+        ? msg(
+            'migration.memoryNotHere',
+          )`The memory '${volid}' of snapshot '${key}' is not on this node and is not migrated. It may have stayed on another node in a failover. A rollback to this snapshot works only on that node. If you no longer need the snapshot, delete it`
+        : msg(
+            'migration.unusedNotHere',
+          )`The unused disk '${volid}' is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need it, remove '${key}' from the guest`,
     );
   const rateLimit = limitFor(involvedStorages(services, current, request.storages));
   const send = (guest: LockedGuest) =>

@@ -50,3 +50,15 @@ test('drops the entry of a disk that was left behind only if a copy takes its na
     unused1: disk(2),
   });
 });
+
+test('migrates only the snapshot memory that the node has', async () => {
+  const request = { vmid: 100, format: 'raw', size: 1024 ** 2, name: 'vm-100-state-b.raw' } as const;
+  const volid = await bed.services.storage.allocate('own', request);
+  const config = `memory: 64\n\n[s1]\nvmstate: own:100/vm-100-state-a.raw\n\n[s2]\nvmstate: ${volid}\n`;
+  expect(await plannedVolumes('qemu', config)).toEqual([volid]);
+});
+
+test('lets the target generate a cloud-init drive that the node does not have', async () => {
+  const volid = 'own:100/vm-100-cloudinit.qcow2';
+  expect(await plannedVolumes('qemu', `ide2: ${volid},media=cdrom\n`)).toEqual([volid]);
+});

@@ -33,23 +33,31 @@ export function onLocalStorageOf<V extends GuestDisk>(
   return volumes.filter(({ volid }) => names.includes(parseVolumeId(volid).storage));
 }
 
+export const isOnThisNode = async (
+  services: Pick<GuestServices, 'storage' | 'settings'>,
+  volid: string,
+): Promise<boolean> =>
+  isForNode(services.storage.config(parseVolumeId(volid).storage), services.settings.node) &&
+  (await volumeExists(services, volid));
+
+export const isSnapshotMemory = ({ snapshots }: Guest['config'], volid: string): boolean =>
+  Object.values(snapshots).some(({ vmstate }) => vmstate === volid);
+
 /**
- * Drops the unused volumes that this node does not have from a list of local volumes. They stayed on another node in a
- * failover. Their config entries are kept, and are valid again when the guest returns there.
+ * Drops the unused volumes and the snapshot memory that this node does not have from a list of local volumes. They
+ * stayed on another node in a failover. Their config entries are kept, and are valid again when the guest returns there.
  */
 export async function withoutLeftBehind<V extends GuestDisk>(
   services: Pick<GuestServices, 'storage' | 'settings'>,
   { driver, config }: Pick<Guest, 'driver' | 'config'>,
   volumes: readonly V[],
 ): Promise<V[]> {
-  const isHere = async (volid: string) =>
-    isForNode(services.storage.config(parseVolumeId(volid).storage), services.settings.node) &&
-    (await volumeExists(services, volid));
   const kept: V[] = [];
   for (const volume of volumes) {
     const { key, volid } = volume;
     const isUnused = driver.config.unusedKeys.includes(key) && !driver.config.inSnapshot(config, volid);
-    if (!isUnused || (await isHere(volid))) kept.push(volume);
+    const isNeeded = !isUnused && !isSnapshotMemory(config, volid);
+    if (isNeeded || (await isOnThisNode(services, volid))) kept.push(volume);
   }
   return kept;
 }

@@ -4,7 +4,7 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from '../../guests/qemu/drive-value.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { onLocalStorage } from '../storages.ts';
+import { isOnThisNode, onLocalStorage } from '../storages.ts';
 
 export interface LocalVolume {
   /** Config key, such as `scsi0` or `unused1`, or `pending.scsi0` for a pending disk. For snapshot memory, this is the snapshot name. */
@@ -19,6 +19,12 @@ export const localVolumes = (
   services: Pick<GuestServices, 'storage'>,
   file: GuestConfigFile,
 ): LocalVolume[] => onLocalStorage(services, volumesIn(file));
+
+/** A local cloud-init drive stays behind when a VM changes nodes without a migration. The next start recreates it. */
+export const isMissingCloudInit = async (
+  services: Pick<GuestServices, 'storage' | 'settings'>,
+  { kind, volid }: LocalVolume,
+): Promise<boolean> => kind === 'cloudinit' && !(await isOnThisNode(services, volid));
 
 /** Returns all volumes of a VM, including those that only its snapshots reference. */
 export function volumesIn(file: GuestConfigFile): LocalVolume[] {

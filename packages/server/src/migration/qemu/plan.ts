@@ -4,6 +4,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
+import { imageBytes } from '../../guests/qemu/cloud-init/drive.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
 import { hasUsableReplica } from '../replica.ts';
@@ -14,7 +15,7 @@ import {
   withoutLeftBehind,
 } from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';
-import { type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
+import { isMissingCloudInit, type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
 import { liveMigrationBlockers, localHostDisks, nodeDevices } from './node-devices.ts';
 import type { MovingVolume } from './offer.ts';
 
@@ -97,6 +98,11 @@ async function planVolume(
 ): Promise<MovingVolume> {
   const { services } = migration;
   const { key, volid, kind } = volume;
+  if (await isMissingCloudInit(services, volume)) {
+    const format = volid.endsWith('.qcow2') ? 'qcow2' : 'raw';
+    const storage = requireTargetStorage(migration, volid, false);
+    return { key, volid, format, size: imageBytes, storage, generated: true, isReplica: false };
+  }
   const isReplica = hasUsableReplica(migration, volume);
   const stream = isReplica ? undefined : await streamOf(services, volume, running);
   // Streamed and replicated volumes keep their storage, because snapshots reference them by ID.

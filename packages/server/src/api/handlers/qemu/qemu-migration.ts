@@ -15,7 +15,7 @@ import { loadLocalGuest } from '../../../guests/guest.ts';
 import { migrationTargets } from '../../../ha/migration-targets.ts';
 import { migrateGuest, receiveGuest } from '../../../migration/migrate.ts';
 import { parseNameMapping } from '../../../migration/name-mapping.ts';
-import { localVolumes } from '../../../migration/qemu/local-volumes.ts';
+import { isMissingCloudInit, localVolumes } from '../../../migration/qemu/local-volumes.ts';
 import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
 import type { MigrationRequest } from '../../../migration/request.ts';
 import { withoutLeftBehind } from '../../../migration/storages.ts';
@@ -65,11 +65,11 @@ export function qemuMigrationCheckHandler(table: HandlerTable, services: DaemonS
     const mapped = mappedDevices(devices);
     const nodes = await migrationTargets(services, guest, target);
     const local = await withoutLeftBehind(services, guest, localVolumes(services, guest.config));
-    const disks = local.map(async ({ volid, kind }) => ({
-      volid,
-      size: (await storage.info(volid)).size,
-      cdrom: kind === 'cdrom' || kind === 'cloudinit',
-      is_unused: kind === 'unused',
+    const disks = local.map(async (volume) => ({
+      volid: volume.volid,
+      size: (await isMissingCloudInit(services, volume)) ? 0 : (await storage.info(volume.volid)).size,
+      cdrom: volume.kind === 'cdrom' || volume.kind === 'cloudinit',
+      is_unused: volume.kind === 'unused',
     }));
     return {
       running,

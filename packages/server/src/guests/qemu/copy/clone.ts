@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isShared } from '../../../storage/storage-config.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import { type CloneRequest, fillTargets } from '../../core/copy/clone.ts';
@@ -17,7 +18,7 @@ import { withNewMac } from '../lifecycle/create.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
 import { cloneProperties } from './clone-config.ts';
-import { cloudInitDrives } from './guest-disks.ts';
+import { cloudInitDrives, disksOf } from './guest-disks.ts';
 import { copyLive } from './live-clone.ts';
 import { vmVolumes } from './volume-operations.ts';
 
@@ -63,12 +64,28 @@ export const vmCloning: CloneOperations = {
  */
 async function newCloudInit(
   services: GuestServices,
-  { newid, storage }: CloneRequest,
+  request: CloneRequest,
   values: Record<string, string>,
   task: TaskContext,
 ): Promise<void> {
   for (const { key, drive, volid } of cloudInitDrives(values)) {
-    const targetStorage = storage ?? parseVolumeId(volid).storage;
-    values[key] = formatDrive(key, await createCloudInitDrive(services, newid, drive, targetStorage, task));
+    const targetStorage = cloudInitStorage(services, request, values, volid);
+    values[key] = formatDrive(
+      key,
+      await createCloudInitDrive(services, request.newid, drive, targetStorage, task),
+    );
   }
+}
+
+/** A local drive would stay behind on this node, so a clone for another node gets it next to its first disk. */
+export function cloudInitStorage(
+  services: Pick<GuestServices, 'storage' | 'settings'>,
+  { storage, target = 'localhost' }: Pick<CloneRequest, 'storage' | 'target'>,
+  values: Record<string, string>,
+  volid: string,
+): string {
+  const wanted = storage ?? parseVolumeId(volid).storage;
+  const staysHere = target === 'localhost' || target === services.settings.node;
+  if (staysHere || isShared(services.storage.config(wanted))) return wanted;
+  return parseVolumeId(disksOf(values)[0]?.volid ?? volid).storage;
 }
