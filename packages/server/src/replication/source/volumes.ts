@@ -4,8 +4,10 @@ import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { isShared } from '../../storage/storage-config.ts';
+import { type ReplicationJob, replicationState } from '../jobs.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';
 import type { ConfiguredVolume, ReplicaContents, ReplicationStrategy } from '../strategy.ts';
@@ -67,4 +69,34 @@ export async function replicaContents(
   const isCopied = (volid: string) => local.some((other) => other.volid === volid);
   const writable = volumes.filter((_volume, index) => local[index]?.isWritable);
   return { volumes, writable, snapshots: replicaSnapshots(driver, file, isCopied) };
+}
+
+/** Returns why the replica of an earlier run no longer serves a failover: a disk was added, moved or renamed since. */
+export function uncopiedDisksReason(
+  { store, storage }: Pick<GuestServices, 'store' | 'storage'>,
+  { id, vmid, target, removal }: ReplicationJob,
+): Text | undefined {
+  const owner = guestOwner(store, vmid);
+  const { lastSync, volumes, removedVolumes = [] } = replicationState(store, id);
+  if (!owner || owner.node === target || removal || lastSync === 0) return undefined;
+  const copied = volumes.filter((volid) => !removedVolumes.includes(volid));
+  let keys: string[];
+  try {
+    const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
+    keys = replicationStrategies[owner.type]
+      .volumesIn(properties)
+      .filter(
+        ({ volid, isWanted, isWritable }) => isWanted && isWritable && !copied.includes(withoutBase(volid)),
+      )
+      .filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)))
+      .map(({ key }) => key);
+  } catch (error) {
+    // One invalid config must not fail the list of all jobs.
+    if (error instanceof RyokanError) return error.text;
+    throw error;
+  }
+  if (keys.length === 0) return undefined;
+  return msg(
+    'replication.disksNotCopied',
+  )`Node '${target}' has no copy of these disks yet: ${keys.join(', ')}. The guest cannot fail over to that node until the next run. To start it now: pvesr schedule-now ${id}`;
 }

@@ -40,6 +40,7 @@ import {
 import type { ReplicaOffer } from '../../../replication/protocol.ts';
 import { runReplication } from '../../../replication/run.ts';
 import type { ReplicationSchedulerParts } from '../../../replication/scheduler.ts';
+import { uncopiedDisksReason } from '../../../replication/source/volumes.ts';
 import { receiveReplica } from '../../../replication/target/receive.ts';
 import { endReplica } from '../../../replication/target/removal.ts';
 import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
@@ -165,7 +166,7 @@ function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {
 }
 
 function statusRow(
-  { store, tasks, peers, settings }: DaemonServices,
+  { store, storage, tasks, peers, settings }: DaemonServices,
   job: ReplicationJob,
 ): ResultOf<typeof nodeReplicationStatus> {
   const state = replicationState(store, job.id);
@@ -174,9 +175,10 @@ function statusRow(
   const { rows } = tasks.list({ source: 'active', typefilter: 'replicate' });
   const active = rows.find((row) => row.id === job.id);
   const vmtype = guestOwner(store, job.vmid)?.type;
-  const overdue = active
+  const problem = active
     ? undefined
-    : overdueReason(store, job, (node) => node === settings.node || peers.isOnline(node));
+    : (overdueReason(store, job, (node) => node === settings.node || peers.isOnline(node)) ??
+      uncopiedDisksReason({ store, storage }, job));
   return {
     ...jobRow(job),
     ...(vmtype === undefined ? {} : { vmtype }),
@@ -187,7 +189,7 @@ function statusRow(
     ...(next === undefined ? {} : { next_sync: Math.floor(next / 1000) }),
     ...(error === undefined ? {} : { error }),
     ...(texts ? { texts } : {}),
-    ...(overdue && error === undefined ? withTexts({ error: overdue }) : {}),
+    ...(problem && error === undefined ? withTexts({ error: problem }) : {}),
     ...(active ? { pid: active.pid } : {}),
   };
 }
