@@ -29,6 +29,8 @@ export interface LeaveOptions {
   readonly beforeUnnoticedLeave?: () => Promise<void>;
   /** Called if the cluster may recover this node's guests. The writes are applied atomically with the leave. */
   readonly writesAfterRemoval: () => Promise<readonly Write[]>;
+  /** Returns writes for the guests whose configs this node drops. They are applied atomically with the leave. */
+  readonly writesForDropped?: (isDropped: (path: string) => boolean) => readonly Write[];
 }
 
 /**
@@ -44,6 +46,7 @@ export async function detachFromCluster(
     recoverableIfLost = [],
     beforeUnnoticedLeave,
     writesAfterRemoval,
+    writesForDropped,
   }: LeaveOptions,
   hasQuorum: () => Promise<boolean>,
 ): Promise<string> {
@@ -83,7 +86,12 @@ export async function detachFromCluster(
       : isOwn(path, store, settings.node) || keptGuests.has(guestOfDocument(path));
   const addresses =
     keptGuests.size > 0 ? Object.entries(others).map(([name, node]) => rememberAddress(name, node)) : [];
-  await store.leave(keeps, [...addresses, ...(mayBeRecovered ? await writesAfterRemoval() : [])]);
+  const forDropped = writesForDropped?.((path) => !keeps(path)) ?? [];
+  await store.leave(keeps, [
+    ...addresses,
+    ...forDropped,
+    ...(mayBeRecovered ? await writesAfterRemoval() : []),
+  ]);
   return backup;
 }
 

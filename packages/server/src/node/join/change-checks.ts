@@ -218,7 +218,7 @@ export async function checkSharedDisks({
     warnings.push(
       msg(
         'preflight.sharedStorages',
-      )`Storages: guests of the cluster use ${[...inUse].join(', ')}. This node will no longer know these guests, and can take their disks for unused ones. Run 'pvesm remove' for these storages on this node after it has left`,
+      )`Storages: guests of the cluster use ${[...inUse].join(', ')}. This node will no longer know these guests, and can take the disks that they get later for unused ones. Run 'pvesm remove' for these storages on this node after it has left`,
     );
   return warnings.map((text) => check('warning', text));
 }

@@ -103,10 +103,14 @@ test('a withdrawn join removes only the guests that it has brought', async () =>
   });
   await admitMember(cluster, requireMembers(readMembers(cluster)), { name: 'pve2' } as never);
   await joinWith(await storeOf(guest('pve2', 'meta: uid=new\n', 200)), cluster);
-  await removeWithGuests(cluster, 'pve2', async () => {
-    await changeMembers(cluster, (members) => markLeaving(members, 'pve2', 'left'));
-    await forgetMembers(cluster, ['pve2']);
-  });
+  await removeWithGuests(
+    { store: cluster, storage: { configs: () => [] }, settings: {} } as never,
+    'pve2',
+    async () => {
+      await changeMembers(cluster, (members) => markLeaving(members, 'pve2', 'left'));
+      await forgetMembers(cluster, ['pve2']);
+    },
+  );
   expect([...cluster.list('vmlist/'), ...cluster.list('nodes/')].map(({ path }) => path)).toEqual([
     'vmlist/100',
     pathOf('pve2'),

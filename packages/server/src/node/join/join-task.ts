@@ -22,6 +22,7 @@ import { renameStoragesInNodeDefaults } from './joined-backups.ts';
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
 import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, joinMessages } from './preflight.ts';
 import { renameVolumes } from './rename-volumes.ts';
+import { endSeparation } from './separated-volumes.ts';
 import { storageSecretWrites } from './storage-secrets.ts';
 
 const withdrawJoin = 'cluster.withdraw-join';
@@ -113,6 +114,7 @@ export async function joinCluster(
   await rm(paths.initialPassword, { force: true });
   task.log(msg('join.done')`'${settings.node}' is a node of the cluster '${admission.cluster}'`);
   for (const vmids of plan.renames.vmids) await renameVolumes({ ...services, store }, vmids, task);
+  await endSeparation(services, settings.node);
 }
 
 function assertResolved(blockers: readonly Text[], plan: JoinPlan, resolve: boolean): void {

@@ -15,6 +15,7 @@ import { type Links, selfOf } from './links.ts';
 import { guestsOnSharedStorage, keptGuestNotices } from './lost-node-guests.ts';
 import type { Check } from './preflight.ts';
 import { onbootResets } from './removed-node-guests.ts';
+import { separationWrites } from './separated-volumes.ts';
 
 export async function createCluster(
   services: Services,
@@ -57,6 +58,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
     recoverableIfLost: onSharedStorage,
     beforeUnnoticedLeave: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
+    writesForDropped: (isDropped) => separationWrites(services, ({ path }) => isDropped(path)),
   });
   // Remove the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and
   // a recoverable guest could never start, because a standalone node cannot fence the lost node.
@@ -89,6 +91,7 @@ export async function leaveFormerCluster(services: Services, task: TaskContext):
   const backup = await membership.leave({
     force: false,
     writesAfterRemoval: () => onbootResets(services, task),
+    writesForDropped: (isDropped) => separationWrites(services, ({ path }) => isDropped(path)),
   });
   task.log(
     msg(

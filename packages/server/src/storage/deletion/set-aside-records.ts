@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text, textFromWire } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { storagePathAliases } from '../../host/standard-paths.ts';
 import type { StorageConfig } from '../driver.ts';
 import { backendId, isShared } from '../storage-config.ts';
@@ -14,6 +14,8 @@ export interface SetAsideRecord {
   readonly reason: Text;
   /** Seconds since the epoch. */
   readonly time?: number;
+  /** True if the guest is on the other side of a node that has left its cluster. Its return ends the record. */
+  readonly isSeparated?: true;
   /** The guest that the volume belonged to. */
   readonly guest?: {
     readonly type: 'qemu' | 'lxc';
@@ -77,13 +79,16 @@ export class SetAsideRecords {
   }
 
   async write(volid: string, record: SetAsideRecord): Promise<void> {
+    await this.store.commit([], [this.writeFor(volid, record)], { author: this.node });
+  }
+
+  /** Returns the write that stores a record, for callers that commit it themselves. */
+  writeFor(volid: string, record: SetAsideRecord): Write {
     const name = ownName(parseVolumeId(volid).name);
     const { storage } = this.config;
     const id = createHash('sha256').update(`${storage}:${name}`).digest('hex').slice(0, 32);
     const text = `${JSON.stringify({ storage, backend: this.backend, name, ...record })}\n`;
-    await this.store.commit([], [{ path: `${this.folder(isShared(this.config))}${id}.json`, text }], {
-      author: this.node,
-    });
+    return { path: `${this.folder(isShared(this.config))}${id}.json`, text };
   }
 
   async drop(name: string): Promise<void> {

@@ -139,7 +139,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       const offline = peers.offline();
       const remove = () =>
         membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
-      await (withGuests ? removeWithGuests(store, node, remove) : remove());
+      await (withGuests ? removeWithGuests(services, node, remove) : remove());
       await renewSharedKeys(services.store);
       return null;
     },

@@ -169,6 +169,8 @@ export const storage = {
   'storage.serverSilent': 'ストレージ「{0}」はオフラインです。サーバが応答しません。',
   'storage.serverUnreachable': 'ストレージ「{0}」はオフラインです。{1} のポート {2} に接続できません ({3})。',
   'storage.setAndDelete': '「{0}」の設定と削除は同時にできません。',
+  'storage.setAsideSeparated':
+    'ノード「{1}」のゲスト {0} がまだ使用している可能性があります。そのノードは、このノードと同じクラスタに属していません',
   'storage.setAsideUnknown': '理由は記録されていません',
   'storage.shrink': 'ディスク「{0}」({1} バイト) は縮小できません。',
   'storage.skipped': 'ストレージ「{0}」をスキップしました: {1}',
