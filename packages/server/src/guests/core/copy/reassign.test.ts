@@ -5,9 +5,11 @@ import { updateBackupState } from '../../../backup/guest-state.ts';
 import { run } from '../../../host/process/exec.ts';
 import { qemuDriver } from '../../qemu/driver.ts';
 import { registerGuest } from '../guest-store.ts';
+import { assertCanSnapshot } from '../snapshots/snapshot.ts';
 import { planReassign } from './reassign.ts';
+import { planTemplateConversion } from './template.ts';
 
-test('refuses to reassign a disk only while it depends on the backup of a live restore', async () => {
+test('refuses to reassign, snapshot or convert a disk only while it depends on the backup of a live restore', async () => {
   const bed = await Testbed.make();
   onTestFinished(() => bed.cleanup());
   const { store, storage } = bed.services;
@@ -18,7 +20,11 @@ test('refuses to reassign a disk only while it depends on the backup of a live r
     liveRestore: { archive: 'local:backup/a', digest: '', volumes: [volid] },
   });
   const plan = () => planReassign(bed.services, qemuDriver, { vmid: 100, disk: 'scsi0', targetVmid: 200 });
+  const snapshot = () => assertCanSnapshot(bed.services, qemuDriver, 100, 'before');
+  const convert = () => planTemplateConversion(bed.services, qemuDriver, 100);
   expect(await plan()).toMatchObject({ volid });
+  await snapshot();
+  await convert();
 
   const backing =
     'json:{"driver":"raw","file":{"driver":"nbd","server":{"type":"unix","path":"100.restore"}}}';
@@ -34,5 +40,6 @@ test('refuses to reassign a disk only while it depends on the backup of a live r
     await storage.path(volid),
     '1M',
   ]);
-  await expect(plan()).rejects.toThrow('qmrestore local:backup/a 100 --live-restore 1');
+  for (const check of [plan, snapshot, convert])
+    await expect(check()).rejects.toThrow('qmrestore local:backup/a 100 --live-restore 1');
 }, 120_000);

@@ -5,23 +5,16 @@
 
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readImageHeader } from '../../../storage/images/image-header.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../config/disk-size.ts';
 import { warnHotplugProblems } from '../config/hotplug-result.ts';
 import type { GuestDriver, Reassignment } from '../driver.ts';
 import { lockTwoGuests } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import {
-  assertGuestUnlocked,
-  backupStatePath,
-  guestOwner,
-  readGuest,
-  type StoredGuest,
-  writeGuests,
-} from '../guest-store.ts';
+import { assertGuestUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
 import { assertNoOtherUser } from '../owned-volumes.ts';
 import { isBaseVolume } from './base-volume.ts';
+import { assertRestoreComplete } from './incomplete-disk.ts';
 import { settleRenameUndo } from './undo-names.ts';
 import { dropVolume } from './volume-switch.ts';
 
@@ -69,8 +62,8 @@ export async function planReassign(
       )`Target disk key '${targetDisk}' is already in use for ${driver.label} '${targetVmid}': choose another one`,
     );
   }
-  const { size, format } = await services.storage.info(volid);
-  if (format === 'qcow2') await assertRestoreComplete(services, vmid, volid);
+  const { size } = await services.storage.info(volid);
+  await assertRestoreComplete(services, vmid, volid);
   const plan = { source, target, disk, targetDisk, volid };
   return { ...plan, text: driver.volumes.reassignedValue(plan, formatSize(size)) };
 }
@@ -151,32 +144,6 @@ function assertMovable(
         'guest.reassignRunning',
       )`Cannot move disk to another ${label} while the source ${label} is running - detach first: '${disk}' of ${label} ${vmid}`,
     );
-  }
-}
-
-/** A disk of an unfinished live restore can only be completed in its VM. See `liveRestore` in backup/guest-state.ts. */
-async function assertRestoreComplete(
-  { store, storage }: GuestServices,
-  vmid: number,
-  volid: string,
-): Promise<void> {
-  const liveRestore = liveRestoreIn(store.get(backupStatePath(vmid))?.text);
-  if (!liveRestore?.volumes.includes(volid)) return;
-  // The user may have removed that disk, and a new one may have its name.
-  if ((await readImageHeader(await storage.path(volid), 'qcow2'))?.backingFile === undefined) return;
-  throw new RyokanError(
-    'state',
-    msg(
-      'guest.reassignIncomplete',
-    )`'${volid}' is incomplete, because its live restore has not finished. Keep it attached to VM ${vmid}, and resume with: qmrestore ${liveRestore.archive} ${vmid} --live-restore 1`,
-  );
-}
-
-function liveRestoreIn(state = '{}'): { archive: string; volumes: string[] } | undefined {
-  try {
-    return JSON.parse(state).liveRestore;
-  } catch {
-    return undefined;
   }
 }
 

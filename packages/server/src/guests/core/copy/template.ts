@@ -17,6 +17,7 @@ import {
 } from '../guest-store.ts';
 import { assertNoOtherUser, attachedVolumesIn } from '../owned-volumes.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
+import { assertRestoreComplete } from './incomplete-disk.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';
 
@@ -75,6 +76,7 @@ export async function planTemplateConversion(
     if (isBaseVolume(candidate.volid)) continue;
     assertNoOtherUser(services, vmid, candidate.volid);
     assertOwnDisk(vmid, candidate);
+    await assertRestoreComplete(services, vmid, candidate.volid);
   }
   return { guest, disks };
 }

@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties } from '../config/config-file.ts';
+import { assertRestoreComplete } from '../copy/incomplete-disk.ts';
 import type { GuestDriver, SnapshotRequest } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
@@ -36,8 +37,10 @@ export async function assertCanSnapshot(
   await driver.snapshots.assertSnapshotsSupported(services, vmid, file.properties);
   // A running guest has its images open, and changes them itself.
   if (driver.lifecycle.isRunning(services.paths, vmid)) return;
-  for (const { volid } of driver.config.disksOf(file.properties))
+  for (const { volid } of driver.config.disksOf(file.properties)) {
+    await assertRestoreComplete(services, vmid, volid);
     await assertNoWriteConflict(services, volid, imageAccess(driver, vmid));
+  }
 }
 
 /** Adds a snapshot to the config, snapshots the disks, and then marks the snapshot as complete. */
