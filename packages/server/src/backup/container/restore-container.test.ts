@@ -1,5 +1,5 @@
 /** Restores containers to subvolumes, which plain directories simulate. */
-import { mkdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
@@ -112,6 +112,18 @@ test.skipIf(process.getuid?.() !== 0).each([
   );
   const { backedUp } = await restore(`rootfs: tank:subvol-100-disk-0,size=1G\n${mounts.join('')}`, 'subvol');
   expect(Object.keys(backedUp)).toEqual(['rootfs', topmost]);
+});
+
+test.skipIf(process.getuid?.() !== 0)('restores the files next to the embedded config', async () => {
+  await mkdir(join(bed.root, 'tree/etc/vzdump'), { recursive: true });
+  for (const name of ['hook.sh', 'pct.fw']) await writeFile(join(bed.root, 'tree/etc/vzdump', name), '');
+  await restore('rootfs: tank:subvol-100-disk-0,size=1G\n', 'subvol');
+  expect(await readdir(join(volumePath(0), 'etc/vzdump'))).toEqual(['hook.sh']);
+});
+
+test.skipIf(process.getuid?.() !== 0)('leaves no directory of the embedded config', async () => {
+  await restore('rootfs: tank:subvol-100-disk-0,size=1G\n', 'subvol');
+  expect(await readdir(join(volumePath(0), 'etc'))).toEqual([]);
 });
 
 test.skipIf(process.getuid?.() !== 0)('keeps an excluded mount point of another VMID attached', async () => {

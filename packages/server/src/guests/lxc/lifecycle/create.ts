@@ -136,6 +136,12 @@ function assertUnpacksIntoOwnVolumes(
   }
 }
 
+/** The members that hold the guest config in a backup. Other files in that directory are the container's own. */
+const embeddedConfig = ['etc/vzdump', 'etc/vzdump/pct.conf', 'etc/vzdump/pct.fw'].flatMap((path) => [
+  path,
+  `./${path}`,
+]);
+
 /** Mounts the volumes, unpacks the template into them and runs the initial setup. */
 async function populateVolumes(
   owner: VolumeOwner,
@@ -154,8 +160,7 @@ async function populateVolumes(
       ignoresErrors,
       onIgnoredError,
       isBackup: restores,
-      // Skip the guest config that is embedded in backups.
-      exclude: restores ? ['./etc/vzdump', 'etc/vzdump'] : [],
+      exclude: restores ? embeddedConfig : [],
       root,
       ids,
       scratch: services.paths.run,

@@ -56,7 +56,7 @@ export interface UnpackOptions {
   /** Called with the fraction of the archive that has been read, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
   readonly log: (line: AnyText) => void;
-  /** Archive members to skip. */
+  /** Archive members to skip. The contents of a skipped directory are still unpacked. */
   readonly exclude?: readonly string[];
   /** Maximum number of files, directories and links in the archive. Defaults to two million. */
   readonly maxEntries?: number;
@@ -254,7 +254,13 @@ async function unpackTree(
   const stopMeter = startMeter(file, options.onProgress);
   try {
     const excluded = (options.exclude ?? []).map((member) => `--exclude=${member}`);
-    const args = [...tarDecompressOptions(compression), ...tarOptions, ...excluded];
+    const args = [
+      ...tarDecompressOptions(compression),
+      ...tarOptions,
+      '--no-recursion',
+      ...excluded,
+      '--recursion',
+    ];
     if (options.isBackup) args.push(...allAttributeOptions, '--warning=xattr-write');
     // Otherwise tar stops at the first empty blocks, which damage can produce, before the checksum has been verified.
     if (isBackup) args.push('--ignore-zeros');
