@@ -33,7 +33,7 @@ import { isOn } from '../../storage-config.ts';
 import { isBtrfs } from '../../tools/btrfs.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
-import { chownToGuestUser } from '../dir/dir-files.ts';
+import { chownToGuestUser, openFoldersToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';
 import { listLeftovers, removeLeftover } from '../dir/dir-leftovers.ts';
 import { assertStorageMounted } from '../mount-point.ts';
@@ -147,7 +147,10 @@ class BtrfsDriver implements StorageDriver {
   async prepare(name: string): Promise<void> {
     const image = this.locate(name);
     if (!image) await this.files.prepare?.(name);
-    else if (image.format !== 'subvol' && this.owner) await chownToGuestUser(this.path(name), this.owner);
+    else if (image.format !== 'subvol' && this.owner) {
+      await openFoldersToGuestUser(this.layout.folder('images'), this.path(name), this.owner);
+      await chownToGuestUser(this.path(name), this.owner);
+    }
   }
 
   path(name: string): string {

@@ -47,6 +47,18 @@ beforeEach(async () => {
 afterEach(() => rm(path, { recursive: true }));
 
 describe('files of a dir storage', () => {
+  it.skipIf(process.getuid?.() !== 0).each([0o710, 0o740])(
+    'opens an image folder with mode %i to the guest user, but not to others',
+    async (mode) => {
+      const folder = join(path, 'images/100');
+      await mkdir(folder, { recursive: true });
+      await chmod(folder, mode);
+      await driver.prepare?.(await driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
+      const found = await stat(folder);
+      expect([found.uid, found.gid, found.mode & 0o777]).toEqual([0, 4712, mode | 0o010]);
+    },
+  );
+
   it('assigns images to the guest user and denies access to other users', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
     const stats = await stat(driver.path(image));

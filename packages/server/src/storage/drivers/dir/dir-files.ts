@@ -3,7 +3,7 @@
  * expose a partial file.
  */
 import { constants, type Stats } from 'node:fs';
-import { chmod, link, lstat, mkdir, open, readdir, realpath, rename, unlink } from 'node:fs/promises';
+import { chmod, lchown, link, lstat, mkdir, open, readdir, realpath, rename, unlink } from 'node:fs/promises';
 import { dirname, sep } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
@@ -152,6 +152,24 @@ export async function chownToGuestUser(path: string, owner: Owner): Promise<bool
     return false;
   } finally {
     await file?.close();
+  }
+}
+
+/**
+ * Lets the guest user pass through the folders from `root` down to an image, if only root can. That applies to a
+ * folder of Proxmox VE, and to one whose creation was interrupted before it got its mode. Errors are ignored, since
+ * QEMU reports an inaccessible image.
+ */
+export async function openFoldersToGuestUser(root: string, image: string, owner: Owner): Promise<void> {
+  for (let path = dirname(image); path.length >= root.length && path !== sep; path = dirname(path)) {
+    const stats = await lstat(path).catch(() => undefined);
+    if (!stats?.isDirectory() || stats.uid !== 0 || stats.mode & constants.S_IXOTH) continue;
+    // The administrator has chosen any other group.
+    if (stats.gid !== 0) continue;
+    // The group changes last, so that an interrupted change is repeated.
+    await chmod(path, (stats.mode & 0o7757) | constants.S_IXGRP)
+      .then(() => lchown(path, 0, owner.gid))
+      .catch(() => {});
   }
 }
 

@@ -54,6 +54,7 @@ import {
   exists,
   finalizeFile,
   makeFolder,
+  openFoldersToGuestUser,
   statInside,
   takeImageName,
 } from './dir-files.ts';
@@ -236,7 +237,9 @@ class DirDriver implements StorageDriver {
         () => false,
       );
     let next = path;
-    while ((await isInside(next)) && (await chownToGuestUser(next, this.owner))) {
+    while (await isInside(next)) {
+      await openFoldersToGuestUser(this.layout.folder('images'), next, this.owner);
+      if (!(await chownToGuestUser(next, this.owner))) break;
       const header = await readImageHeader(next, 'qcow2').catch(() => undefined);
       next = header?.backingFile === undefined ? '' : resolve(dirname(next), header.backingFile);
     }
