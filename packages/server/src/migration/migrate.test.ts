@@ -9,12 +9,15 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
 import { beginEpoch } from '../guests/core/ha-start.ts';
+import { loadLocalGuest } from '../guests/guest.ts';
 import { lxcDriver } from '../guests/lxc/driver.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import { checkMigration, startMigration } from './migrate.ts';
+import { planReplica } from './replica.ts';
 import type { MigrationServices } from './services.ts';
+import { migrationStrategies } from './strategies.ts';
 
 let services: MigrationServices;
 
@@ -96,4 +99,17 @@ test('checks the config of a running container unless the caller skips the check
   const request = { type: 'lxc', vmid: 201, target: 'pve2', online: false, storages: new Map() } as const;
   await expect(checkMigration(services, request)).rejects.toThrow('cannot read these options: cores');
   await expect(checkMigration(services, { ...request, skipConfigCheck: true })).rejects.toThrow('--restart');
+});
+
+test('allows a migration to the target of a job after the volumes have moved to shared storage', async () => {
+  const state = { lastSync: 1, volumes: ['own:200/vm-200-disk-0.raw'] };
+  await services.store.commit(
+    [],
+    [
+      { path: 'replication.cfg', text: 'local: 200-0\n\ttarget pve2\n\tsource pve1\n' },
+      { path: 'replication-state/200-0.json', text: JSON.stringify(state) },
+    ],
+  );
+  const guest = loadLocalGuest(services, 'lxc', 200);
+  expect(await planReplica(services, migrationStrategies.lxc, guest, 'pve2')).toBeUndefined();
 });

@@ -16,7 +16,7 @@ import type { Guest } from '../guests/guest.ts';
 import { changeReplicationState } from '../replication/job-state.ts';
 import { isFirstRun, type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
 import { syncReplica } from '../replication/run.ts';
-import { replicaContents } from '../replication/source/volumes.ts';
+import { hasReplicableVolumes, replicaContents } from '../replication/source/volumes.ts';
 import { mapName } from './name-mapping.ts';
 import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
 
@@ -42,9 +42,12 @@ export async function planReplica(
   const own = replicationJobs(store).find(
     (job) => job.vmid === guest.vmid && job.target === target && !job.removal,
   );
-  // A job that has never worked must not block a migration that can do without it.
-  const hasWorked = own !== undefined && !isFirstRun(replicationState(store, own.id));
-  if (!hasWorked && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
+  // A job that has never worked, or has nothing left to copy, must not block a migration that can do without it.
+  const isUseful =
+    own !== undefined &&
+    !isFirstRun(replicationState(store, own.id)) &&
+    hasReplicableVolumes(services, guest);
+  if (!isUseful && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
   const isSeed = own === undefined;
   const { volumes } = await replicaContents(services, guest, isSeed);
   // The volumes on this node become the replica, which later runs overwrite.

@@ -35,16 +35,7 @@ export const templateText = (vmid: number): Text =>
     'replication.template',
   )`Guest ${vmid} is a template and cannot be replicated. Templates never change: restore a backup of it on the other node`;
 
-/**
- * Returns the guest's volumes on non-shared storage and the snapshots that contain them. `includeAll` also
- * includes volumes with replicate=0.
- */
-export async function replicaContents(
-  { storage }: GuestServices,
-  { vmid, driver, config: file }: Guest,
-  includeAll: boolean,
-): Promise<ReplicaContents> {
-  if (file.properties.template === '1') throw new RyokanError('unsupported', templateText(vmid));
+function localVolumesOf({ storage }: GuestServices, { driver, config: file }: Guest): ConfiguredVolume[] {
   const strategy = replicationStrategies[driver.type];
   const found = new Map<string, ConfiguredVolume>();
   // The current config comes first, so its options take precedence over those in snapshots.
@@ -52,10 +43,25 @@ export async function replicaContents(
     const volid = withoutBase(candidate.volid);
     if (!found.has(volid)) found.set(volid, { ...candidate, volid });
   }
-  const local = [...found.values()].filter(
-    ({ volid, isWanted }) =>
-      (isWanted || includeAll) && !isShared(storage.config(parseVolumeId(volid).storage)),
-  );
+  return [...found.values()].filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
+}
+
+/** Returns false if a job has nothing to copy, for example after the guest's disks have moved to shared storage. */
+export const hasReplicableVolumes = (services: GuestServices, guest: Guest): boolean =>
+  localVolumesOf(services, guest).some(({ isWanted }) => isWanted);
+
+/**
+ * Returns the guest's volumes on non-shared storage and the snapshots that contain them. `includeAll` also
+ * includes volumes with replicate=0.
+ */
+export async function replicaContents(
+  services: GuestServices,
+  guest: Guest,
+  includeAll: boolean,
+): Promise<ReplicaContents> {
+  const { vmid, driver, config: file } = guest;
+  if (file.properties.template === '1') throw new RyokanError('unsupported', templateText(vmid));
+  const local = localVolumesOf(services, guest).filter(({ isWanted }) => isWanted || includeAll);
   if (local.length === 0)
     throw new RyokanError(
       'state',
@@ -63,7 +69,7 @@ export async function replicaContents(
     );
   const volumes: ReplicaVolume[] = [];
   for (const { key, volid } of local) {
-    const { format, size } = await storage.info(volid);
+    const { format, size } = await services.storage.info(volid);
     volumes.push({ key, volid, format, size });
   }
   const isCopied = (volid: string) => local.some((other) => other.volid === volid);
