@@ -1,28 +1,44 @@
 /**
  * Keeps a restored config from attaching the wrong disks. A migration gives each copied disk the first free name on
- * the target node, so a name in the backup may now belong to another disk of the guest, or to none.
+ * the target node, so a name in the backup may now belong to another disk of the guest, or to none. A disk that was
+ * moved to another storage or format leaves an outdated source behind, or none. A new guest with the VMID of a
+ * destroyed one gets the same disk names.
  */
+import { extname } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { guestOwner, readGuest, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import type { ConfigRules } from '../guests/core/driver.ts';
+import { claimPath, guestOwner, readGuest, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { epochOf } from '../guests/core/ha-start.ts';
 import { identityOf, isSameGuest } from '../guests/core/identity.ts';
-import { volumesIn } from '../guests/core/owned-volumes.ts';
+import { attachedVolumesIn, volumesIn } from '../guests/core/owned-volumes.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import type { Logger } from '../host/log.ts';
+import { areDifferentGuests } from '../replication/jobs.ts';
 
 /**
- * Keeps the present config of each guest whose disks were renamed by a move since the backup. `store` has the backup,
- * and `replaced` the config from before the restore.
+ * Keeps the present config of each guest whose disks were renamed by a migration or moved since the backup, or that has
+ * reused a VMID. `store` has the backup, and `replaced` the config from before the restore.
  */
 export async function keepConfigsOfRenamedDisks(
   { store, log }: { readonly store: ConfigStore; readonly log: Logger },
   replaced: ConfigStore,
+  running: ReadonlySet<number>,
 ): Promise<void> {
   for (const vmid of usedVmids(store)) {
     try {
-      if (await keepIfRenamed(store, replaced, vmid))
-        log.info({ vmid }, 'a guest has moved with its disks since the backup and keeps its present config');
+      if (await keepIfReused(store, replaced, vmid))
+        log.warn(
+          { vmid },
+          'a VMID belongs to another guest since the backup, which keeps its present config',
+        );
+      else if (await keepIfRenamed(store, replaced, vmid, running.has(vmid)))
+        log.info(
+          { vmid },
+          'the disks of a guest have moved since the backup, so it keeps its present config',
+        );
     } catch (error) {
       // One damaged guest config must not stop the restore.
       log.warn({ vmid, reason: messageOf(error) }, 'the disks of a restored guest could not be checked');
@@ -30,25 +46,82 @@ export async function keepConfigsOfRenamedDisks(
   }
 }
 
-async function keepIfRenamed(store: ConfigStore, replaced: ConfigStore, vmid: number): Promise<boolean> {
+/** Under the config of the destroyed guest, the new one would look disposable, and a destroy would remove its disks. */
+async function keepIfReused(store: ConfigStore, replaced: ConfigStore, vmid: number): Promise<boolean> {
   const [former, owner] = [guestOwner(store, vmid), guestOwner(replaced, vmid)];
-  if (!owner || former?.type !== owner.type || epochOf(replaced, vmid) <= epochOf(store, vmid)) return false;
+  if (!former || !owner) return false;
   const { path, file } = salvageGuest(store, former.type, former.node, vmid);
   const present = readGuest(replaced, owner.type, owner.node, vmid);
-  if (!isSameGuest(identityOf(file.properties), identityOf(present.file.properties))) return false;
+  const isOther = areDifferentGuests(
+    identityOf(file.properties).uid,
+    identityOf(present.file.properties).uid,
+  );
+  if (!(isOther || former.type !== owner.type) || present.revision <= (store.get(path)?.revision ?? 0))
+    return false;
+  const paths = new Set([path, present.path, claimPath(vmid), `firewall/${vmid}.fw`]);
+  const writes = [...paths].map((kept) => ({ path: kept, text: replaced.get(kept)?.text ?? null }));
+  await store.commit([], writes, { author: 'restore-config' });
+  return true;
+}
+
+async function keepIfRenamed(
+  store: ConfigStore,
+  replaced: ConfigStore,
+  vmid: number,
+  isRunning: boolean,
+): Promise<boolean> {
+  const [former, owner] = [guestOwner(store, vmid), guestOwner(replaced, vmid)];
+  if (!owner || former?.type !== owner.type) return false;
+  const { path, file } = salvageGuest(store, former.type, former.node, vmid);
+  const present = readGuest(replaced, owner.type, owner.node, vmid);
+  const [before, now] = [file.properties, present.file.properties];
+  if (!isSameGuest(identityOf(before), identityOf(now))) return false;
   const { config } = guestDrivers[owner.type];
-  const volumes = volumesIn(present.file.properties, config);
-  const changed = volumesIn(file.properties, config).filter(
-    ({ key, volid }) => !volumes.some((other) => other.key === key && other.volid === volid),
-  );
-  // A guest that is back on its node has swapped names if both the key and the name of a disk are still in use.
-  const isSwapped = changed.some(
-    ({ key, volid }) =>
-      volumes.some((other) => other.key === key) &&
-      volumes.some((other) => other.volid === volid && !config.unusedKeys.includes(other.key)),
-  );
-  if (former.node === owner.node ? !isSwapped : changed.length === 0) return false;
+  // The replaced config is older than the backup if this node had been out of touch with the cluster.
+  const isMoved =
+    present.revision > (store.get(path)?.revision ?? 0) && hasMovedDisk(config, before, now, isRunning);
+  const isRenamed =
+    epochOf(replaced, vmid) > epochOf(store, vmid) &&
+    hasRenamedDisk(config, before, now, former.node === owner.node);
+  if (!isMoved && !isRenamed) return false;
   const text = replaced.get(present.path)?.text ?? '';
   await store.commit([], [{ path, text }], { author: 'restore-config' });
   return true;
+}
+
+function hasRenamedDisk(
+  rules: ConfigRules,
+  before: ConfigProperties,
+  now: ConfigProperties,
+  isOnSameNode: boolean,
+): boolean {
+  const volumes = volumesIn(now, rules);
+  const changed = volumesIn(before, rules).filter(
+    ({ key, volid }) => !volumes.some((other) => other.key === key && other.volid === volid),
+  );
+  if (!isOnSameNode) return changed.length > 0;
+  // A guest that is back on its node has swapped names if both the key and the name of a disk are still in use.
+  return changed.some(
+    ({ key, volid }) =>
+      volumes.some((other) => other.key === key) &&
+      volumes.some((other) => other.volid === volid && !rules.unusedKeys.includes(other.key)),
+  );
+}
+
+/**
+ * A move always changes the storage or the format of a disk. For a running guest, any other volume counts, because a live
+ * migration would open the volume in the config and continue on its data.
+ */
+function hasMovedDisk(
+  rules: ConfigRules,
+  before: ConfigProperties,
+  now: ConfigProperties,
+  isRunning: boolean,
+): boolean {
+  const placeOf = (volid: string) =>
+    isRunning ? volid : `${parseVolumeId(volid).storage} ${extname(volid)}`;
+  const disks = attachedVolumesIn(now, rules);
+  return attachedVolumesIn(before, rules).some(({ key, volid }) =>
+    disks.some((other) => other.key === key && placeOf(other.volid) !== placeOf(volid)),
+  );
 }

@@ -6,9 +6,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { formerAddress } from '../cluster/former-member.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { markForCluster, restoreConfig } from '../config-store/backup-files.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
+import { keepConfigsOfRenamedDisks } from './restored-disks.ts';
 import { correctRestoredOwners } from './restored-owners.ts';
 
 function temporaryPaths() {
@@ -112,4 +114,57 @@ test.each([
   expect(open(paths.configDb).get(`nodes/${node}/qemu-server/100.conf`)?.text).toBe(
     isKept ? present : before,
   );
+});
+
+const source = 'nas:100/vm-100-disk-0.raw';
+
+test.each([
+  ['to another storage', 'scsi0: lvm:vm-100-disk-0\n', true],
+  ['with its source kept', `scsi0: lvm:vm-100-disk-0\nunused0: ${source}\n`, true],
+  ['to another format', 'scsi0: nas:100/vm-100-disk-1.qcow2\n', true],
+  ['before the backup, unknown to this node', 'scsi0: lvm:vm-100-disk-0\n', false],
+])('attaches the current volume of a disk that was moved %s', async (_title, present, isLater) => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  const [path, before] = ['nodes/pve1/qemu-server/100.conf', `scsi0: ${source}\n`];
+  for (const file of [backup, paths.configDb]) await write(file, { 'vmlist/100': 'qemu pve1\n' });
+  await write(isLater ? paths.configDb : backup, { a: '' });
+  await write(backup, { [path]: before });
+  await write(paths.configDb, { [path]: present });
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get(path)?.text).toBe(isLater ? present : before);
+});
+
+test('keeps the present config of a running guest whose disk was replaced', async () => {
+  const [store, replaced] = [new MemoryStore(), new MemoryStore()];
+  const path = 'nodes/pve1/qemu-server/100.conf';
+  const writes = [
+    { path: 'vmlist/100', text: 'qemu pve1\n' },
+    { path, text: disks(1, 2) },
+  ];
+  await store.commit([], writes);
+  await replaced.commit([], writes);
+  await replaced.commit([], [{ path, text: disks(1, 3) }]);
+  await keepConfigsOfRenamedDisks({ store, log: createLogger('test', 'silent') }, replaced, new Set([100]));
+  expect(store.get(path)?.text).toBe(disks(1, 3));
+});
+
+test.each([
+  ['qemu pve1', 'nodes/pve1/qemu-server/100.conf'],
+  ['lxc pve2', 'nodes/pve2/lxc/100.conf'],
+])('keeps a guest that has reused the VMID of a guest in the backup (%s)', async (claim, path) => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  await write(backup, {
+    'vmlist/100': 'qemu pve1\n',
+    'nodes/pve1/qemu-server/100.conf': 'meta: uid=destroyed\n',
+  });
+  await write(paths.configDb, { a: '', b: '', c: '' });
+  await write(paths.configDb, { 'vmlist/100': `${claim}\n`, [path]: 'meta: uid=new\n' });
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  const store = open(paths.configDb);
+  expect(store.list('nodes/')).toMatchObject([{ path, text: 'meta: uid=new\n' }]);
+  expect(store.get('vmlist/100')?.text).toBe(`${claim}\n`);
 });

@@ -45,6 +45,17 @@ test('drops the HA orders that were pending at the time of the backup', async ()
   expect(store.get('ha/crm_commands')).toBeUndefined();
 });
 
+test.each([
+  ['running', 'started', {}],
+  ['stopped', 'stopped', { 'vm:100': { state: 'stopped' } }],
+])('requests a guest that was stopped in the backup and is %s now to be %s', async (now, state, services) => {
+  await write('ha/resources.cfg', 'vm: 100\n\tstate stopped\n');
+  await write('ha/manager_status', JSON.stringify({ service_status: { 'vm:100': { state: 'stopped' } } }));
+  await applyViews({ store, log }, [view('pve1', true, 'pve1', now)]);
+  expect(store.get('ha/resources.cfg')?.text).toContain(`state ${state}`);
+  expect(JSON.parse(store.get('ha/manager_status')?.text ?? '')).toEqual({ service_status: services });
+});
+
 test('arms HA if it was disarmed at the time of the backup', async () => {
   const disarm = { mode: 'freeze', state: 'disarmed' };
   await write('ha/manager_status', JSON.stringify({ service_status: {}, disarm }));

@@ -12,12 +12,13 @@ import { requestNode } from '../cluster/rpc/node-request.ts';
 import { recordUnconfirmedNodes } from '../cluster/unconfirmed-nodes.ts';
 import { isForCluster, replacedByRestore } from '../config-store/backup-files.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
-import type { ConfigStore } from '../config-store/store.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
 import { type GuestType, guestOwner, readGuest, usedVmids, writeGuest } from '../guests/core/guest-store.ts';
 import { epochOf } from '../guests/core/ha-start.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { isGuestRunning } from '../guests/drivers.ts';
-import { haPaths } from '../ha/configuration.ts';
+import { haPaths, readConfiguration, vmidOf } from '../ha/configuration.ts';
+import { changeResource } from '../ha/documents.ts';
 import { withoutSafeLock } from '../ha/failover-locks.ts';
 import { withoutPendingOrders } from '../ha/restored-status.ts';
 import type { ManagerStatus } from '../ha/status.ts';
@@ -70,13 +71,14 @@ export async function correctRestoredOwners(paths: DataPaths, node: string, log:
   try {
     const host = { store, paths, settings: { node }, log };
     await withReplacedStore(host, (replaced) => keepPresentMembers(host, replaced));
-    await withReplacedStore(host, (replaced) => keepConfigsOfRenamedDisks(host, replaced));
     const others = Object.entries(readMembers(store)?.nodes ?? {}).filter(([name]) => name !== node);
     const views = await Promise.all(others.map(([name, member]) => viewOf(host, name, member)));
     const running = localGuests(host).map((guest) => ({ ...guest, node, status: 'running' }));
+    const reported = [{ node, isCurrent: false, guests: running }, ...views.flatMap((view) => view ?? [])];
+    const vmids = new Set(runningIn(reported).map(({ vmid }) => vmid));
+    await withReplacedStore(host, (replaced) => keepConfigsOfRenamedDisks(host, replaced, vmids));
     await applyViews(host, [
-      { node, isCurrent: false, guests: running },
-      ...views.flatMap((view) => view ?? []),
+      ...reported,
       {
         node,
         isCurrent: true,
@@ -102,9 +104,7 @@ export async function applyViews(
   { store, log }: Pick<RestoreHost, 'store' | 'log'>,
   views: readonly NodeView[],
 ): Promise<void> {
-  const running = views.flatMap(({ node, guests }) =>
-    guests.filter((guest) => guest.node === node && isActive(guest)),
-  );
+  const running = runningIn(views);
   const known = views.flatMap(({ isCurrent, guests }) => (isCurrent ? guests : []));
   // Later entries of a map win, so the order is reversed.
   const rows = new Map([...running, ...known].reverse().map((row) => [row.vmid, row]));
@@ -115,7 +115,33 @@ export async function applyViews(
     log.info({ vmid, node: row.node }, 'a guest has moved since the backup and stays on its present node');
   }
   await dropPendingOrders(store);
+  await keepStarted(store, running);
   await removeStaleLocks({ store, log }, views);
+}
+
+const runningIn = (views: readonly NodeView[]): GuestRow[] =>
+  views.flatMap(({ node, guests }) => guests.filter((guest) => guest.node === node && isActive(guest)));
+
+/** Keeps HA from shutting down the running guests that were stopped at the time of the backup. */
+async function keepStarted(store: ConfigStore, running: readonly GuestRow[]): Promise<void> {
+  const { services } = readConfiguration({ resources: store.get(haPaths.resources)?.text }, () => undefined);
+  for (const { sid, state } of services.values()) {
+    const isRunning = running.some(({ vmid }) => vmid === vmidOf(sid));
+    if (!isRunning || (state !== 'stopped' && state !== 'disabled')) continue;
+    // The agent acts on the status alone. The manager adds the service again.
+    if (store.get(haPaths.managerStatus))
+      await update(
+        store,
+        haPaths.managerStatus,
+        (text = '') => {
+          const status = JSON.parse(text) as ManagerStatus;
+          const { [sid]: _stopped, ...service_status } = status.service_status;
+          return `${JSON.stringify({ ...status, service_status })}\n`;
+        },
+        { author },
+      );
+    await changeResource(store, sid, { state: 'started' }, { author });
+  }
 }
 
 /** Removes the locks that a failover would remove, unless a node reports that the guest is still locked. */
