@@ -1,7 +1,7 @@
 /** Runs the replication jobs of this node's guests on schedule, one at a time. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
+import { guestOwner, hasRenamedConfig, lockOf } from '../guests/core/guest-store.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { isClusterMember, overdueReason, recordFailure } from './job-state.ts';
 import {
@@ -124,10 +124,11 @@ export class ReplicationScheduler {
 
   /**
    * Ends a job whose guest no longer exists. The replica is removed only if the job records that the user
-   * requested its removal.
+   * requested its removal. Without that request, the job waits for a guest whose config was only renamed.
    */
-  private async forget({ id, removal }: ReplicationJob): Promise<void> {
+  private async forget({ id, vmid, removal }: ReplicationJob): Promise<void> {
     const { services } = this.parts;
+    if (!removal && hasRenamedConfig(services.store, vmid)) return;
     if (removal) await endReplica(services, id, { keep: removal === 'local' });
     else await markIfOrphaned(services, id);
     await (removal ? deleteMarkedJob : deleteReplicationJob)(services.store, id, 'replication');

@@ -46,6 +46,15 @@ export function parseGuestPath(path: string): { type: GuestType; node: string; v
   return { node: match[1] as string, type: match[2] === 'lxc' ? 'lxc' : 'qemu', vmid: Number(match[3]) };
 }
 
+/**
+ * Returns true if a file such as `100.conf~` or `100.conf.bak` exists. Editors and users rename a config in /etc/pve that
+ * way, so a missing guest may be about to return.
+ */
+export function hasRenamedConfig(store: Pick<ConfigStore, 'list'>, vmid: number): boolean {
+  const renamed = new RegExp(`^nodes/[^/]+/(?:qemu-server|lxc)/${vmid}\\.(?!conf$)`);
+  return store.list('nodes/').some(({ path }) => renamed.test(path));
+}
+
 export interface StoredGuest {
   readonly vmid: number;
   readonly path: string;

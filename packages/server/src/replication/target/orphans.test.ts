@@ -76,8 +76,7 @@ const addJob = (extra = '') =>
     [{ path: 'replication.cfg', text: `local: 100-0\n\ttarget pve2\n\tsource pve1\n${extra}` }],
   );
 
-/** Runs the target's scheduler once and waits until it has dealt with the job and the replica. */
-async function runScheduler(): Promise<void> {
+function pollOnce(): void {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const scheduler = new ReplicationScheduler({
     services,
@@ -89,6 +88,11 @@ async function runScheduler(): Promise<void> {
   vi.advanceTimersByTime(5000);
   scheduler.close();
   vi.useRealTimers();
+}
+
+/** Runs the target's scheduler once and waits until it has dealt with the job and the replica. */
+async function runScheduler(): Promise<void> {
+  pollOnce();
   await vi.waitFor(() => {
     expect(replicationJobs(services.store)).toEqual([]);
     expect(readReplica(services.paths, '100-0') ?? { isOrphaned: true }).toHaveProperty('isOrphaned');
@@ -103,6 +107,16 @@ test.each([
   await prepare();
   await runScheduler();
   expect(await fateOfData()).toBe('set aside');
+});
+
+test('keeps the job and the replica of a guest whose config is renamed', async () => {
+  const { store } = services;
+  // The job of guest 101, which is really gone, shows when the poll has ended.
+  await addJob('\nlocal: 101-0\n\ttarget pve2\n');
+  await store.commit([], [{ path: 'nodes/pve1/qemu-server/100.conf~', text: 'memory: 64\n' }]);
+  pollOnce();
+  await vi.waitFor(() => expect(replicationJobs(store).map(({ id }) => id)).toEqual(['100-0']), 10_000);
+  expect(await fateOfData()).toBe('in place');
 });
 
 test('updates its own unchanged replica in place', async () => {

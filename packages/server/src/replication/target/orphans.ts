@@ -4,7 +4,7 @@
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
+import { guestOwner, hasRenamedConfig } from '../../guests/core/guest-store.ts';
 import { replicationJobs } from '../jobs.ts';
 import { orphanReason, setReplicaAside } from './ownership.ts';
 import {
@@ -50,5 +50,5 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
   if (owner?.node === node) return undefined;
   const job = replicationJobs(store).find((job) => job.id === id);
   const hasJob = job !== undefined && (job.target === node || job.source === node);
-  return hasJob && (owner || job.removal) ? undefined : replica;
+  return hasJob && (owner || job.removal || hasRenamedConfig(store, job.vmid)) ? undefined : replica;
 }
