@@ -110,7 +110,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     runUndos: (undos) => tasks.rollBack(undos),
     accelerator: () => accelerator.current,
     qemuVersion: () => qemuVersion(join(paths.run, 'qemu-version')),
-    healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha }),
+    healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha, firewall }),
     setAccelerator: (setting) => accelerator.set(setting),
     certificate,
   };

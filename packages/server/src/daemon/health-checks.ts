@@ -10,6 +10,7 @@ import type { HighAvailability } from '../ha/service.ts';
 import { diskSpaceCheck, unexpectedErrorsCheck } from '../host/health.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import type { SpaceWatch } from '../host/space-reserve.ts';
+import type { FirewallWatch } from '../network/firewall/watch.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import type { Services } from '../node/services.ts';
@@ -22,12 +23,13 @@ interface CheckedParts {
   readonly space: SpaceWatch;
   readonly etcdMaintenance: EtcdMaintenance;
   readonly ha: HighAvailability;
+  readonly firewall: FirewallWatch;
 }
 
 /** The API returns the warnings in the order of this list. */
 export function healthChecksOf(
   services: Services,
-  { live, accelerator, space, etcdMaintenance, ha }: CheckedParts,
+  { live, accelerator, space, etcdMaintenance, ha, firewall }: CheckedParts,
 ): HealthCheck[] {
   const { store, paths, settings, storage } = services;
   return [
@@ -42,7 +44,7 @@ export function healthChecksOf(
     etcdMemberCheck(() => etcdMaintenance.current.find(({ name }) => name === settings.node)),
     haProtectionCheck(ha),
     unexpectedErrorsCheck,
-    firewallCheck(paths),
+    firewallCheck(paths, firewall),
     nodeDefaultsCheck,
   ];
 }

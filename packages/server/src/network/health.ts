@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { isBridge } from './bridge.ts';
 import { type FirewallHost, type FirewallState, firewallState } from './firewall/guard.ts';
+import type { FirewallWatch } from './firewall/watch.ts';
 
 export const bridgeCheck: HealthCheck = {
   id: 'bridge',
@@ -17,9 +18,13 @@ export const bridgeCheck: HealthCheck = {
   },
 };
 
-export const firewallCheck = (paths: FirewallHost['paths']): HealthCheck => ({
+export const firewallCheck = (paths: FirewallHost['paths'], watch: FirewallWatch): HealthCheck => ({
   id: 'firewall',
-  run: () => firewallWarnings(firewallState(paths)),
+  async run() {
+    // Scripts run `pve-firewall restart` directly after an edit, and must not get the result of the previous rules.
+    await watch.settle();
+    return firewallWarnings(firewallState(paths));
+  },
 });
 
 function firewallWarnings({ failure, problems, log }: FirewallState): Finding[] {

@@ -2,6 +2,7 @@
  * Keeps the kernel's firewall rules in sync with the documents, and restores them if another program flushes
  * them. Runs in the daemon.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { membersPath } from '../../cluster/members-document.ts';
 import { datacenterOptionsPath } from '../../config-store/documents/datacenter-options.ts';
@@ -14,6 +15,8 @@ import { firewallTrialRemainingMs, revertFirewallTrial } from './trial.ts';
 const batchDelayMs = 100;
 /** Interval in ms for polling the kernel's tables, because the daemon gets no notification of a flush. */
 const checkIntervalMs = 30_000;
+/** Limits how long the node's warnings wait while starting guests hold the firewall lock. */
+const settleTimeoutMs = 10_000;
 
 export class FirewallWatch {
   readonly #host: FirewallHost;
@@ -58,15 +61,25 @@ export class FirewallWatch {
   async close(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
     clearTimeout(this.#timer);
+    this.#timer = undefined;
     clearTimeout(this.#trial);
     await this.#working;
   }
 
+  /** Resolves once the state reflects the changes so far, or after `settleTimeoutMs`. */
+  async settle(): Promise<void> {
+    if (this.#timer) this.#applyChanges();
+    await Promise.race([this.#working, sleep(settleTimeoutMs, undefined, { ref: false })]);
+  }
+
   #schedule(): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      void this.#apply(() => applyFirewall(this.#host));
-    }, batchDelayMs);
+    this.#timer ??= setTimeout(() => this.#applyChanges(), batchDelayMs);
+  }
+
+  #applyChanges(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    void this.#apply(() => applyFirewall(this.#host));
   }
 
   #apply(work: () => Promise<unknown>): Promise<void> {
