@@ -4,6 +4,7 @@
  */
 
 import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import { runOrThrow } from '../guests/core/hookscript.ts';
@@ -62,7 +63,15 @@ export function hookOf(
     const signal = phase.endsWith('-restart') ? {} : { signal: task.signal };
     const log = { log: task.log, warn: task.warn, ...signal };
     const program = await backupScriptProgram(services, script);
-    await runOrThrow(script, program, args, log, { env, isUnlimited: true });
+    const warnOfCut = () =>
+      task.warn(
+        msg(
+          'backup.hookLeftProcess',
+        )`the hook script left a background process in phase ${phase}, which ends at its next output. Add 'wait' to the script, or redirect the output of that process`,
+      );
+    // These phases copy backups elsewhere. The others may leave a process on purpose, such as that of a FUSE mount.
+    const onOutputCut = phase.endsWith('-end') ? warnOfCut : undefined;
+    await runOrThrow(script, program, args, log, { env, isUnlimited: true, onOutputCut });
   };
 }
 

@@ -90,6 +90,13 @@ test('runs each restart phase once, and only after pre-stop', async () => {
   expect(seen).toEqual(['pre-stop', 'pre-restart', 'post-restart']);
 });
 
+test('warns of a background process that loses its output after backup-end', async () => {
+  // The loop ends when the testbed is removed.
+  const copy = 'while [ -e "$0" ]; do sleep 0.2; done';
+  await backUp({ script: await writeScript(`[ $1 != backup-end ] || { ${copy} & }`) });
+  expect(warnings).toContainEqual(expect.stringContaining('background process in phase backup-end'));
+});
+
 test('checks the destination only after job-init', async () => {
   await backUp({ dumpdir: at('usb'), script: await writeScript('[ $1 != job-init ] || mkdir "$DUMPDIR"') });
   expect(await archivesIn('usb')).toHaveLength(1);

@@ -36,6 +36,8 @@ const hookTimeoutMs = 300_000;
  * How long to wait for remaining output after the script exits. A background process may keep the pipes open.
  */
 const outputDrainTimeoutMs = 200;
+/** Replaces `outputDrainTimeoutMs` before `onOutputCut`, so that a `tee` that is about to end is not reported. */
+const reportedDrainTimeoutMs = 5000;
 
 /**
  * Approves the current contents of a script. Called when root@pam sets the option, which no other user may
@@ -208,6 +210,8 @@ interface ScriptOptions {
   readonly env?: NodeJS.ProcessEnv;
   /** Lifts the limit on the run time. */
   readonly isUnlimited?: boolean;
+  /** Called if a background process still has the script's output open. Its next write ends it with SIGPIPE. */
+  readonly onOutputCut?: (() => void) | undefined;
 }
 
 /** Runs the program at `path`. Throws if it fails. `volid` names the script in the error. */
@@ -273,7 +277,7 @@ function runScript(
   path: string,
   args: readonly string[],
   log: HookLog,
-  { env, isUnlimited }: ScriptOptions = {},
+  { env, isUnlimited, onOutputCut }: ScriptOptions = {},
 ): Promise<Text | undefined> {
   return new Promise((resolve) => {
     const options = { cwd: '/', env: { ...process.env, ...env } };
@@ -290,11 +294,13 @@ function runScript(
     const end = (problem: Text | undefined) => {
       clearTimeout(timer);
       log.signal?.removeEventListener('abort', stop);
+      const drainMs = onOutputCut ? reportedDrainTimeoutMs : outputDrainTimeoutMs;
       const done = setTimeout(() => {
+        onOutputCut?.();
         child.stdout.destroy();
         child.stderr.destroy();
         resolve(problem);
-      }, outputDrainTimeoutMs);
+      }, drainMs);
       child.once('close', () => {
         clearTimeout(done);
         resolve(problem);
