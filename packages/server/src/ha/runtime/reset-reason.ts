@@ -9,6 +9,8 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { loadGuest } from '../../guests/guest.ts';
+import { writesThroughPageCache } from '../../guests/qemu/lifecycle/direct-io.ts';
+import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
 import { isShared } from '../../storage/storage-config.ts';
 
 /** Matches the cache modes that bypass the host's page cache. */
@@ -35,7 +37,7 @@ export function resetReason(
       const text = guest.config.properties[key] ?? '';
       return /(?:^|,)cache=/.test(text) && !direct.test(text);
     });
-    if (!cached) return undefined;
+    if (!cached) return misalignedReason(services, vmid, shared);
     return msg(
       'ha.cachedReset',
     )`Disk ${cached.key} of VM ${vmid} is cached by its node. When the node loses contact with the cluster, it is reset with all of its guests. The cache mode none avoids that`;
@@ -43,4 +45,19 @@ export function resetReason(
     // A storage or the config cannot be read, so assume that a reset is needed.
     return msg('ha.unknownReset')`The disks of guest ${vmid} cannot be determined`;
   }
+}
+
+/** A raw file that is misaligned for direct I/O is opened with the page cache, whatever its cache mode. */
+function misalignedReason(
+  { paths }: Pick<GuestServices, 'paths'>,
+  vmid: number,
+  disks: readonly { readonly key: string; readonly volid: string }[],
+): Text | undefined {
+  const raw = disks.filter(({ volid }) => volid.endsWith('.raw'));
+  const qemu = raw.length > 0 ? vmProcess(paths, vmid) : undefined;
+  const cached = qemu && raw.find(({ volid }) => writesThroughPageCache(qemu.pid, parseVolumeId(volid).name));
+  if (!cached) return undefined;
+  return msg(
+    'ha.misalignedReset',
+  )`Disk ${cached.key} of VM ${vmid} is cached by its node. When the node loses contact with the cluster, it is reset with all of its guests. To avoid that, resize the disk to a multiple of 4 KiB and restart the VM`;
 }

@@ -1,5 +1,5 @@
 /** Detects raw files that QEMU cannot open for writing with direct I/O. */
-import { constants } from 'node:fs';
+import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { open, stat, statfs } from 'node:fs/promises';
 import type { ResolvedVolume } from '../command-line/host-input.ts';
 
@@ -24,5 +24,31 @@ export async function isMisalignedForDirectIo({ source, format }: ResolvedVolume
   } catch {
     // EINVAL means that QEMU can detect the alignment. QEMU reports any other error when it opens the file.
     return false;
+  }
+}
+
+/**
+ * Returns true if the process has a file open for writing without direct I/O whose path ends with `/${name}`. Only reads
+ * /proc, so it does not block on an unreachable storage.
+ */
+export function writesThroughPageCache(pid: number, name: string): boolean {
+  const folder = `/proc/${pid}`;
+  return (unlessGone(() => readdirSync(`${folder}/fd`)) ?? []).some((fd) =>
+    unlessGone(() => {
+      if (!readlinkSync(`${folder}/fd/${fd}`).endsWith(`/${name}`)) return false;
+      const [, octal = '0'] = /^flags:\s*(\d+)/m.exec(readFileSync(`${folder}/fdinfo/${fd}`, 'utf8')) ?? [];
+      const flags = Number.parseInt(octal, 8);
+      return (flags & (constants.O_WRONLY | constants.O_RDWR)) !== 0 && (flags & constants.O_DIRECT) === 0;
+    }),
+  );
+}
+
+/** Returns undefined if the process has exited or closed the file in the meantime. */
+function unlessGone<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
   }
 }
