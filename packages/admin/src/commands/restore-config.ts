@@ -15,6 +15,9 @@ import { serviceOf, startCommand } from '../node-service.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 
+export const outdatedGuestsWarning =
+  'Check each guest before you start or destroy it. Its configuration may name an outdated disk or the disk of a newer guest, or the guest may have moved to another cluster.';
+
 export async function restoreConfigCommand(args: string[]): Promise<number> {
   const { values, positionals } = parseOptions(
     args,
@@ -58,6 +61,10 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
     printLine(
       'Changes since that backup are gone: guests made later have their disks, but no configuration.',
     );
+    printLine(
+      'Guests whose disks have moved since, or that have reused a VMID, keep their present configuration, unless the previous file is missing or damaged.',
+    );
+    printLine(`In that case: ${outdatedGuestsWarning}`);
   }
   printLine(`Start the node with '${startCommand(paths)}'.`);
   return 0;

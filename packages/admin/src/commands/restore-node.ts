@@ -9,6 +9,7 @@ import { restoreNodeCopy } from '@ryokan/server/backup/node-config/restore-copy.
 import { serviceOf, startCommand } from '../node-service.ts';
 import { pathsOf } from '../node-settings.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { outdatedGuestsWarning } from './restore-config.ts';
 
 export async function restoreNode(args: string[]): Promise<number> {
   const { values, positionals } = parseOptions(args, { data: { type: 'string' } }, true);
@@ -29,6 +30,7 @@ export async function restoreNode(args: string[]): Promise<number> {
   await restoreNodeCopy(resolve(copy), String(key), root);
   printLine(`restored the node's configuration and keys to ${root}`);
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
+  printLine(outdatedGuestsWarning);
   printLine(`Start the node with '${startCommand(paths)}', then restore the guests from their backups.`);
   return 0;
 }

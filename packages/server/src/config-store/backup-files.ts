@@ -135,6 +135,8 @@ export const markRestored = (root: string, replaced = ''): Promise<void> =>
 /** Returns the files that hold the configs which restores have replaced since the last start, oldest first. */
 export const replacedSinceStart = (root: string): string[] =>
   (readTextIfPresent(restoreMark(root)) ?? '').split('\n').filter(Boolean);
+/** Returns the time of the latest restore in ms since the epoch. Throws unless `isRestored` is true. */
+export const restoredAt = (root: string): number => statSync(restoreMark(root)).mtimeMs;
 export const isRestored = (root: string): boolean => existsSync(restoreMark(root));
 export const removeRestoreMark = (root: string): Promise<void> => rm(restoreMark(root), { force: true });
 

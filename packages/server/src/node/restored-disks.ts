@@ -10,7 +10,14 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { ConfigRules } from '../guests/core/driver.ts';
-import { claimPath, guestOwner, readGuest, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import {
+  claimPath,
+  guestOwner,
+  readGuest,
+  remoteMigrationPath,
+  salvageGuest,
+  usedVmids,
+} from '../guests/core/guest-store.ts';
 import { epochOf } from '../guests/core/ha-start.ts';
 import { identityOf, isSameGuest } from '../guests/core/identity.ts';
 import { attachedVolumesIn, volumesIn } from '../guests/core/owned-volumes.ts';
@@ -19,21 +26,25 @@ import type { Logger } from '../host/log.ts';
 import { areDifferentGuests } from '../replication/jobs.ts';
 
 /**
- * Keeps the present config of each guest whose disks were renamed by a migration or moved since the backup, or that has
- * reused a VMID. `store` has the backup, and `replaced` the config from before the restore.
+ * Keeps the present config of each guest whose disks were renamed by a migration or moved since the backup,, that has
+ * reused a VMID, or that has left for another cluster. `store` has the backup, and `replaced` the config from before
+ * the restore.
  */
 export async function keepConfigsOfRenamedDisks(
   { store, log }: { readonly store: ConfigStore; readonly log: Logger },
   replaced: ConfigStore,
   running: ReadonlySet<number>,
+  vmids: Iterable<number> = usedVmids(store),
 ): Promise<void> {
-  for (const vmid of usedVmids(store)) {
+  for (const vmid of vmids) {
     try {
       if (await keepIfReused(store, replaced, vmid))
         log.warn(
           { vmid },
           'a VMID belongs to another guest since the backup, which keeps its present config',
         );
+      else if (await keepIfEmigrated(store, replaced, vmid))
+        log.warn({ vmid }, 'a guest was migrated to another cluster since the backup, so it stays locked');
       else if (await keepIfRenamed(store, replaced, vmid, running.has(vmid)))
         log.info(
           { vmid },
@@ -58,8 +69,31 @@ async function keepIfReused(store: ConfigStore, replaced: ConfigStore, vmid: num
   );
   if (!(isOther || former.type !== owner.type) || present.revision <= (store.get(path)?.revision ?? 0))
     return false;
-  const paths = new Set([path, present.path, claimPath(vmid), `firewall/${vmid}.fw`]);
+  const paths = new Set([
+    path,
+    present.path,
+    claimPath(vmid),
+    remoteMigrationPath(vmid),
+    `firewall/${vmid}.fw`,
+  ]);
   const writes = [...paths].map((kept) => ({ path: kept, text: replaced.get(kept)?.text ?? null }));
+  await store.commit([], writes, { author: 'restore-config' });
+  return true;
+}
+
+/** The lock of the original is all that keeps a guest from running in both clusters. */
+async function keepIfEmigrated(store: ConfigStore, replaced: ConfigStore, vmid: number): Promise<boolean> {
+  const [former, owner] = [guestOwner(store, vmid), guestOwner(replaced, vmid)];
+  const marker = replaced.get(remoteMigrationPath(vmid));
+  if (!marker || !owner || former?.type !== owner.type) return false;
+  const { path } = salvageGuest(store, former.type, former.node, vmid);
+  const present = readGuest(replaced, owner.type, owner.node, vmid);
+  if (present.file.properties.lock !== 'migrate' || present.revision <= (store.get(path)?.revision ?? 0))
+    return false;
+  const writes = [
+    { path, text: replaced.get(present.path)?.text ?? '' },
+    { path: marker.path, text: marker.text },
+  ];
   await store.commit([], writes, { author: 'restore-config' });
   return true;
 }

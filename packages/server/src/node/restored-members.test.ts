@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -167,4 +167,73 @@ test.each([
   const store = open(paths.configDb);
   expect(store.list('nodes/')).toMatchObject([{ path, text: 'meta: uid=new\n' }]);
   expect(store.get('vmlist/100')?.text).toBe(`${claim}\n`);
+});
+
+const guestConfig = 'nodes/pve1/qemu-server/100.conf';
+
+/** Returns a node whose guest 100 has the config `before` in the backup, and `present` now. */
+async function changedSinceBackup(before: string, present: string, more: Record<string, string> = {}) {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  for (const file of [backup, paths.configDb])
+    await write(file, { 'vmlist/100': 'qemu pve1\n', [guestConfig]: before });
+  await write(paths.configDb, { [guestConfig]: present, ...more });
+  return { paths, backup };
+}
+
+test.each([
+  ['has reused a VMID', `meta: uid=old\nscsi0: ${source}\n`, `meta: uid=new\nscsi0: ${source}\n`, true],
+  ['has a moved disk', `scsi0: ${source}\n`, 'scsi0: lvm:vm-100-disk-0\n', true],
+  ['has other changes', 'memory: 32\n', 'memory: 64\n', false],
+])('on a standalone node, handles a guest that %s', async (_title, before, present, isKept) => {
+  const { paths, backup } = await changedSinceBackup(before, present);
+  await restoreConfig(paths, backup);
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get(guestConfig)?.text).toBe(isKept ? present : before);
+});
+
+test('leaves a guest alone that an earlier release has changed since the restore', async () => {
+  const { paths, backup } = await changedSinceBackup(`scsi0: ${source}\n`, 'scsi0: lvm:vm-100-disk-0\n');
+  await restoreConfig(paths, backup);
+  utimesSync(join(paths.root, 'restored-config'), 1, 1);
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get(guestConfig)?.text).toContain(source);
+});
+
+test('warns if the replaced config of a standalone node is damaged', async () => {
+  const { paths, backup } = await changedSinceBackup('memory: 32\n', 'memory: 64\n');
+  writeFileSync(paths.configDb, 'damaged'.repeat(1000));
+  await restoreConfig(paths, backup);
+  const warnings: unknown[] = [];
+  await correctRestoredOwners(paths, 'pve1', { warn: (text: unknown) => warnings.push(text) } as never);
+  expect(warnings.at(-1)).toContain('check the disks');
+});
+
+test.each([true, false])('keeps the lock of a remote migration (--cluster: %s)', async (isCluster) => {
+  const present = 'lock: migrate\nonboot: 0\n';
+  const { paths, backup } = await changedSinceBackup('onboot: 1\n', present, {
+    'remote-migration/100': '1\n',
+  });
+  const replaced = await restoreConfig(paths, backup);
+  if (isCluster) await markForCluster(paths, replaced);
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get(guestConfig)?.text).toBe(present);
+});
+
+test('removes the HA resource of a guest that has left with its node', async () => {
+  const paths = temporaryPaths();
+  const backup = join(paths.root, 'backup.db');
+  await write(backup, {
+    'cluster.json': JSON.stringify({ version: 1, nodes: { pve1: { id: 1 }, gone: { id: 2 } } }),
+    'ha/resources.cfg': 'vm: 100\n\nvm: 101\n',
+    'vmlist/100': 'qemu gone\n',
+    'vmlist/101': 'qemu gone\n',
+  });
+  await write(paths.configDb, {
+    'cluster.json': JSON.stringify({ version: 5, nodes: { pve1: { id: 1 } } }),
+    'vmlist/101': 'qemu gone\n',
+  });
+  await markForCluster(paths, await restoreConfig(paths, backup));
+  await correctRestoredOwners(paths, 'pve1', createLogger('test', 'silent'));
+  expect(open(paths.configDb).get('ha/resources.cfg')?.text.trim()).toBe('vm: 101');
 });

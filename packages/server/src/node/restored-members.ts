@@ -7,6 +7,8 @@ import { formerAddress, rememberAddress } from '../cluster/former-member.ts';
 import { type Members, membersPath, membersText, readMembers } from '../cluster/members-document.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../guests/core/guest-store.ts';
+import { haPaths, readConfiguration, vmidOf } from '../ha/configuration.ts';
+import { removeResource } from '../ha/documents.ts';
 import type { Logger } from '../host/log.ts';
 import { noRenames } from './join/join-plan.ts';
 import { mergeStorages } from './join/merged-documents.ts';
@@ -35,8 +37,23 @@ export async function keepPresentMembers(host: RestoreHost, replaced: ConfigStor
   for (const [node, member] of Object.entries(restored.nodes))
     if (!present.nodes[node])
       await store.commit([], [rememberAddress(node, formerAddress(replaced, node) ?? member)], options);
+  await dropDepartedResources(store, replaced, present);
   // Written last, so that the next start repeats an interrupted run.
   await store.commit([], [{ path: membersPath, text: membersText(present) }], options);
+}
+
+/** Removes the HA resources of guests that have left with their node. HA would wait forever for that node's fence. */
+async function dropDepartedResources(
+  store: ConfigStore,
+  replaced: ConfigStore,
+  present: Members,
+): Promise<void> {
+  const { services } = readConfiguration({ resources: store.get(haPaths.resources)?.text }, () => undefined);
+  for (const sid of services.keys()) {
+    const owner = guestOwner(store, vmidOf(sid));
+    if (owner && !present.nodes[owner.node] && !guestOwner(replaced, vmidOf(sid)))
+      await removeResource(store, sid, true, options.author);
+  }
 }
 
 function isLater(present: Members, restored: Members): boolean {

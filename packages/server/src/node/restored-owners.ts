@@ -3,7 +3,6 @@
  * since the backup. With the old owners, HA would start a second copy of a running guest, and a stopped guest
  * would start from an outdated replica.
  */
-import { existsSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { type Member, membersPath, readMembers } from '../cluster/members-document.ts';
 import { readServedCertificate } from '../cluster/pki/served-certificate.ts';
@@ -27,6 +26,7 @@ import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { keepConfigsOfRenamedDisks } from './restored-disks.ts';
 import { keepPresentMembers } from './restored-members.ts';
+import { correctStandaloneGuests, withStoreIn } from './restored-standalone.ts';
 
 const author = 'restore-config';
 const responseTimeoutMs = 5000;
@@ -66,7 +66,7 @@ export interface NodeView {
  * nodes still have their own config at this point.
  */
 export async function correctRestoredOwners(paths: DataPaths, node: string, log: Logger): Promise<void> {
-  if (!isForCluster(paths)) return;
+  if (!isForCluster(paths)) return correctStandaloneGuests(paths, log);
   const store = openSqliteStore(paths.configDb);
   try {
     const host = { store, paths, settings: { node }, log };
@@ -245,25 +245,10 @@ const movesSince = (store: ConfigStore, replaced: ConfigStore): GuestRow[] =>
   });
 
 /** Runs `work` on the config that the restore replaced on this node. Returns undefined if it cannot be read. */
-async function withReplacedStore<Result>(
+const withReplacedStore = <Result>(
   { paths, log }: RestoreHost,
   work: (replaced: ConfigStore) => Result | Promise<Result>,
-): Promise<Result | undefined> {
-  const file = replacedByRestore(paths);
-  if (file === undefined || !existsSync(file)) return undefined;
-  try {
-    const replaced = openSqliteStore(file);
-    try {
-      return await work(replaced);
-    } finally {
-      await replaced.close();
-    }
-  } catch (error) {
-    // A damaged file is a common reason for a restore.
-    log.warn({ file, reason: messageOf(error) }, 'the replaced configuration could not be read');
-    return undefined;
-  }
-}
+): Promise<Result | undefined> => withStoreIn(replacedByRestore(paths), log, work);
 
 async function dropPendingOrders(store: ConfigStore): Promise<void> {
   const text = store.get(haPaths.managerStatus)?.text;
