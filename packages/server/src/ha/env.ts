@@ -116,7 +116,7 @@ export interface ManagerEnv extends CommonEnv {
    * the config and what the nodes have already reported.
    */
   blockingReason(sid: Sid, node: string): AnyText | undefined;
-  /** Returns the age in seconds of the guest's replica on a node. Simulated guests have no replicas. */
+  /** Returns the age in seconds of the guest's replica on a node, or undefined if it has none there. */
   replicaAge?(sid: Sid, node: string): number | undefined;
 }
 

@@ -67,6 +67,10 @@ export class FailoverOutlook {
     const status = manager?.service_status[sid];
     if (state === 'ignored') return msg('ha.isIgnored')`Its requested state is ignored`;
     if (state !== 'started') return msg('ha.notRequested')`Its requested state is ${state}`;
+    if (node !== '' && !present.nodes.some(({ name }) => name === node))
+      return msg(
+        'ha.ownerLeft',
+      )`Its node '${node}' is no longer in the cluster. If the guest has left with that node, run 'ha-manager remove ${sid}'. If the node is powered off, run 'pvecm recover-guests ${node} --powered-off 1'`;
     if (manager?.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
     if (status?.state === 'error') return errorStateReason(sid);
     if (status?.state === 'freeze')

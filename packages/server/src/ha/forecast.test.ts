@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
+import { FailoverOutlook } from './failover-outlook.ts';
 import { forecast, type HaClusterState } from './forecast.ts';
 import { balancePlan } from './placement/balance-plan.ts';
 
@@ -64,4 +65,16 @@ it('plans migrations across all guests until the load is balanced', () => {
   const { imbalance, moves } = balancePlan(clusterState({ resources }));
   expect(imbalance).toBeGreaterThan(0.5);
   expect(moves).toMatchObject([{ from: 'n1', to: 'n3' }]);
+});
+
+it('prefers the newest replica, as a real failover does', async () => {
+  const replicaAge = (_sid: string, node: string) => (node === 'n2' ? 10 : 600);
+  const { guests } = await forecast({ ...clusterState({ resources }), replicaAge }, 'n1');
+  expect(guests.find(({ sid }) => sid === 'vm:100')?.target).toBe('n2');
+});
+
+it('reports that the node of a guest is no longer in the cluster', () => {
+  const state = clusterState({ resources });
+  const outlook = new FailoverOutlook({ ...state, nodes: state.nodes.slice(1) });
+  expect(String(outlook.unprotectedReason('vm:100'))).toContain("'n1' is no longer in the cluster");
 });

@@ -19,6 +19,7 @@ export interface HaClusterState {
   readonly agents: Readonly<Record<string, AgentStatus>>;
   isQuorum(present: readonly string[]): boolean;
   blockingReason(sid: string, node: string): AnyText | undefined;
+  readonly replicaAge?: (sid: string, node: string) => number | undefined;
   /** Returns why the guard of the guest's node does not cover the guest, or undefined if it does. */
   unguardedReason(sid: string, node: string): AnyText | undefined;
 }
@@ -60,6 +61,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
     log: () => {},
     isQuorum: present.isQuorum,
     blockingReason: (sid, node) => present.blockingReason(sid, node)?.toString(),
+    replicaAge: present.replicaAge,
   });
   const { world } = simulation;
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);

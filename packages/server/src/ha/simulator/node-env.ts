@@ -101,6 +101,9 @@ export class NodeEnv implements Env {
   load(): Load {
     return this.world.loadOf(this.seen.load);
   }
+  replicaAge(sid: string, node: string): number | undefined {
+    return this.world.replicaAge(sid, node);
+  }
   blockingReason(sid: string, node: string): string | undefined {
     return this.world.blockingReason(sid, node);
   }

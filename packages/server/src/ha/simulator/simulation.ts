@@ -24,7 +24,7 @@ interface Actor {
   restartsAt?: number | undefined;
 }
 
-export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'blockingReason'> {
+export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'blockingReason' | 'replicaAge'> {
   readonly documents: Documents;
   readonly nodes: readonly string[];
   readonly timing: Timing;
@@ -51,6 +51,7 @@ export class Simulation {
     faults,
     isQuorum,
     blockingReason,
+    replicaAge,
     realFencing,
   }: SimulationOptions) {
     const options = {
@@ -59,6 +60,7 @@ export class Simulation {
       faults: { ...noFaults, ...faults },
       isQuorum,
       blockingReason,
+      replicaAge,
     };
     this.world = new SimulatedWorld(documents, nodes, options);
     this.etcd = realFencing ? new SimulatedEtcd(this.world) : undefined;

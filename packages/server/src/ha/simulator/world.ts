@@ -79,6 +79,8 @@ export interface WorldOptions {
   readonly isQuorum?: ((present: readonly string[]) => boolean) | undefined;
   /** Returns why a node cannot run a guest. */
   readonly blockingReason?: ((sid: string, node: string) => string | undefined) | undefined;
+  /** Returns the age in seconds of a guest's replica on a node. */
+  readonly replicaAge?: ((sid: string, node: string) => number | undefined) | undefined;
 }
 
 export class World {
@@ -163,6 +165,10 @@ export class World {
   hasQuorum(name: string): boolean {
     const present = this.partition(name).map((node) => node.name);
     return this.options.isQuorum?.(present) ?? present.length * 2 > this.nodes.size;
+  }
+
+  replicaAge(sid: string, node: string): number | undefined {
+    return this.options.replicaAge?.(sid, node);
   }
 
   blockingReason(sid: string, node: string): string | undefined {
