@@ -1,8 +1,8 @@
 /** @module-tag safety */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { parseConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -12,6 +12,8 @@ import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createBtrfsDriver } from '../../storage/drivers/btrfs/btrfs.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
+import { sizeHeader } from '../../storage/streams/format.ts';
+import { offerStream } from '../../storage/streams/node-stream.ts';
 import { volumesIn } from './local-volumes.ts';
 import { createTargetVolumes } from './target-volumes.ts';
 
@@ -104,4 +106,28 @@ test('copies a qcow2 disk to a btrfs target storage as raw', async () => {
   vi.spyOn(storage, 'driver').mockResolvedValueOnce(btrfs);
   const { file } = await receive('scsi0: local:100/vm-100-disk-0.qcow2,format=qcow2\n', 'other');
   expect(file.properties.scsi0).toBe('other:100/vm-100-disk-0.raw');
+});
+
+test('gives a streamed unused disk another name if an outdated replica has its name', async () => {
+  const size = 1024 ** 2;
+  const volid = await services.storage.allocate('local', { vmid: 100, format: 'qcow2', size });
+  const image = await readFile(await services.storage.path(volid));
+  const { signal } = new AbortController();
+  const stream = await offerStream('127.0.0.1');
+  onTestFinished(() => stream.close());
+  const volume = { key: 'unused0', volid, storage: 'local', format: 'qcow2', size, stream: 'qcow2+size' };
+  const offer = { volumes: [volume], streams: { [volid]: stream } };
+  const task = { log() {}, undo() {}, progress() {}, signal };
+  const [{ file }] = await Promise.all([
+    createTargetVolumes(
+      services,
+      100,
+      parseConfigFile(`unused0: ${volid}\n`, '100.conf'),
+      offer as never,
+      task as never,
+    ),
+    stream.send((sink) => sink(Buffer.concat([sizeHeader(image.length), image])), signal),
+  ]);
+  expect(file.properties.unused0).toBe('local:100/vm-100-disk-1.qcow2');
+  expect((await readFile(await services.storage.path(volid))).equals(image)).toBe(true);
 });

@@ -1,10 +1,11 @@
 /** Creates the volumes of an incoming VM on the target node. */
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
@@ -12,12 +13,12 @@ import { salvageDrive } from '../../guests/qemu/drive-value.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
-import type { StreamFormat } from '../../storage/streams/format.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { receiveVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type PlacedVolume, withPlacedVolumes } from '../placed-volumes.ts';
 import { withReplicaNames } from '../replica.ts';
+import { volumesIn } from './local-volumes.ts';
 import type { MovingVolume, VmOffer } from './offer.ts';
 
 export interface TargetVolumes {
@@ -35,8 +36,10 @@ export async function createTargetVolumes(
   task: TaskContext,
 ): Promise<TargetVolumes> {
   // Streamed volumes keep their names, so they must exist before the others take the first free ones.
+  const displaced = await displacedVolumes(services, origin, volumes);
   for (const volume of volumes)
-    if (volume.stream) await fetchVolume(services, vmid, volume, volume.stream, streams[volume.volid], task);
+    if (volume.stream && !displaced.includes(volume))
+      await fetchVolume(services, vmid, volume, streams[volume.volid], task);
   const replicas = volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : []));
   let file = await withLocalVolumeIds(services, qemuDriver, origin, replicas);
   const placed = new Map<string, PlacedVolume>();
@@ -53,7 +56,29 @@ export async function createTargetVolumes(
     placed.set(volume.volid, { volid });
     empty.set(volume.key, volid);
   }
+  for (const volume of displaced) {
+    const volid = await fetchVolume(services, vmid, volume, streams[volume.volid], task, false);
+    placed.set(volume.volid, { volid });
+  }
   return { file: withPlacedVolumes(qemuDriver.config, file, placed), empty };
+}
+
+/**
+ * Returns the streamed volumes that need another name, because this node has a volume with theirs, such as an outdated
+ * replica. A volume that a snapshot references cannot be renamed.
+ */
+async function displacedVolumes(
+  services: GuestServices,
+  origin: GuestConfigFile,
+  volumes: readonly MovingVolume[],
+): Promise<MovingVolume[]> {
+  const streamed = volumes.filter(({ stream }) => stream);
+  const renamable = volumesIn(origin).flatMap(({ volid, inSnapshot }) => (inSnapshot ? [] : volid));
+  const displaced: MovingVolume[] = [];
+  for (const volume of streamed)
+    if (renamable.includes(volume.volid) && (await volumeExists(services, withoutBase(volume.volid))))
+      displaced.push(volume);
+  return displaced;
 }
 
 /** A disk that changes storages gets the format that a disk move would choose. */
@@ -74,16 +99,16 @@ async function allocateDisk(
   return (await allocateCopyTarget(services, plan, vmid, task, onPlaced)).volid;
 }
 
-/** Fetches a volume with all of its contents and keeps its name. */
+/** Fetches a volume with all of its contents, and returns its ID on this node. */
 async function fetchVolume(
   services: GuestServices,
   vmid: number,
-  { volid, storage, format }: MovingVolume,
-  stream: StreamFormat,
+  { volid, storage, format, stream }: MovingVolume,
   address: StreamAddress | undefined,
   task: TaskContext,
-): Promise<void> {
-  if (!address) throw new Error(`the other node does not send '${volid}'`);
+  keepsName = true,
+): Promise<string> {
+  if (!address || !stream) throw new Error(`the other node does not send '${volid}'`);
   const { name } = parseVolumeId(volid);
   const undoable = {
     ...task,
@@ -97,7 +122,7 @@ async function fetchVolume(
     format: stream,
     volume: format,
     vmid,
-    name: name.slice(name.lastIndexOf('/') + 1),
+    ...(keepsName ? { name: name.slice(name.lastIndexOf('/') + 1) } : {}),
   };
   const createdVolid = await receiveVolume(
     services,
@@ -106,6 +131,7 @@ async function fetchVolume(
     undoable,
   );
   task.log(msg('storage.volumeCreated')`created volume '${createdVolid}'`);
+  return createdVolid;
 }
 
 async function placeCloudInit(
