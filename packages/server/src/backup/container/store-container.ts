@@ -5,6 +5,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { loadLocalGuest } from '../../guests/guest.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -12,6 +13,7 @@ import { readableSize } from '../../util/readable-size.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';
 import { containerDocuments } from './archived-config.ts';
+import { idMappingOf } from './changes/id-mapping.ts';
 import { journalName } from './changes/journal.ts';
 import { ContainerChanges, lastArchiveIn } from './changes/last-archive.ts';
 import { Catalog } from './pxar/catalog.ts';
@@ -45,8 +47,9 @@ export async function storeContainer(
             'backup.journalUnreadable',
           )`all files are read, because the change journal of the last backup is unusable. Verify that backup. The cause: ${textOf(error)}`,
     );
+  const idMapping = idMappingOf(loadLocalGuest(services, 'lxc', vmid).config.properties, vmid);
   // This may move chunks to quarantine, so it must come before the chunks of the last backup are taken as present.
-  const usable = last && (await lastArchiveIn(last, rootArchive, options.exclude, onUnreadable));
+  const usable = last && (await lastArchiveIn(last, rootArchive, options.exclude, onUnreadable, idMapping));
   // Fetching the previous indexes lets the server reuse the chunks of the last backup.
   const all = [rootArchive, 'catalog.pcat1', journalName];
   const present = await Promise.all(
@@ -66,7 +69,7 @@ export async function storeContainer(
   await catalog.begin(`${rootArchive}.didx`);
   // Change detection reads the previous archive and its journal, so both must be intact.
   const known = present[0] && present[2] ? usable : undefined;
-  const changes = new ContainerChanges(known, options.exclude, files, journal);
+  const changes = new ContainerChanges(known, options.exclude, files, journal, idMapping);
   const choose = (root: string, folder: string) => changes.find(root, folder, task.signal);
   const tar = new TarPipe((bytes) => writePxar(bytes, files, catalog, changes));
   try {

@@ -3,8 +3,8 @@
  * the number of archive bytes that belong to the file. The next backup uses it to detect unchanged files and
  * to locate them in the archive.
  *
- * The format is JSON Lines, in archive order. The first line holds the version and the exclude patterns. Then comes
- * `[path, facts, length]` for each file or directory and `[length]` for the end of a directory. The journal
+ * The format is JSON Lines, in archive order. The first line holds the version, the exclude patterns and the ID
+ * mapping. Then comes `[path, facts, length]` for each file or directory and `[length]` for the end of a directory. The journal
  * contains no offsets, so most of it is deduplicated.
  */
 import type { BigIntStats } from 'node:fs';
@@ -35,7 +35,8 @@ const linesPerWrite = 1000;
  */
 const version = 2;
 
-const firstLine = (exclude: readonly string[]): string => JSON.stringify({ version, exclude });
+const firstLine = (exclude: readonly string[], idMapping: string | undefined): string =>
+  JSON.stringify({ version, exclude, idMapping });
 
 export class JournalWriter {
   private lines: string[];
@@ -43,8 +44,9 @@ export class JournalWriter {
   constructor(
     private readonly output: { write(bytes: Buffer): Promise<void> },
     exclude: readonly string[],
+    idMapping?: string,
   ) {
-    this.lines = [firstLine(exclude)];
+    this.lines = [firstLine(exclude, idMapping)];
   }
 
   async add({ path, facts, length }: JournalItem): Promise<void> {
@@ -60,16 +62,18 @@ export class JournalWriter {
 
 /**
  * Parses a journal. Yields nothing if it has another version or different exclude patterns, because files
- * missing from that backup would be treated as unchanged.
+ * missing from that backup would be treated as unchanged. The same goes for a different `idMapping`, which changes
+ * the owners in the archive without touching the files.
  */
 export async function* readJournal(
   pieces: AsyncIterable<Buffer>,
   exclude: readonly string[],
+  idMapping?: string,
 ): AsyncGenerator<JournalItemWithOffset> {
   let start = 0;
   let isFirst = true;
   for await (const line of linesOf(pieces)) {
-    if (isFirst && line !== firstLine(exclude)) return;
+    if (isFirst && line !== firstLine(exclude, idMapping)) return;
     if (!isFirst) {
       const values = JSON.parse(line) as [number] | [string, string, number];
       const item: JournalItem =

@@ -31,14 +31,15 @@ export interface PreviousArchiveStreams {
 
 /**
  * Opens the archive and journal of a backup. Returns undefined if the backup lacks the archive or a journal
- * that is usable with these exclude patterns. The whole journal is read in advance, because a backup that has begun to
- * skip files cannot do without it.
+ * that is usable with these exclude patterns and this ID mapping. The whole journal is read in advance, because a
+ * backup that has begun to skip files cannot do without it.
  */
 export async function lastArchiveIn(
   backup: StoredBackup,
   name: string,
   exclude: readonly string[],
   onUnreadable: (error: unknown, file: 'journal' | 'archive') => void = () => {},
+  idMapping?: string,
 ): Promise<PreviousArchiveStreams | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
@@ -65,7 +66,7 @@ export async function lastArchiveIn(
   try {
     const [archive, journal] = [await stream(name), await stream(journalName)];
     let end: number | undefined;
-    for await (const item of readJournal(journal.pieces(0, journal.size), exclude))
+    for await (const item of readJournal(journal.pieces(0, journal.size), exclude, idMapping))
       end = item.start + item.length;
     if (end === undefined) return undefined;
     if (end !== archive.size) throw new Error('the journal does not match the archive');
@@ -96,8 +97,9 @@ export class ContainerChanges implements LastArchive {
     private readonly exclude: readonly string[],
     private readonly output: StreamWriter,
     journal: StreamWriter,
+    private readonly idMapping?: string,
   ) {
-    this.journal = new JournalWriter(journal, exclude);
+    this.journal = new JournalWriter(journal, exclude, idMapping);
   }
 
   /**
@@ -193,7 +195,11 @@ export class ContainerChanges implements LastArchive {
 
   private readLast(): AsyncGenerator<JournalItemWithOffset> {
     const { journal } = this.last ?? {};
-    return readJournal(journal ? journal.pieces(0, journal.size) : emptyStream(), this.exclude);
+    return readJournal(
+      journal ? journal.pieces(0, journal.size) : emptyStream(),
+      this.exclude,
+      this.idMapping,
+    );
   }
 }
 
