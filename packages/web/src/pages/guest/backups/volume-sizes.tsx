@@ -13,11 +13,14 @@ const gibPerUnit: Readonly<Record<string, number>> = {
   T: 1024,
 };
 
+const backupOn = /^backup=(?:1|on|yes|true)$/i;
+
 /** Returns the volumes whose files are in the backup. */
 function volumesIn(config: string) {
   return [...config.matchAll(/^(rootfs|mp\d+): (.*)$/gm)].flatMap(([, key = '', value = '']) => {
     const [volume = '', ...options] = value.split(',');
-    if (!volume.includes(':') || (key !== 'rootfs' && !options.includes('backup=1'))) return [];
+    if (!volume.includes(':') || (key !== 'rootfs' && !options.some((option) => backupOn.test(option))))
+      return [];
     const [, number = '0', unit = ''] = /,size=([\d.]+)([KMGT]?)/.exec(value) ?? [];
     const path = options.filter((option) => option.startsWith('mp='));
     return [
