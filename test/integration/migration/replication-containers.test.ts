@@ -93,4 +93,13 @@ describe('container replication', () => {
     await first.cli('pct', 'rollback', '100', 'between');
     expect(await volumesOn(second)).toBeNull();
   });
+
+  test('keeps a copied volume apart from the volumes of the replica', async () => {
+    await first.cli('pct', 'set', '100', '--mp0', 'pool:0,mp=/srv');
+    await first.cli('pct', 'set', '100', '--delete', 'mp0');
+    await first.cli('pct', 'migrate', '100', 'pve2');
+    expect(await second.cli('pct', 'config', '100')).toMatch(/^unused0: .*disk-1/m);
+    expect(await volumesOn(second)).toHaveLength(2);
+    expect(await volumesOn(first)).toBeNull();
+  });
 });

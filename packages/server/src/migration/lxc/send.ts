@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
@@ -51,6 +52,8 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
     ...(network === undefined ? {} : { network }),
     ...(replica ? { replication: replica.job.id } : {}),
   };
+  // The replica comes first. The target gives the other volumes the first free names, which the replica may need.
+  if (running || volumes.length > 0) await updateReplica(migration);
   const upid = await startTargetTask(migration, offer);
   task.log(msg('migration.preparesContainer')`node '${target}' is preparing CT ${vmid}: ${upid}`);
   const address = streamAddressOf(await waitForTargetEndpoint(migration, upid));
@@ -60,10 +63,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   );
   const sending: SendContext = { ...migration, volumes, address, mustWait };
   const firstPass = running ? Math.floor(Date.now() / 1000) : 0;
-  if (running) {
-    await updateReplica(migration);
-    await sendWhileRunning(sending);
-  }
+  if (running) await sendWhileRunning(sending);
   const begin = performance.now();
   if (running) {
     await guest.shutdown({ timeout: shutdownTimeoutSeconds, forceStop: true });
@@ -98,7 +98,7 @@ interface SendContext extends OutgoingMigration {
  */
 async function sendWhileRunning(sending: SendContext): Promise<void> {
   const { services, guest, volumes, task } = sending;
-  const mounted = volumes.filter(({ key }) => !key.startsWith('unused'));
+  const mounted = volumes.filter(({ key }) => lxcVolumeKeys.some((mount) => mount === key));
   if (mounted.length === 0) return;
   for (let copies = 1; copies <= maxSyncPasses; copies++) {
     const begin = performance.now();
