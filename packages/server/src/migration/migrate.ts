@@ -29,6 +29,7 @@ import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
 import {
   involvedStorages,
+  isOnlyInSnapshots,
   isSnapshotMemory,
   onLocalStorage,
   onLocalStorageOf,
@@ -90,9 +91,13 @@ export async function migrateGuest(
         ? msg(
             'migration.memoryNotHere',
           )`The memory '${volid}' of snapshot '${key}' is not on this node and is not migrated. It may have stayed on another node in a failover. A rollback to this snapshot works only on that node. If you no longer need the snapshot, delete it`
-        : msg(
-            'migration.unusedNotHere',
-          )`The unused disk '${volid}' is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need it, remove '${key}' from the guest`,
+        : isOnlyInSnapshots(current, volid)
+          ? msg(
+              'migration.snapshotDiskNotHere',
+            )`The disk '${volid}' of a snapshot is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need the snapshot, delete it`
+          : msg(
+              'migration.unusedNotHere',
+            )`The unused disk '${volid}' is not on this node and is not migrated. It may have stayed on another node in a failover. If you no longer need it, remove '${key}' from the guest`,
     );
   const rateLimit = limitFor(involvedStorages(services, current, request.storages));
   const send = (guest: LockedGuest) =>

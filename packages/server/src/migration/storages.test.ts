@@ -62,3 +62,17 @@ test('lets the target generate a cloud-init drive that the node does not have', 
   const volid = 'own:100/vm-100-cloudinit.qcow2';
   expect(await plannedVolumes('qemu', `ide2: ${volid},media=cdrom\n`)).toEqual([volid]);
 });
+
+test('plans a migration without a snapshot disk that the node does not have', async () => {
+  const config = 'memory: 64\n\n[s1]\nmp0: own:100/vm-100-disk-7.raw,mp=/srv\n';
+  expect(await plannedVolumes('lxc', config)).toEqual([]);
+  const guest = loadGuest(bed.services, 100);
+  expect(await migrationStrategies.lxc.needsReplicationSeed(bed.services, guest)).toBe(false);
+});
+
+test('lists the pending and snapshot volumes of a container under keys of their own', () => {
+  const mount = (number: number) => `mp0: own:100/vm-100-disk-${number}.raw,mp=/srv\n`;
+  const file = parseConfigFile(`${mount(0)}\n[pve:pending]\n${mount(1)}\n[s1]\n${mount(2)}`, '100.conf');
+  const keys = migrationStrategies.lxc.volumesIn(file).map(({ key }) => key);
+  expect(keys).toEqual(['mp0', 'pending.mp0', 's1.mp0']);
+});

@@ -43,9 +43,14 @@ export const isOnThisNode = async (
 export const isSnapshotMemory = ({ snapshots }: Guest['config'], volid: string): boolean =>
   Object.values(snapshots).some(({ vmstate }) => vmstate === volid);
 
+export const isOnlyInSnapshots = (
+  { driver, config }: Pick<Guest, 'driver' | 'config'>,
+  volid: string,
+): boolean => !driver.config.referencesVolume({ ...config, snapshots: {} }, volid);
+
 /**
- * Drops the unused volumes and the snapshot memory that this node does not have from a list of local volumes. They
- * stayed on another node in a failover. Their config entries are kept, and are valid again when the guest returns there.
+ * Drops the volumes that are unused or only part of snapshots from a list of local volumes, if this node does not have them.
+ * They stayed on another node in a failover. Their config entries are kept, and are valid again when the guest returns there.
  */
 export async function withoutLeftBehind<V extends GuestDisk>(
   services: Pick<GuestServices, 'storage' | 'settings'>,
@@ -56,7 +61,9 @@ export async function withoutLeftBehind<V extends GuestDisk>(
   for (const volume of volumes) {
     const { key, volid } = volume;
     const isUnused = driver.config.unusedKeys.includes(key) && !driver.config.inSnapshot(config, volid);
-    const isNeeded = !isUnused && !isSnapshotMemory(config, volid);
+    const isSnapshotDisk =
+      driver.config.inSnapshot(config, volid) && isOnlyInSnapshots({ driver, config }, volid);
+    const isNeeded = !isUnused && !isSnapshotDisk && !isSnapshotMemory(config, volid);
     if (isNeeded || (await isOnThisNode(services, volid))) kept.push(volume);
   }
   return kept;

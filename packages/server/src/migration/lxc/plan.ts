@@ -113,15 +113,26 @@ export const needsReplicationSeed = async (
   services: GuestServices,
   { config, driver }: Guest,
 ): Promise<boolean> =>
-  localTrees(services, config).some(({ volid }) => driver.config.inSnapshot(config, volid));
+  (await withoutLeftBehind(services, { config, driver }, localTrees(services, config))).some(({ volid }) =>
+    driver.config.inSnapshot(config, volid),
+  );
 
+/**
+ * Returns all volumes of a container. A transfer identifies a volume by its key, so the key of a volume that only a
+ * pending change or a snapshot references has a prefix, as in `pending.mp0`.
+ */
 export function usedVolumes(file: GuestConfigFile): GuestDisk[] {
   const found = new Map<string, GuestDisk>();
-  for (const properties of [file.properties, file.pending.properties]) {
+  const sections = [
+    ['', file.properties] as const,
+    ['pending.', file.pending.properties] as const,
+    ...Object.entries(file.snapshots).map(([name, section]) => [`${name}.`, section] as const),
+  ];
+  for (const [prefix, properties] of sections) {
     for (const key of [...lxcVolumeKeys, ...lxcUnusedKeys]) {
       const text = properties[key];
       const volid = text === undefined ? undefined : lxcDriver.config.volumeOf(key, text);
-      if (volid !== undefined && !found.has(volid)) found.set(volid, { key, volid });
+      if (volid !== undefined && !found.has(volid)) found.set(volid, { key: prefix + key, volid });
     }
   }
   return [...found.values()];
