@@ -31,3 +31,7 @@ test('compares contents after a rollback, and change times otherwise', async () 
   await markRolledBack(store, 200);
   expect(baseline()).toBe('unrelated');
 });
+
+test('compares contents when a volume has taken the name of a removed one', () => {
+  expect(new Baselines({ ...synced, removedVolumes: [volid] }).next(volid, undefined)).toBe('unrelated');
+});

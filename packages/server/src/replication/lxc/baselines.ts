@@ -12,14 +12,20 @@ export class Baselines {
   /** The snapshot that this run has sent last, by volume ID. */
   private readonly sent = new Map<string, Snapshot>();
 
-  constructor(private readonly previous: Pick<ReplicationState, 'lastSync' | 'volumes' | 'wasRolledBack'>) {}
+  constructor(
+    private readonly previous: Pick<
+      ReplicationState,
+      'lastSync' | 'volumes' | 'removedVolumes' | 'wasRolledBack'
+    >,
+  ) {}
 
   /** Returns the baseline for sending `snapshot`, or else the current state, whose parent snapshot is `parent`. */
   next(volid: string, parent: string | undefined, snapshot?: Snapshot): TreeBaseline {
     const last = this.sent.get(volid);
     if (snapshot) this.sent.set(volid, snapshot);
     if (last) return last.name === parent && last.time > 0 ? last.time : 'unrelated';
-    const { lastSync, volumes, wasRolledBack } = this.previous;
+    const { lastSync, volumes, removedVolumes, wasRolledBack } = this.previous;
+    if (removedVolumes?.includes(volid)) return 'unrelated';
     if (!volumes.includes(volid)) return lastSync;
     const isOlder = snapshot !== undefined && snapshot.time <= lastSync;
     return wasRolledBack || lastSync === 0 || isOlder ? 'unrelated' : lastSync;
