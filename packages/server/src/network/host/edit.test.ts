@@ -108,6 +108,40 @@ test('updates the address method when addresses are added, changed or removed', 
   });
 });
 
+test.each([
+  ['iface eno2', {}],
+  ['iface eno2 inet manual', {}],
+  ['iface eno2 inet dhcp', { method: 'dhcp' }],
+  ['iface eno2 inet tunnel', { cidr: '192.0.2.10/24' }],
+] as const)("keeps the method and addresses of '%s' when its comment changes", (head, resent) => {
+  const before = `${head}\n\taddress 192.0.2.10/24\n\tgateway 192.0.2.1\n`;
+  const fields = { ...resent, comments: 'storage' };
+  const after = edited(before, (file) => changeInterface(file, 'eno2', fields, undefined, true));
+  expect(after).toBe(`${before}#storage\n`);
+});
+
+test('keeps further addresses with their netmasks and gateways when the first address is saved', () => {
+  const before = `iface eno2 inet static
+\taddress 192.0.2.10
+\tnetmask 255.255.255.0
+\taddress 10.0.0.2
+\tnetmask 255.255.0.0
+\taddress 2001:db8::2/64
+\tgateway 192.0.2.1
+\tgateway 2001:db8::1
+`;
+  const fields = { cidr: '192.0.2.11/24', gateway: '192.0.2.254' };
+  expect(edited(before, (file) => changeInterface(file, 'eno2', fields, undefined, true))).toBe(
+    `iface eno2 inet static
+\taddress 192.0.2.11/24
+\taddress 10.0.0.2/16
+\taddress 2001:db8::2/64
+\tgateway 192.0.2.254
+\tgateway 2001:db8::1
+`,
+  );
+});
+
 test('creates bonds, bridges, VLANs and Open vSwitch interfaces', () => {
   const text = edited('', (file) => {
     addInterface(file, 'bond0', { type: 'bond', slaves: 'eno1,eno2', bond_mode: '802.3ad', autostart: true });

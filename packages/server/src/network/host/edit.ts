@@ -264,20 +264,41 @@ function setFamily(
   if (!found && !cidr && !gateway && !comments && (values.method ?? 'manual') === 'manual') return;
   let stanza =
     found ?? file.addIface({ name: iface, family, method: values.method ?? 'manual' }, [], others.at(-1));
-  const method = values.method ?? (cidr === undefined ? stanza.method : cidr === null ? 'manual' : 'static');
-  const addressed = method === 'static';
+  const method = values.method ?? impliedMethod(stanza, cidr);
+  // ifupdown2 also assigns the addresses of a stanza with another method, or with none.
+  const keepsAddresses =
+    method === stanza.method &&
+    file.values(stanza, 'address').length > 0 &&
+    (cidr === undefined ? values.method !== 'manual' : cidr !== null);
+  const addressed = method === 'static' || keepsAddresses;
   if (method !== stanza.method) stanza = file.setMethod(stanza, method);
   if (cidr !== undefined || !addressed) {
-    const more = file.values(stanza, 'address').slice(1);
+    const more = addressesWithPrefix(file, stanza).slice(1);
     file.setValues(stanza, 'address', cidr && addressed ? [cidr, ...more] : []);
     file.setValues(stanza, 'netmask', []);
   }
-  if (gateway !== undefined || !addressed)
-    file.setValues(stanza, 'gateway', gateway && addressed ? [gateway] : []);
+  if (gateway !== undefined || !addressed) {
+    const more = file.values(stanza, 'gateway').slice(1);
+    file.setValues(stanza, 'gateway', addressed ? [...(gateway ? [gateway] : []), ...more] : []);
+  }
   if (comments !== undefined) file.setComments(stanza, withoutContinuation(comments ?? ''));
   const isEmpty = file.options(stanza).length === 0 && file.comments(stanza) === '';
   if (family === 'inet6' && method === 'manual' && isEmpty && others.some((other) => other.family === 'inet'))
     file.removeIface(stanza);
+}
+
+/** Returns the method after a change that names none. The API reports a tunnel as `static`. */
+function impliedMethod({ method }: IfaceStanza, cidr: FamilyValues['cidr']): string {
+  if (cidr === undefined || method === 'tunnel') return method;
+  return cidr === null ? 'manual' : 'static';
+}
+
+/** ifupdown2 pairs the `address` and `netmask` lines of a stanza by their position. */
+function addressesWithPrefix(file: InterfacesFile, stanza: IfaceStanza): string[] {
+  const netmasks = file.values(stanza, 'netmask');
+  return file
+    .values(stanza, 'address')
+    .map((address, at) => cidrOf(undefined, address, netmasks[at]) ?? address);
 }
 
 /** Neutralizes trailing backslashes in a comment, which would otherwise continue it onto the next line. */
