@@ -53,6 +53,22 @@ const write = (node: number, handle: Buffer, text: string | Buffer): Promise<Buf
 };
 const writeTruncateFlags = 0o1001;
 
+test('truncates the content of the caller while another program reads the file', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  const size = (bytes: number) => numbers([bytes, 8]);
+  await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: ja\nlanguage: ja\nconsole: html5\n' }]);
+  const writer = await open(node, 0o2);
+  await open(node, 0);
+  await write(node, writer, 'keyboard: de\n');
+  await fuseRequest(Operation.setattr, node, Buffer.concat([numbers([0x48, 8]), writer, size(26)]));
+  await fuseRequest(Operation.flush, node, writer);
+  await fuseRequest(Operation.release, node, writer);
+  expect(store.get('datacenter.cfg')?.text).toBe('keyboard: de\nlanguage: ja\n');
+  // truncate(2) names no handle.
+  await fuseRequest(Operation.setattr, node, Buffer.concat([numbers([0x8, 8], [0, 8]), size(13)]));
+  expect(store.get('datacenter.cfg')?.text).toBe('keyboard: de\n');
+});
+
 test('stores a written file on close, or rejects it and records the reason', async () => {
   const node = await nodeOf('datacenter.cfg');
   for (const [text, error] of [

@@ -32,6 +32,8 @@ const noReplaceFlag = 1;
 /** Mask of the open(2) flags that request write access (O_WRONLY and O_RDWR). */
 const writeAccessMask = 0o3;
 const setSizeFlag = 1 << 3;
+/** Set if the change comes through an open file, as with ftruncate(2). */
+const hasHandleFlag = 1 << 6;
 
 class FileError extends Error {
   constructor(readonly number: number) {
@@ -248,9 +250,12 @@ export class FileSystem {
   private async setAttributes(path: string, body: Buffer): Promise<Buffer> {
     if ((body.readUInt32LE(0) & setSizeFlag) !== 0) {
       const size = Number(body.readBigUInt64LE(16));
-      const opened = this.openHandles(path);
-      const number = opened.length === 0 ? this.open(path, writeAccessMask) : undefined;
-      const handle = opened.at(-1) ?? this.handles.get(number ?? 0);
+      const opened =
+        (body.readUInt32LE(0) & hasHandleFlag) !== 0
+          ? this.handle(body.subarray(8))
+          : this.openHandles(path).findLast(({ state }) => state !== 'as stored');
+      const number = opened ? undefined : this.open(path, writeAccessMask);
+      const handle = opened ?? this.handles.get(number ?? 0);
       if (handle) {
         resize(handle, size);
         handle.appendedFrom = undefined;
