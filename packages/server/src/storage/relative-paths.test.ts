@@ -53,6 +53,15 @@ describe('storage.cfg with absolute paths', () => {
     expect(store.get('storage.cfg')?.text).not.toContain(root);
   });
 
+  it('keeps a custom path whose disk is not mounted at a later start', async () => {
+    await mkdir(paths().root);
+    await migrateToRelativePaths(store, paths());
+    await write(join(root, 'unmounted/storage'));
+    const before = store.get('storage.cfg');
+    await migrateToRelativePaths(store, paths());
+    expect(store.get('storage.cfg')).toEqual(before);
+  });
+
   it('keeps a custom path unchanged', async () => {
     await mkdir(join(root, 'disks/storage'), { recursive: true });
     await write(join(root, 'disks/storage'));

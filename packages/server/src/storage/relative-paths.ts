@@ -3,7 +3,7 @@
  * `path storage`. A copied or moved data directory then uses its own disks instead of those of the original.
  * All other code sees absolute paths.
  */
-import { access } from 'node:fs/promises';
+import { access, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { type ConfigStore, update } from '../config-store/store.ts';
 import type { StorageConfig } from './driver.ts';
@@ -70,7 +70,15 @@ const storedPath = (path: string, { storage }: StorageRootPaths): string =>
  */
 export async function migrateToRelativePaths(store: ConfigStore, paths: StorageRootPaths): Promise<void> {
   const text = store.get(storageConfigPath)?.text;
-  if (text === undefined) return;
+  if (text !== undefined) await convertPaths(store, text, paths);
+  // A full disk must not prevent the start. The next start tries again.
+  await writeFile(convertedMarker(paths), '', { flag: 'a', mode: 0o600 }).catch(() => {});
+}
+
+/** Exists once the node has started with relative paths. After that, an absolute path is the user's choice. */
+const convertedMarker = ({ storage }: StorageRootPaths): string => join(dirname(storage), 'paths-converted');
+
+async function convertPaths(store: ConfigStore, text: string, paths: StorageRootPaths): Promise<void> {
   const former = await previousStorageFolder(text, paths);
   const rewrite = (document: string) =>
     document.replace(/^([ \t]+path[ \t]+)(\/.*?)[ \t]*$/gm, (_line, head: string, path: string) => {
@@ -83,8 +91,8 @@ export async function migrateToRelativePaths(store: ConfigStore, paths: StorageR
 
 /**
  * Returns the path of the `local` storage if that path belongs to a previous data directory. That is the case
- * if the path is next to another node's config.db or no longer exists. Any other path is assumed to be the
- * user's choice.
+ * if the path is next to another node's config.db, or is missing at the first conversion. Later, a missing path
+ * means that a disk is not mounted. Any other path is assumed to be the user's choice.
  */
 async function previousStorageFolder(text: string, paths: StorageRootPaths): Promise<string | undefined> {
   const local = parseStorageConfig(text).storages.find(({ storage }) => storage === 'local');
@@ -96,5 +104,6 @@ async function previousStorageFolder(text: string, paths: StorageRootPaths): Pro
       () => false,
     );
   const isInDataDir = await exists(join(dirname(path), 'config.db'));
-  return isInDataDir || !(await exists(path)) ? path : undefined;
+  const isMoved = !(await exists(convertedMarker(paths))) && !(await exists(path));
+  return isInDataDir || isMoved ? path : undefined;
 }
