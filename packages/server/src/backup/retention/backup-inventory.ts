@@ -2,14 +2,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { volumeList } from '@ryokan/api/methods/storage/storage.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { usedVmids } from '../../guests/core/guest-store.ts';
+import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { readStorageConfig } from '../../storage/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 import { type BackupState, backupState } from '../guest-state.ts';
+import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
 
 export interface CheckedBackupState extends BackupState {
@@ -19,7 +21,6 @@ export interface CheckedBackupState extends BackupState {
 
 interface ListedBackup extends OwnedBackup {
   readonly isUsable: boolean;
-  readonly isRemote: boolean;
 }
 
 /** The backups of one storage by VMID. Undefined if the storage could not be listed. */
@@ -80,7 +81,7 @@ export class BackupInventory {
       const lack = isUnreadable ? 'backup-unreadable' : recorded && 'backup-missing';
       states.set(vmid, lack ? { ...rest, lack } : rest);
       for (const backup of usable) {
-        if (await owners.isOfOtherGuest(backup, backup.isRemote)) continue;
+        if (await owners.isOfOtherGuest(backup)) continue;
         const isOnSameDisk = sameDisk === true && parseVolumeId(backup.volid).storage === recordedStorage;
         states.set(vmid, {
           ...rest,
@@ -130,11 +131,21 @@ export class BackupInventory {
       return (await services.storage.list(storage, { content: 'backup' })).map((volume) => ({
         ...volume,
         isUsable: isUsable(volume, volume.verified),
-        isRemote: false,
       }));
     const path = `/nodes/${node}/storage/${storage}/content?content=backup`;
     const rows = await callNode<ResultOf<typeof volumeList>>(services, node, { method: 'GET', path });
-    return rows.map((row) => ({ ...row, isUsable: isUsable(row, row.verification?.state), isRemote: true }));
+    return rows.map((row) => ({
+      ...row,
+      isUsable: isUsable(row, row.verification?.state),
+      remote: { node, readIdentity: () => this.readIdentityOn(node, row.volid) },
+    }));
+  }
+
+  private async readIdentityOn(node: string, volid: string): Promise<GuestIdentity> {
+    const path = `/nodes/${node}/vzdump/extractconfig?volume=${encodeURIComponent(volid)}`;
+    const signal = AbortSignal.timeout(listTimeoutMs);
+    const text = await callNode<string>(this.services, node, { method: 'GET', path }, signal);
+    return identityOf(backupStrategies[isVmBackup(volid) ? 'qemu' : 'lxc'].restorer.parseConfig(text));
   }
 }
 

@@ -6,7 +6,11 @@ import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../..
 import type { Volume } from '../../storage/manager.ts';
 import { readBackupIdentity } from './backup-identity.ts';
 
-export type OwnedBackup = Pick<Volume, 'volid' | 'vmid' | 'ctime'> & { readonly size?: number };
+export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime'> {
+  readonly size?: number;
+  /** Set for a backup that only another node can read. */
+  readonly remote?: { readonly node: string; readIdentity(): Promise<GuestIdentity> };
+}
 
 /** A backup's time is moved ahead of that of the previous backup, so it can be a little later than the truth. */
 const timeMarginMs = 60_000;
@@ -27,20 +31,21 @@ export class BackupOwners {
   ) {}
 
   /**
-   * Returns true if the VMID is in use, and the backup is not known to belong to that guest. Set `isRemote` for a
-   * backup on another node, whose config cannot be read. A backup from before `notBeforeMs` is checked like one from
-   * before the VMID was claimed.
+   * Returns true if the VMID is in use, and the backup is not known to belong to that guest. A backup from
+   * before `notBeforeMs` is checked like one from before the VMID was claimed.
    */
-  async isOfEarlierGuest(backup: OwnedBackup, isRemote = false, notBeforeMs = 0): Promise<boolean> {
+  async isOfEarlierGuest(backup: OwnedBackup, notBeforeMs = 0): Promise<boolean> {
     const { store } = this.services;
     const { volid, vmid, ctime = 0 } = backup;
     const present = vmid === undefined ? undefined : currentIdentity(store, vmid);
     if (vmid === undefined || !present) return false;
     if (isVmBackup(volid) !== (guestOwner(store, vmid)?.type === 'qemu')) return true;
     const sinceClaimMs = ctime * 1000 - Math.max(notBeforeMs, await this.claimTime(vmid));
-    if (sinceClaimMs > timeMarginMs && ctime * 1000 <= Date.now()) return false;
+    // A late date is no proof: a host that shares the storage, or a node before it joined, may have used the VMID at the
+    // same time. All backups that the guest has made since it got its uid contain that uid, so these are compared.
+    const mustHaveUid = present.uid !== undefined && ctime * 1000 > uidTime(store, vmid) + timeMarginMs;
+    if (!mustHaveUid && sinceClaimMs > timeMarginMs && ctime * 1000 <= Date.now()) return false;
     try {
-      if (isRemote) return sinceClaimMs < 0;
       const identity = await this.identityOf(backup);
       // A file that is not an archive holds no data of another guest.
       return identity !== undefined && !isSameGuest(identity, present);
@@ -51,15 +56,16 @@ export class BackupOwners {
   }
 
   /** Like `isOfEarlierGuest`, but also detects a guest that a forced restore replaced without releasing the VMID. */
-  isOfOtherGuest(backup: OwnedBackup, isRemote = false): Promise<boolean> {
+  isOfOtherGuest(backup: OwnedBackup): Promise<boolean> {
     const sinceMs = backup.vmid === undefined ? 0 : uidTime(this.services.store, backup.vmid);
-    return this.isOfEarlierGuest(backup, isRemote, sinceMs);
+    return this.isOfEarlierGuest(backup, sinceMs);
   }
 
-  private async identityOf({ volid, ctime, size }: OwnedBackup): Promise<GuestIdentity | undefined> {
-    const key = JSON.stringify([volid, ctime, size]);
+  private async identityOf({ volid, ctime, size, remote }: OwnedBackup): Promise<GuestIdentity | undefined> {
+    const key = JSON.stringify([volid, ctime, size, remote?.node]);
     if (size !== undefined && identities.has(key)) return identities.get(key);
-    const identity = await readBackupIdentity(this.services.storage, volid, this.signal);
+    const identity = await (remote?.readIdentity() ??
+      readBackupIdentity(this.services.storage, volid, this.signal));
     if (identities.size >= maxCachedIdentities) identities.clear();
     identities.set(key, identity);
     return identity;

@@ -9,6 +9,7 @@ import { updateBackupState } from '../guest-state.ts';
 import { commitRestore } from '../restore/restore-guest.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupInventory } from './backup-inventory.ts';
+import { BackupOwners } from './backup-owner.ts';
 
 let bed: Testbed;
 beforeEach(async () => {
@@ -56,3 +57,32 @@ test.each([
   expect(findingsOf(state, undefined)).toEqual(findings);
   expect(state.test).toEqual(findings.length === 0 ? record : undefined);
 });
+
+test.each([
+  [101, 'mine', []],
+  [102, 'theirs', ['no-backup']],
+])(
+  'attributes a backup of VMID %i that is newer than the guest by its uid, %s',
+  async (vmid, uid, findings) => {
+    const { services } = bed;
+    const { store } = services;
+    await registerGuest(store, 'lxc', 'pve1', vmid, 'meta: rtime=1,uid=mine\n', 'test');
+    const history = store.history.bind(store);
+    store.history = async (...args) =>
+      (await history(...args)).map((change) => ({ ...change, time: change.time - 2 * hourMs }));
+    const ctime = Math.floor((Date.now() - hourMs) / 1000);
+    const { datastore } = await services.storage.driver('local');
+    const backup = await datastore?.begin({ type: 'ct', vmid, time: ctime });
+    await backup?.addBlob('pct.conf', Buffer.from(`meta: uid=${uid}\n`));
+    await backup?.finish();
+
+    const state = (await new BackupInventory(services).statesOf([vmid], signal)).get(vmid) ?? {};
+    expect(findingsOf(state, undefined).filter((finding) => finding !== 'never-tested')).toEqual(findings);
+    const owners = new BackupOwners(services, signal);
+    const listed = { volid: `local:backup/${backup?.name}`, vmid, ctime };
+    expect(await owners.isOfEarlierGuest(listed)).toBe(uid !== 'mine');
+    const remote = { node: 'pve2', readIdentity: async () => identityOf({ meta: `uid=${uid}` }) };
+    const elsewhere = { ...listed, volid: listed.volid.replace('local', 'other'), remote };
+    expect(await owners.isOfOtherGuest(elsewhere)).toBe(uid !== 'mine');
+  },
+);
