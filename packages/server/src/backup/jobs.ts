@@ -19,6 +19,7 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { guestNodeAt } from '../guests/core/guest-store.ts';
 import { isOn } from '../storage/storage-config.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
 import {
@@ -35,7 +36,7 @@ import { workerEnded } from '../tasks/run-task.ts';
 import { conflictIn, selectionIn, vmidsIn } from './job-selection.ts';
 import { defaultOptions, usesStorage } from './options.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
-import { guestsToBackUp, selectsNoGuest } from './run.ts';
+import { guestsToBackUp, selectedGuests, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
 import {
   type DueBackups,
@@ -189,10 +190,21 @@ export function backupJobType(services: BackupServices): JobType {
       await reportRun(services, { ...recipientsOf(job), 'job-id': job.id }, outcome);
     },
     async missed(job, due) {
-      if (isForOtherNode(job) || guestsToBackUp(services, optionsOf(job)).length === 0) return;
-      await reportMissed(services, job, due);
+      if (isForOtherNode(job)) return;
+      // No other node runs a job that is restricted to this one, wherever its guests are now.
+      if (sectionValue(job, 'node') === settings.node || (await hadGuestsAt(services, job, due)))
+        await reportMissed(services, job, due);
     },
   };
+}
+
+/** Includes the guests that were taken over by another node after `timeMs`, too late for that node's run. */
+async function hadGuestsAt(services: BackupServices, job: Section, timeMs: number): Promise<boolean> {
+  const options = optionsOf(job);
+  if (guestsToBackUp(services, options).length > 0) return true;
+  for (const { vmid } of selectedGuests(services, options))
+    if ((await guestNodeAt(services.store, vmid, timeMs)) === services.settings.node) return true;
+  return false;
 }
 
 /** Reads the job without validating it, because an invalid option may be why the run fails. */

@@ -78,6 +78,22 @@ test("sends a missed run to the job's recipients", async () => {
   expect(JSON.stringify((await sent()).map(({ target }) => target))).toContain('a@example.com');
 });
 
+test.each([
+  ['moved away after the run was due', 'pve1', [], 1],
+  ['was on another node', 'pve2', [], 0],
+  ['was on another node, although the job is restricted to this one', 'pve2', [['node', 'pve1']], 1],
+] as const)('reports a missed run as needed if its guest %s', async (_title, nodeWhenDue, lines, count) => {
+  const { store } = services;
+  for (const node of [nodeWhenDue, 'pve3'])
+    await store.commit([], [{ path: 'vmlist/100', text: `qemu ${node}\n` }]);
+  const history = store.history.bind(store);
+  store.history = async (...args) =>
+    (await history(...args)).map((change, i) => ({ ...change, time: i === 0 ? 3000 : 1000 }));
+  const job = { type: 'vzdump', id: 'nightly', lines: [['vmid', '100'] as const, ...lines] };
+  await backupJobType(services).missed?.(job, 2000);
+  expect(await sent()).toHaveLength(count);
+});
+
 const task = { user: 'root@pam', log() {}, warn() {} } as unknown as TaskContext;
 
 test('reports a run whose storage does not exist', async () => {

@@ -40,7 +40,11 @@ export function guestsToBackUp(services: BackupServices, options: BackupRunReque
 }
 
 /** Returns the selected guests on `node`, or in the whole cluster if it is undefined. */
-function selectedGuests({ store }: BackupServices, options: BackupRunRequest, node?: string): BackupGuest[] {
+export function selectedGuests(
+  { store }: BackupServices,
+  options: BackupRunRequest,
+  node?: string,
+): BackupGuest[] {
   const { vmid, pool, tags, all, exclude } = options;
   if (!vmid && pool === undefined && !tags && !all && !exclude) {
     throw new RyokanError(

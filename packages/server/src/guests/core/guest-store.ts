@@ -147,6 +147,19 @@ export async function claimedSince(store: ConfigStore, vmid: number): Promise<nu
   return (removal < 0 ? changes : changes.slice(0, removal)).at(-1)?.time;
 }
 
+/** Returns the node that a guest was on at that time, or undefined if the history does not go back that far. */
+export async function guestNodeAt(
+  store: ConfigStore,
+  vmid: number,
+  timeMs: number,
+): Promise<string | undefined> {
+  const changes = await store.history(claimPath(vmid), maxClaimChanges);
+  return changes
+    .find(({ time }) => time <= timeMs)
+    ?.text?.trim()
+    .split(' ')[1];
+}
+
 /** Every VMID in use in the cluster. */
 export function usedVmids(store: ConfigStore): Set<number> {
   return new Set(store.list('vmlist/').map((doc) => Number(doc.path.slice('vmlist/'.length))));
