@@ -1,30 +1,57 @@
-import { createWriteStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { constants, type FileHandle, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { finished } from 'node:stream/promises';
-import { openForSync, syncFolder } from '../../host/files.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { syncFolder } from '../../host/files.ts';
 import type { ByteSink } from './format.ts';
 
-/** Returns a sink that writes to a new file, an empty file or a pipe. `finish` makes a file durable. */
-export function fileSink(path: string): { readonly sink: ByteSink; finish(): Promise<void> } {
-  const output = createWriteStream(path, { mode: 0o600 });
-  let problem: Error | undefined;
-  output.on('error', (error) => {
-    problem = error;
-  });
+/** Throws if `path` leads to the file or device at `volumePath`, which an export would destroy while reading it. */
+export async function assertNotVolumeItself(path: string, volumePath: string): Promise<void> {
+  // If either cannot be examined, the export fails when it opens it.
+  const [target, volume] = await Promise.all(
+    [path, volumePath].map((file) => stat(file, { bigint: true }).catch(() => undefined)),
+  );
+  if (!target || !volume || target.dev !== volume.dev || target.ino !== volume.ino) return;
+  throw new RyokanError(
+    'parameter',
+    msg('storage.exportOverVolume')`'${path}' is the volume that is being exported. Choose another file name`,
+  );
+}
+
+/**
+ * Returns a sink that writes to a file, a device or a pipe. An existing file keeps its content until the first write,
+ * so that an export that cannot start does not destroy an earlier one. `finish` makes a file durable.
+ * The caller must call `close`.
+ */
+export function fileSink(path: string): {
+  readonly sink: ByteSink;
+  finish(): Promise<void>;
+  close(): Promise<void>;
+} {
+  const opened = open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+  // The error is thrown by the first write.
+  opened.catch(() => {});
+  let emptied: Promise<FileHandle> | undefined;
+  const output = () => {
+    emptied ??= opened.then(async (file) => {
+      if ((await file.stat()).isFile()) await file.truncate();
+      return file;
+    });
+    return emptied;
+  };
   return {
-    sink: (bytes) =>
-      new Promise((resolve, reject) => {
-        if (problem) return reject(problem);
-        output.write(bytes, (error) => (error ? reject(error) : resolve()));
-      }),
+    sink: async (bytes) => (await output()).writeFile(bytes),
     async finish() {
-      await finished(output.end());
-      const stats = await stat(path);
+      const file = await output();
+      const stats = await file.stat();
       if (!stats.isFile() && !stats.isBlockDevice()) return;
-      const file = await openForSync(path);
-      await file.sync().finally(() => file.close());
+      await file.sync();
       await syncFolder(dirname(path));
     },
+    close: () =>
+      opened.then(
+        (file) => file.close(),
+        () => {},
+      ),
   };
 }

@@ -47,5 +47,13 @@ export async function readSizeHeader(input: ByteReader): Promise<number> {
   );
 }
 
+export const streamTooLongError = (): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'storage.streamTooLong',
+    )`The stream is longer than the size at its beginning. Use a file from 'pvesm export', or import a plain disk image with 'qm disk import'`,
+  );
+
 export const streamTruncatedError = (): RyokanError =>
   new RyokanError('failed', msg('storage.streamEnded')`The stream ended before the volume was complete.`);

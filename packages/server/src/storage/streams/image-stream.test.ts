@@ -85,3 +85,16 @@ it('splits a buffer into zero and data ranges', () => {
     { begin: 192 * KiB, end: 256 * KiB, zero: true },
   ]);
 });
+
+it('rejects data after the disk if the input must end with it', async () => {
+  const receive = (length: number, expectsEnd: boolean) =>
+    receiveDisk(new ByteReader(Readable.from([Buffer.alloc(length, 1)])), diskOf(Buffer.alloc(MiB)), {
+      size: MiB,
+      zeroed: true,
+      expectsEnd,
+      signal,
+    });
+  await receive(MiB, true);
+  await receive(MiB + 1, false);
+  await expect(receive(MiB + 1, true)).rejects.toThrow('longer than the size');
+});

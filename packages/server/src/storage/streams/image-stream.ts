@@ -1,7 +1,7 @@
 /** Streams the content of a disk from or to an NBD server, with several requests in flight. */
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../nbd/client.ts';
-import { type ByteSink, streamTruncatedError } from './format.ts';
+import { type ByteSink, streamTooLongError, streamTruncatedError } from './format.ts';
 
 const partSize = 1024 ** 2;
 const maxPartsInFlight = 4;
@@ -58,14 +58,19 @@ export async function sendDisk(
   while (reading.length > 0) await take();
 }
 
-/**
- * Writes `size` bytes from the stream to a disk. If `zeroed` is set, the disk already reads as zeros, so zero
- * ranges are skipped.
- */
+interface ReceiveDiskOptions extends StreamProgress {
+  readonly size: number;
+  /** True if the disk already reads as zeros, so that zero ranges are skipped. */
+  readonly zeroed: boolean;
+  /** Rejects if more data follows. The first bytes of a plain disk image can pass for a size. */
+  readonly expectsEnd?: boolean | undefined;
+}
+
+/** Writes `size` bytes from the stream to a disk. */
 export async function receiveDisk(
   input: ByteReader,
   disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
-  { size, zeroed, signal, onBytes }: StreamProgress & { readonly size: number; readonly zeroed: boolean },
+  { size, zeroed, expectsEnd, signal, onBytes }: ReceiveDiskOptions,
 ): Promise<void> {
   const free: Buffer[] = Array.from({ length: maxPartsInFlight }, () => Buffer.allocUnsafe(partSize));
   const writing: { readonly buffer: Buffer; readonly done: Promise<unknown> }[] = [];
@@ -93,6 +98,7 @@ export async function receiveDisk(
     onBytes?.(part.length);
   }
   while (writing.length > 0) await take();
+  if (expectsEnd && (await input.read(1)).length > 0) throw streamTooLongError();
 }
 
 interface ByteRange {

@@ -152,6 +152,8 @@ export interface NewVolumeRequest extends Pick<ReceiveRequest, 'vmid' | 'name' |
   /** Format of the new volume. `content` is set if the volume is a plain file. */
   readonly volume: VolumeFormat;
   readonly content?: FileContent;
+  /** True if the input must end with the disk. */
+  readonly expectsEnd?: boolean;
 }
 
 /**
@@ -164,7 +166,7 @@ export async function receiveVolume(
   task: StreamTask,
 ): Promise<string> {
   const { storage } = services;
-  const { format, vmid, name, base } = request;
+  const { format, vmid, name, base, expectsEnd } = request;
   const storageId = request.storage;
   if (!(await receiveFormats(services, storageId, request.volume)).includes(format))
     throw unsupportedFormatError(storageId, format);
@@ -197,7 +199,13 @@ export async function receiveVolume(
   const image = await storage.imageSource(volid);
   const zeroed = await readsAsZeros(storage, volid);
   await withImage(image, { ...serveOptions(services, volid, task), writable: true }, (disk) =>
-    receiveDisk(bytes, disk, { size, zeroed, signal: task.signal, onBytes: progressOf(task, size) }),
+    receiveDisk(bytes, disk, {
+      size,
+      zeroed,
+      expectsEnd,
+      signal: task.signal,
+      onBytes: progressOf(task, size),
+    }),
   );
   return volid;
 }

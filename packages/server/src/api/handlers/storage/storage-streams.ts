@@ -6,7 +6,7 @@ import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts'
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../node/services.ts';
 import { assertNotDeduplicated } from '../../../storage/copy.ts';
-import { fileSink } from '../../../storage/streams/file-sink.ts';
+import { assertNotVolumeItself, fileSink } from '../../../storage/streams/file-sink.ts';
 import { openStream } from '../../../storage/streams/node-stream.ts';
 import { volumeSpecOf } from '../../../storage/streams/volume-spec.ts';
 import { receiveVolume, sendFormats, sendVolume } from '../../../storage/streams/volume-streams.ts';
@@ -35,9 +35,15 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
         ...(base === undefined ? {} : { base }),
         ...(withSnapshots ? { withSnapshots } : {}),
       };
-      const { sink, finish } = fileSink(filename);
-      await sendVolume(services, { volid: volume, format, ...state }, sink, task);
-      await finish();
+      const { capabilities } = await manager.driver(parseVolumeId(volume).storage);
+      if (capabilities.localPath) await assertNotVolumeItself(filename, await manager.path(volume));
+      const { sink, finish, close } = fileSink(filename);
+      try {
+        await sendVolume(services, { volid: volume, format, ...state }, sink, task);
+        await finish();
+      } finally {
+        await close();
+      }
       task.log(msg('storage.exported')`exported '${volume}'`);
     },
   });
@@ -54,7 +60,10 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
       const request = { storage, format, ...wanted, ...(base === undefined ? {} : { base }) };
       const file = await open(filename, 'r');
       try {
-        const volid = await receiveVolume(services, request, file.createReadStream(readAhead), task);
+        // A block device is usually larger than the stream on it.
+        const expectsEnd = !(await file.stat()).isBlockDevice();
+        const input = file.createReadStream(readAhead);
+        const volid = await receiveVolume(services, { ...request, expectsEnd }, input, task);
         task.log(msg('storage.imported')`successfully imported '${volid}'`);
       } finally {
         await file.close().catch(() => {});

@@ -17,7 +17,13 @@ const raw = (filename: string) => ({ source: { driver: 'file', filename }, forma
 it.each([
   ['finalizeFile', (path: string) => finalizeFile(path, 0o440, undefined)],
   ['fillImage', (path: string) => fillImage({ from: raw(`${path}-source`), to: raw(path), zeroed: false })],
-  ['fileSink', (path: string) => fileSink(path).finish()],
+  [
+    'fileSink',
+    (path: string) => {
+      const { finish, close } = fileSink(path);
+      return finish().finally(close);
+    },
+  ],
 ])('%s syncs through a writable handle', async (_name, write) => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-sync-'));
   onTestFinished(async () => {

@@ -1,0 +1,35 @@
+import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { assertNotVolumeItself, fileSink } from './file-sink.ts';
+
+async function existingFile(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-sink-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const path = join(folder, 'file');
+  await writeFile(path, 'earlier content');
+  return path;
+}
+
+it('keeps an existing file if nothing is written', async () => {
+  const path = await existingFile();
+  await fileSink(path).close();
+  expect(await readFile(path, 'utf8')).toBe('earlier content');
+});
+
+it('replaces all of an existing file', async () => {
+  const path = await existingFile();
+  const { sink, finish, close } = fileSink(path);
+  for (const part of ['n', 'ew']) await sink(Buffer.from(part));
+  await finish().finally(close);
+  expect(await readFile(path, 'utf8')).toBe('new');
+});
+
+it('refuses the volume itself as the target, under any name', async () => {
+  const path = await existingFile();
+  await symlink(path, `${path}-link`);
+  await expect(assertNotVolumeItself(`${path}-link`, path)).rejects.toMatchObject({ code: 'parameter' });
+  await assertNotVolumeItself(`${path}-new`, path);
+  await assertNotVolumeItself(await existingFile(), path);
+});
