@@ -13,7 +13,7 @@ import {
 import type { GuestDriver } from './core/driver.ts';
 import { withGuestLockForUndo } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { guestOwner, lockOf, removeGuest } from './core/guest-store.ts';
+import { guestOwner, guestPath, lockOf, removeGuest, temporaryClaimText } from './core/guest-store.ts';
 import { volumeExists } from './core/owned-volumes.ts';
 import { settleRemoval, settleRemovalUndo } from './core/removal.ts';
 import { recoverSnapshotRemoval } from './core/snapshots/removal.ts';
@@ -46,6 +46,13 @@ function creationUndos(undos: UndoTable, services: GuestServices): void {
     // above keeps its volumes.
     if (owner && isBeingCreated(services, vmid))
       await removeGuest(services.store, owner.type, node, vmid, 'undo');
+  });
+  undos.on('guest.remove-temporary-claim', async (args) => {
+    const { store } = services;
+    const vmid = Number(args.vmid);
+    const owner = guestOwner(store, vmid);
+    if (owner && store.get(guestPath(owner.type, node, vmid))?.text === temporaryClaimText(String(args.upid)))
+      await removeGuest(store, owner.type, node, vmid, 'undo', { isTemporary: true });
   });
 }
 

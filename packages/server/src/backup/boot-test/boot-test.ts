@@ -59,7 +59,8 @@ async function testGuest(
     (path) => /^\/vms\/(\d+)$/.exec(path)?.[1] ?? [],
   );
   const vmid = await new VmidAssigner(services).assign(async (free) => {
-    await claimTemporaryGuest(store, driver.type, settings.node, free, task.user);
+    task.undo('guest.remove-temporary-claim', { vmid: free, upid: task.upid });
+    await claimTemporaryGuest(store, driver.type, settings.node, free, task);
     return free;
   }, granted.map(Number));
   task.undo('guest.remove-claim', { vmid });

@@ -2,12 +2,14 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { usedGuestIdsPath } from '../../config-store/documents/used-guest-ids.ts';
 import { claimTemporaryGuest, guestOwner, removeGuest } from '../../guests/core/guest-store.ts';
+import { guestUndos } from '../../guests/guest-undos.ts';
+import { UndoTable } from '../../tasks/undo.ts';
 import { dropGuest } from './temporary-guest.ts';
 
 let bed: Testbed;
 beforeEach(async () => {
   bed = await Testbed.make();
-  await claimTemporaryGuest(bed.services.store, 'qemu', 'pve1', 100, 'test');
+  await claimTemporaryGuest(bed.services.store, 'qemu', 'pve1', 100, { upid: 'UPID:own', user: 'test' });
 });
 afterEach(() => bed.cleanup());
 
@@ -22,4 +24,14 @@ test('does not record the VMID of a temporary guest as used', async () => {
 test('does not record the VMID if the restore of the temporary guest fails', async () => {
   await removeGuest(bed.services.store, 'qemu', 'pve1', 100, 'undo');
   expect(bed.services.store.get(usedGuestIdsPath)).toBeUndefined();
+});
+
+test.each([
+  ['removes the claim of its own task', 'UPID:own', undefined],
+  ['keeps the claim of a competing task', 'UPID:other', 'pve1'],
+])('the undo that precedes a claim %s', async (_, upid, node) => {
+  const undos = new UndoTable({ isClustered: false, catchUp: async () => {} });
+  guestUndos(undos, bed.services);
+  await undos.run({ name: 'guest.remove-temporary-claim', args: { vmid: 100, upid } });
+  expect(guestOwner(bed.services.store, 100)?.node).toBe(node);
 });

@@ -180,17 +180,21 @@ export function claimGuest(
   return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
 }
 
-/** Like `claimGuest`, but does not record the VMID as used. Remove the guest with `isTemporary`. */
+/**
+ * Like `claimGuest`, but does not record the VMID as used. Remove the guest with `isTemporary`. The claim names its
+ * task, so that an undo that was registered before the claim can tell it from the claim of a competing task.
+ */
 export const claimTemporaryGuest = (
   store: ConfigStore,
   type: GuestType,
   node: string,
   vmid: number,
-  author: string,
+  task: { readonly upid: string; readonly user: string },
 ): Promise<void> =>
-  registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock: 'create' })), author, {
-    isTemporary: true,
-  });
+  registerGuest(store, type, node, vmid, temporaryClaimText(task.upid), task.user, { isTemporary: true });
+
+export const temporaryClaimText = (upid: string): string =>
+  serializeConfigFile(newConfigFile({ lock: 'create', description: upid }));
 
 /** Registers a guest with the given config text, stored verbatim. Throws 'exists' if a guest or a leftover replication job has the VMID. */
 export async function registerGuest(
