@@ -10,7 +10,7 @@ import { plannedMove } from './placement/planned-move.ts';
 
 type RequestServices = HaServices & { readonly guests: Pick<GuestIndex, 'get'> };
 
-const armFirst = msg(
+export const armFirst = msg(
   'ha.armFirst',
 )`High availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
 

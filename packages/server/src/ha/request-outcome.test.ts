@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
+import { membersPath } from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { haPaths } from './configuration.ts';
-import { type HaRequest, requestOutcome, waitForHaRequest } from './request-outcome.ts';
+import { type HaRequest, requestOutcome, startThroughHa, waitForHaRequest } from './request-outcome.ts';
 
 async function storeWith(status: object, { owner = 'pve1', commands = '', requested = 'started' } = {}) {
   const store = new MemoryStore();
@@ -44,3 +45,18 @@ test('rejects with the reason when the migration fails', async () => {
     "migration to node 'pve2' failed",
   );
 });
+
+test.each([
+  ['stopped', true, 'started'],
+  ['ignored', false, 'ignored'],
+])(
+  'handles the start after a restore of a guest whose requested state is %s',
+  async (requested, isByHa, after) => {
+    const store = await storeWith({ running: 1 }, { requested });
+    await store.commit([], [{ path: membersPath, text: '{"nodes":{}}' }]);
+    const task = { user: 'root@pam', log() {}, signal: new AbortController().signal };
+    expect(await startThroughHa(store, 100, task)).toBe(isByHa);
+    expect(store.get(haPaths.resources)?.text).toContain(`state ${after}`);
+    expect(await startThroughHa(store, 101, task)).toBe(false);
+  },
+);

@@ -1,12 +1,17 @@
 /** Follows a request to the HA manager to its end. The task of a request ends as soon as it is submitted. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { haGuests, isFrozenByDisarm } from '../guests/core/ha-start.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import { haPaths, readConfiguration, vmidOf } from './configuration.ts';
+import { changeResource, configuredSid } from './documents.ts';
 import { errorStateReason, failedMoveReason } from './failover-outlook.ts';
 import { parseCrmCommand } from './manager/crm-commands.ts';
+import { armFirst } from './request-checks.ts';
 import type { ManagerStatus } from './status.ts';
 
 export type HaRequest = { readonly vmid: number } & (
@@ -38,6 +43,32 @@ export async function waitForHaRequest(
     if (outcome.phase === 'failed' || (outcome.phase === 'waiting' && ++waitingPolls >= maxWaitingPolls))
       throw new RyokanError('failed', outcome.reason);
   }
+}
+
+type StartTask = Pick<TaskContext, 'user' | 'log' | 'signal'>;
+
+/**
+ * Sets the requested state of an HA guest to `started`. Returns false for other guests. A task that has to start the
+ * guest itself calls this first, with the guest lock held, so that HA neither stops the guest nor starts it first.
+ */
+export async function requestHaStart(store: ConfigStore, vmid: number, task: StartTask): Promise<boolean> {
+  if (!haGuests(store).has(vmid)) return false;
+  task.log(msg('ha.requestsStart')`Requesting HA start for guest ${vmid}`);
+  await changeResource(
+    store,
+    configuredSid(store, String(vmid)),
+    { state: 'started' },
+    { author: task.user },
+  );
+  return true;
+}
+
+/** Lets HA start the guest and waits for the outcome. Returns false if HA does not manage the guest. */
+export async function startThroughHa(store: ConfigStore, vmid: number, task: StartTask): Promise<boolean> {
+  if (isFrozenByDisarm(store, vmid)) throw new RyokanError('state', armFirst);
+  if (!(await requestHaStart(store, vmid, task))) return false;
+  await waitForHaRequest(store, { kind: 'start', vmid }, task.signal);
+  return true;
 }
 
 export function requestOutcome(store: ConfigStore, request: HaRequest): RequestOutcome {

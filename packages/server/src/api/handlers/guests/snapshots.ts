@@ -31,6 +31,7 @@ import {
 } from '../../../guests/core/snapshots/snapshot.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
+import { requestHaStart, startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -93,11 +94,13 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       const syncTime = 'sync-time-on-resume' in params ? params['sync-time-on-resume'] === true : undefined;
       await rollbackGuest(services, driver, vmid, snapname, task);
       const fromSnapshot = sectionOf(read(vmid).file, snapname);
-      // If the snapshot includes memory, always resume the guest from it.
-      if (start || (snapshots.supportsMemory && fromSnapshot.vmstate !== undefined))
-        await withLockedGuest(services, { type, vmid }, task, (guest) =>
-          guest.start({ fromSnapshot, syncTime }),
-        );
+      // If the snapshot includes memory, always resume the guest from it. A start by HA would boot it instead.
+      const hasMemory = snapshots.supportsMemory && fromSnapshot.vmstate !== undefined;
+      if (!hasMemory && (!start || (await startThroughHa(services.store, vmid, task)))) return;
+      await withLockedGuest(services, { type, vmid }, task, async (guest) => {
+        await requestHaStart(services.store, vmid, task);
+        await guest.start({ fromSnapshot, syncTime });
+      });
     },
   });
 }

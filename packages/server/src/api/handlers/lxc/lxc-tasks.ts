@@ -28,6 +28,7 @@ import { containerLock } from '../../../guests/lxc/lifecycle/power.ts';
 import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';
 import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.ts';
 import { manageNewGuest } from '../../../ha/documents.ts';
+import { startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -114,6 +115,7 @@ function keysOf({ 'ssh-public-keys': text }: { readonly 'ssh-public-keys'?: stri
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
+    if (await startThroughHa(services.store, vmid, task)) return;
     await withLockedGuest(services, { type: 'lxc', vmid }, task, (guest) => guest.start());
   } catch (error) {
     if (task.signal.aborted) throw error;

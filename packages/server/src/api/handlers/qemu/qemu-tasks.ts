@@ -39,6 +39,7 @@ import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { manageNewGuest } from '../../../ha/documents.ts';
 import { assertHibernationLasts } from '../../../ha/kept-running.ts';
+import { startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -83,9 +84,11 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
         const keys = newDiskKeys(parseVmConfigChange(params).set);
         await convertNewTemplateDisks(services, guestDrivers.qemu, params.vmid, keys, task);
       }
-      if (params['ha-managed'])
-        await manageNewGuest(store, `vm:${params.vmid}`, params.start === true, task.user);
-      else if (params.start && !params['live-restore']) await startCreated(services, params.vmid, task);
+      if (params['ha-managed']) {
+        // A live restore leaves the VM running.
+        const isStarted = params.start || guestDrivers.qemu.lifecycle.isRunning(paths, params.vmid);
+        await manageNewGuest(store, `vm:${params.vmid}`, isStarted, task.user);
+      } else if (params.start && !params['live-restore']) await startCreated(services, params.vmid, task);
     },
   });
   table.onTask(qemuConfigSetAsync, {
@@ -127,6 +130,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
+    if (await startThroughHa(services.store, vmid, task)) return;
     await withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) => guest.start());
   } catch (error) {
     if (task.signal.aborted) throw error;

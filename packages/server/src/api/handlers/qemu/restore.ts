@@ -11,6 +11,7 @@ import type { ConfigChange } from '../../../guests/core/config/config-change.ts'
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import { isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
+import { requestHaStart } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -52,9 +53,13 @@ export function runVmRestore(services: Services, params: RestoreParams, task: Ta
     allowsIdentityMismatch: params['allow-identity-mismatch'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };
-  return params['live-restore']
-    ? restoreLive(services, request, params.pool, task)
-    : restoreGuest(services, request, task);
+  if (!params['live-restore']) return restoreGuest(services, request, task);
+  // Only this task can start the VM, because it serves the backup.
+  const beforeStart: Services['beforeStart'] = async (...args) => {
+    await services.beforeStart(...args);
+    await requestHaStart(services.store, params.vmid, task);
+  };
+  return restoreLive({ ...services, beforeStart }, request, params.pool, task);
 }
 
 /**
