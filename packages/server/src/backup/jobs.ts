@@ -19,7 +19,7 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { guestNodeAt } from '../guests/core/guest-store.ts';
+import { guestNodeAt, guestOwner } from '../guests/core/guest-store.ts';
 import { isOn } from '../storage/storage-config.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
 import {
@@ -195,16 +195,29 @@ export function backupJobType(services: BackupServices): JobType {
       if (sectionValue(job, 'node') === settings.node || (await hadGuestsAt(services, job, due)))
         await reportMissed(services, job, due);
     },
+    async repeated(job, due) {
+      if (isForOtherNode(job)) return;
+      const moved = await guestsMovedSince(services, job, due);
+      if (moved.length > 0) await reportMissed(services, job, due, moved);
+    },
   };
 }
 
 /** Includes the guests that were taken over by another node after `timeMs`, too late for that node's run. */
 async function hadGuestsAt(services: BackupServices, job: Section, timeMs: number): Promise<boolean> {
-  const options = optionsOf(job);
-  if (guestsToBackUp(services, options).length > 0) return true;
-  for (const { vmid } of selectedGuests(services, options))
-    if ((await guestNodeAt(services.store, vmid, timeMs)) === services.settings.node) return true;
-  return false;
+  if (guestsToBackUp(services, optionsOf(job)).length > 0) return true;
+  return (await guestsMovedSince(services, job, timeMs)).length > 0;
+}
+
+/** Returns the VMIDs of the selected guests that were on this node at `timeMs` and are on another one now. */
+async function guestsMovedSince(services: BackupServices, job: Section, timeMs: number): Promise<number[]> {
+  const { store, settings } = services;
+  const moved: number[] = [];
+  for (const { vmid } of selectedGuests(services, optionsOf(job))) {
+    if (guestOwner(store, vmid)?.node === settings.node) continue;
+    if ((await guestNodeAt(store, vmid, timeMs)) === settings.node) moved.push(vmid);
+  }
+  return moved;
 }
 
 /** Reads the job without validating it, because an invalid option may be why the run fails. */

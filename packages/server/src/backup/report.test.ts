@@ -1,4 +1,5 @@
 /** Tests backup notifications by inspecting the messages in the outbox. */
+
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -6,6 +7,7 @@ import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
+import { claimRun, jobs } from '../tasks/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupState, updateBackupState } from './guest-state.ts';
 import { backupJobType } from './jobs.ts';
@@ -94,6 +96,36 @@ test.each([
   expect(await sent()).toHaveLength(count);
 });
 
+test('reports the guests that moved away before a missed run is repeated', async () => {
+  const { store } = services;
+  const place = (vmid: number, node: string) =>
+    store.commit([], [{ path: `vmlist/${vmid}`, text: `qemu ${node}\n` }]);
+  await place(100, 'pve1');
+  await place(100, 'pve2');
+  await place(101, 'pve2');
+  const history = store.history.bind(store);
+  store.history = async (...args) =>
+    (await history(...args)).map((change, i, all) => ({
+      ...change,
+      time: i === all.length - 1 ? 0 : Infinity,
+    }));
+  const text = 'vzdump: nightly\n\tschedule 12:00\n\tall 1\n\trepeat-missed 1\n';
+  await store.commit([], [{ path: 'jobs.cfg', text }]);
+  const dayMs = 86_400_000;
+  for (const job of jobs(store)) await claimRun(store, job, dayMs, 'pve1');
+  const type = backupJobType(services);
+  const repeated = vi.fn<NonNullable<typeof type.repeated>>();
+  const types = [{ ...type, recover: async () => {}, start: async () => {}, repeated }];
+  const scheduler = new JobScheduler(store, types, createLogger('test', 'silent'), () => 3 * dayMs);
+  await new Promise((resolve) => {
+    repeated.mockImplementation(async (job, due) => resolve(type.repeated?.(job, due)));
+    scheduler.open();
+  }).finally(() => scheduler.close());
+  expect(await sent()).toMatchObject([
+    { event: { text: expect.stringContaining('other nodes now: 100. Run') } },
+  ]);
+});
+
 const task = { user: 'root@pam', log() {}, warn() {} } as unknown as TaskContext;
 
 test('reports a run whose storage does not exist', async () => {
@@ -128,6 +160,12 @@ async function reportWithGuestOn(
   await runBackup(services, { ...options, 'test-only': true }, { ...task, user });
   return (await sent())[0]?.event.text;
 }
+
+test('warns that a test-only run copies nothing', async () => {
+  expect(await reportWithGuestOn('pve2', { vmid: '100', 'copy-to': 'far' })).toContain(
+    "WARNING: nothing is copied to 'far'",
+  );
+});
 
 test('warns if the caller may back up none of the selected guests', async () => {
   expect(await reportWithGuestOn('pve1', { all: true }, 'ann@pve')).toContain('matches no guest');

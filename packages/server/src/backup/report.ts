@@ -87,15 +87,23 @@ export function readableDefaults(): BackupOptions {
 /**
  * Reports a scheduled run that was missed and will not be repeated. `due` is in milliseconds since the epoch.
  */
-export async function reportMissed(services: BackupServices, job: Section, due: number): Promise<void> {
+export async function reportMissed(
+  services: BackupServices,
+  job: Section,
+  due: number,
+  movedGuests?: readonly number[],
+): Promise<void> {
   const { node } = services.settings;
+  const advice = movedGuests
+    ? `The repeated run leaves out the guests that are on other nodes now: ${movedGuests.join(', ')}. Run the job by hand for them.`
+    : "Run it by hand, or set 'repeat-missed' so that missed runs are repeated.";
   const name = sectionValue(job, 'comment') ?? job.id;
   await send(services, recipientsOf(job), {
     severity: 'error',
     time: Date.now(),
     fields: fieldsOf(node, job.id),
     subject: `Backup on ${node} missed`,
-    text: `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. Run it by hand, or set 'repeat-missed' so that missed runs are repeated.\n`,
+    text: `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}\n`,
   });
 }
 

@@ -170,6 +170,12 @@ async function performRun(
       msg('backup.emptySelection')`the selection matches no guest. Check the IDs, pool, tags and node`,
     );
   if (options['test-only']) {
+    if (options['copy-to'])
+      task.warn(
+        msg(
+          'backup.testOnlyCopiesNothing',
+        )`nothing is copied to '${options['copy-to']}', because a 'test-only' run creates no backups. Remove one of the two options`,
+      );
     const missing = missingGuests(services, options).map((vmid) => ({
       vmid,
       duration: 0,

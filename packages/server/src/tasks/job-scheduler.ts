@@ -28,6 +28,8 @@ export interface JobType {
    * since the epoch.
    */
   missed?(job: Section, due: number): Promise<unknown>;
+  /** Called when the run that was missed at `due` is made up, to report the work that this node can no longer do. */
+  repeated?(job: Section, due: number): Promise<unknown>;
 }
 
 /**
@@ -111,18 +113,27 @@ export class JobScheduler {
     return this.types.find((jobType) => jobType.type === job.type);
   }
 
-  private start(due: readonly { readonly job: Section; readonly time: number }[]): void {
-    for (const { job, time } of due) {
-      this.run(job, time).catch((error: unknown) =>
+  private start(
+    runs: readonly { readonly job: Section; readonly time: number; readonly due?: number }[],
+  ): void {
+    for (const { job, time, due } of runs) {
+      this.run(job, time, due).catch((error: unknown) =>
         this.log.error({ err: error, job: job.id }, 'a job could not be started'),
       );
     }
   }
 
-  private async run(job: Section, time: number): Promise<void> {
+  private async run(job: Section, time: number, missedAt: number | undefined): Promise<void> {
     const type = this.typeOf(job);
     try {
-      if (type && (await claimRun(this.store, job, time, type.node))) await type.start(job);
+      if (!type || !(await claimRun(this.store, job, time, type.node))) return;
+      if (missedAt !== undefined)
+        type
+          .repeated?.(job, missedAt)
+          .catch((error: unknown) =>
+            this.log.error({ err: error, job: job.id }, 'a missed job could not be reported'),
+          );
+      await type.start(job);
     } catch (error) {
       await type?.failed?.(job, error);
       throw error;

@@ -260,6 +260,8 @@ export const backup = {
   'backup.scriptPassed': '「{0}」はゲストが正常であることを確認しました',
   'backup.selectionConflict':
     '1 つのジョブでこのオプションと「{0}」を併用することはできません。選択条件ごとにジョブを作成してください。',
+  'backup.testOnlyCopiesNothing':
+    'test-only の実行ではバックアップを作成しないため、「{0}」には何もコピーされません。どちらかのオプションを削除してください。',
   'backup.selectionIgnored':
     '「{0}」は「{1}」と併用できないため、「{0}」で指定したゲストだけが対象になります。残りのゲストは別途バックアップしてください。',
   'backup.signature':
