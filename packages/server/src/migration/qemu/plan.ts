@@ -1,7 +1,9 @@
 /** Determines which volumes a VM migration must copy, and checks that the VM can be migrated. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { assertRestoreComplete } from '../../guests/core/copy/incomplete-disk.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { imageBytes } from '../../guests/qemu/cloud-init/drive.ts';
@@ -60,6 +62,7 @@ export async function planVmMigration(migration: ProposedMigration): Promise<VmM
   assertSharedStoragesOnTarget(migration, volumesIn(config));
   const local = await withoutLeftBehind(services, guest, localVolumes(services, config));
   assertOwnsLocalVolumes(vmid, local);
+  for (const { volid } of local) await assertRestoreComplete(services, vmid, volid);
   for (const volume of local) assertMovable(volume, running && !hasUsableReplica(migration, volume));
   const moving = local.filter(
     (volume) => volume.kind !== 'cloudinit' && (replica?.isSeed || !hasUsableReplica(migration, volume)),

@@ -2,10 +2,12 @@
  * Migrates a guest to another cluster by sending its volumes and then its config. The local guest is kept
  * until the transfer is complete.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Text } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
+import { assertRestoreComplete } from '../../guests/core/copy/incomplete-disk.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { remoteMigrationPath, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../guests/core/ha-start.ts';
@@ -86,6 +88,8 @@ export async function migrateToCluster(
   await withLockedGuest(services, vmid, task, async (guest) => {
     const { driver } = guest;
     assertRemotelyMigratable(services, guest, options);
+    for (const { volid } of volumesOf(driver, guest.config))
+      await assertRestoreComplete(services, vmid, volid);
     const transfer = guest.isRunning()
       ? await migrationStrategies[driver.type].remote.prepareRunning(services, guest)
       : prepareStopped(guest);
