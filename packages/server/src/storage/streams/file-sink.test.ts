@@ -33,3 +33,11 @@ it('refuses the volume itself as the target, under any name', async () => {
   await assertNotVolumeItself(`${path}-new`, path);
   await assertNotVolumeItself(await existingFile(), path);
 });
+
+it('names the target if it cannot be written', async () => {
+  const path = `${await existingFile()}-missing/file`;
+  const { sink, finish, close } = fileSink(path);
+  const error = { code: 'failed', message: expect.stringContaining(`Cannot write the export to '${path}'`) };
+  await expect(sink(Buffer.from('a'))).rejects.toMatchObject(error);
+  await expect(finish().finally(close)).rejects.toMatchObject(error);
+});

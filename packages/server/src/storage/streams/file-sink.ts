@@ -1,6 +1,6 @@
 import { constants, type FileHandle, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { syncFolder } from '../../host/files.ts';
 import type { ByteSink } from './format.ts';
@@ -39,15 +39,28 @@ export function fileSink(path: string): {
     });
     return emptied;
   };
+  const sync = async (file: FileHandle) => {
+    const stats = await file.stat();
+    if (!stats.isFile() && !stats.isBlockDevice()) return;
+    await file.sync();
+    await syncFolder(dirname(path));
+  };
+  // The reader of the volume would report a plain error as its own.
+  const fail = (cause: unknown): never => {
+    throw new RyokanError(
+      'failed',
+      msg(
+        'storage.exportTargetFailed',
+      )`Cannot write the export to '${path}': ${textOf(cause)}. Check that the target exists, is writable and has enough free space`,
+      { cause },
+    );
+  };
   return {
-    sink: async (bytes) => (await output()).writeFile(bytes),
-    async finish() {
-      const file = await output();
-      const stats = await file.stat();
-      if (!stats.isFile() && !stats.isBlockDevice()) return;
-      await file.sync();
-      await syncFolder(dirname(path));
-    },
+    sink: (bytes) =>
+      output()
+        .then((file) => file.writeFile(bytes))
+        .catch(fail),
+    finish: () => output().then(sync).catch(fail),
     close: () =>
       opened.then(
         (file) => file.close(),

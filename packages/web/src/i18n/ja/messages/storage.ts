@@ -28,6 +28,8 @@ export const storage = {
   'storage.downloadTooLarge': 'ファイルのサイズは {0} 以上ですが、ストレージの空き容量は {1} です。',
   'storage.exists': 'ストレージ ID「{0}」はすでに使用されています。',
   'storage.exportFormats': '「{0}」は「{1}」形式でエクスポートできません。使用できる形式: {2}',
+  'storage.exportTargetFailed':
+    'エクスポートを「{0}」に書き込めません: {1}。出力先が存在すること、書き込み可能であること、空き容量が十分にあることを確認してください。',
   'storage.exported': '「{0}」をエクスポートしました',
   'storage.fileExists': 'ボリューム「{0}」はすでにあります。先に削除するか、別の名前を指定してください。',
   'storage.fileName': '「{0}」は、コンテンツ「{1}」のファイル名として使用できません。',
