@@ -25,7 +25,7 @@ import {
   readGuest,
   writeGuest,
 } from './core/guest-store.ts';
-import { volumesOfGuest } from './core/owned-volumes.ts';
+import { findOtherUser, volumesOfGuest } from './core/owned-volumes.ts';
 
 export interface RescanOptions {
   /** If absent, all guests on this node are rescanned. */
@@ -78,7 +78,12 @@ function rescanGuest(
     assertGuestUnlocked(guest.file.properties, type);
     const volumes = await volumesOfGuest(services, driver, vmid, task);
     const own = await ownVolumes(driver, services, guest.file, volumes, { vmid, administers, task });
-    const distinct = await withoutAliases(driver, services, guest.file, own);
+    // A disk that another guest has attached is not unused.
+    const free = own.filter(
+      ({ volid }) =>
+        driver.config.referencesVolume(guest.file, volid) || !findOtherUser(services, vmid, volid),
+    );
+    const distinct = await withoutAliases(driver, services, guest.file, free);
     const { file, changes } = rescanned(driver, guest.file, distinct);
     for (const change of changes) task.log(msg('guest.rescanned')`${driver.label} ${vmid}: ${change}`);
     if (!dryrun && changes.length > 0) await writeGuest(services.store, guest, file, task.user);

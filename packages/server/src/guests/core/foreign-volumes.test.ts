@@ -20,7 +20,9 @@ import { createStorageManager } from '../../storage/storage-manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { guestDrivers } from '../drivers.ts';
 import { updateContainer } from '../lxc/update.ts';
+import { createVm } from '../qemu/lifecycle/create.ts';
 import { updateVm } from '../qemu/update.ts';
+import { rescanDisks } from '../rescan.ts';
 import type { ConfigChange } from './config/config-change.ts';
 import { parseConfigFile } from './config/config-file.ts';
 import { checkMove } from './copy/move-request.ts';
@@ -127,6 +129,18 @@ describe.each([
     );
   });
 
+  it('lists it as unused in a rescan of its owner only once it is detached', async () => {
+    await registerGuest(services.store, 'qemu', 'pve1', 9999, 'cores: 1\n', 'test');
+    const rescan = async () => {
+      await rescanDisks(guestDrivers.qemu, services, { vmid: 9999, administers: () => true }, task);
+      return readGuest(services.store, 'qemu', 'pve1', 9999).file.properties.unused0;
+    };
+    await apply(attachment);
+    expect(await rescan()).toBeUndefined();
+    await apply(changeOf({ delete: [key] }));
+    expect(await rescan()).toBe(volid);
+  });
+
   it('keeps it when the guest is destroyed', async () => {
     await apply(attachment);
     const lifecycle = { ...driver.lifecycle, kill: async () => {} };
@@ -174,3 +188,13 @@ describe.each([
     });
   },
 );
+
+it('refuses a disk of another VMID in a new or existing VM template', async () => {
+  await registerGuest(services.store, 'qemu', 'pve1', 100, 'template: 1\n', 'test');
+  const creation = changeOf({ set: { template: '1', scsi0: volid } });
+  await expect(createVm(services, 100, creation, '10.0.0', task)).rejects.toThrow('belongs to guest 9999');
+  const change = changeOf({ set: { scsi0: volid } });
+  await expect(updateVm(services, 100, { change, author: 'test' }, task)).rejects.toThrow(
+    'belongs to guest 9999',
+  );
+});

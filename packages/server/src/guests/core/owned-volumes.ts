@@ -121,7 +121,12 @@ export function assertNoOtherUser(services: Services, vmid: number, volid: strin
   if (user) throw volumeInUseError(volid, user);
 }
 
-const findOtherUser = (services: Services, vmid: number | undefined, volid: string): VolumeUser | undefined =>
+/** Returns a guest other than `vmid` that has the volume attached. */
+export const findOtherUser = (
+  services: Services,
+  vmid: number | undefined,
+  volid: string,
+): VolumeUser | undefined =>
   findVolumeUsers(services, volid).find(
     (user) => user.vmid !== vmid && user.isSameVolume && isAttached(user),
   );

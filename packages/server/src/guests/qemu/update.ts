@@ -33,7 +33,7 @@ import { guestAccount } from './guest-account.ts';
 import { hashGuestPassword } from './guest-password.ts';
 import { hotplugPendingChanges } from './hotplug/apply.ts';
 import { hotplugFeatures } from './hotplug-features.ts';
-import { withMac } from './lifecycle/create.ts';
+import { assertTemplateOwnsDisks, withMac } from './lifecycle/create.ts';
 import { isRunning } from './lifecycle/process.ts';
 import { qemuVersion } from './qemu-facts.ts';
 
@@ -106,7 +106,9 @@ function requireChangeableVm(services: GuestServices, vmid: number, options: Upd
   assertDisksUnprotected(guest.file.properties, options.change);
   const before = applyPending(guest.file).properties;
   const kept = Object.entries(before).filter(([key]) => !options.change.delete.includes(key));
-  assertSecureBootPossible(before, { ...Object.fromEntries(kept), ...options.change.set });
+  const after = { ...Object.fromEntries(kept), ...options.change.set };
+  assertSecureBootPossible(before, after);
+  assertTemplateOwnsDisks(vmid, before, after);
   return guest;
 }
 

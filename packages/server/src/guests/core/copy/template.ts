@@ -82,7 +82,7 @@ export async function planTemplateConversion(
 }
 
 /** The conversion renames a disk and makes it read-only, which would take it away from its owner. */
-function assertOwnDisk(vmid: number, { key, volid }: GuestDisk): void {
+export function assertOwnDisk(vmid: number, { key, volid }: GuestDisk): void {
   const owner = foreignOwner(volid, vmid);
   if (owner === undefined) return;
   throw new RyokanError(

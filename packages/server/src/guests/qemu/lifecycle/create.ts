@@ -14,12 +14,14 @@ import type { ConfigChange } from '../../core/config/config-change.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { newConfigFile } from '../../core/config/config-file.ts';
 import { generateUniqueMac } from '../../core/config/mac-address.ts';
+import { assertOwnDisk } from '../../core/copy/template.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
 import { withNewIdentity } from '../../core/identity.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
+import { volumeOf } from '../config-change.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, newVolumeRequest, parseDrive } from '../drive-value.ts';
 import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
@@ -40,6 +42,7 @@ export async function createVm(
       values[key] = withMac(values[key] ?? '', services.store);
   }
   assertDistinctVolumes(values);
+  assertTemplateOwnsDisks(vmid, {}, values);
   assertSecureBootPossible({}, values);
   if (values.hookscript !== undefined) await approveScript(services, values.hookscript);
   await hashGuestPassword(values);
@@ -59,10 +62,24 @@ export async function planVmCreation(
   change: ConfigChange,
 ): Promise<void> {
   assertDistinctVolumes(change.set);
+  assertTemplateOwnsDisks(vmid, {}, change.set);
   assertSecureBootPossible({}, change.set);
   planVolumes(change.set);
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(change.set), 'create');
+}
+
+/** Throws if a config change would make a disk of another VMID part of a template. */
+export function assertTemplateOwnsDisks(
+  vmid: number,
+  before: ConfigProperties,
+  after: ConfigProperties,
+): void {
+  if (after.template !== '1') return;
+  for (const key of qemuVolumeKeys) {
+    const [present, volid] = [before[key], after[key]].map((text) => text && volumeOf(key, text));
+    if (volid && (before.template !== '1' || volid !== present)) assertOwnDisk(vmid, { key, volid });
+  }
 }
 
 /** Returns the keys for which the values request a new disk. */
