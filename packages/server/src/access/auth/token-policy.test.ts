@@ -51,7 +51,11 @@ test('allows a later expiration date only together with a new secret', async () 
   await change({ expire: inDays(3), regenerate: true });
 });
 
-test('ignores an invalid policy as a whole', async () => {
-  await setPolicy('require-expiry=1,max-lifetime=0');
-  expect((await create()).token.expire).toBe(0);
-});
+test.each(['max-lifetime=0', 'later-rule=1'])(
+  'enforces the other rules of a policy with %s',
+  async (member) => {
+    await setPolicy(`require-expiry=1,${member}`);
+    await expect(create()).rejects.toThrow('requires an expiration date');
+    await create({ expire: inDays(1) });
+  },
+);

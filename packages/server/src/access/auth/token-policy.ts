@@ -11,9 +11,14 @@ import type { Token } from '../user-config.ts';
 type TokenPolicy = Static<typeof tokenPolicyFields>;
 type Settings = Pick<Token, 'expire' | 'privsep'>;
 
-/** An invalid policy is ignored as a whole, as in Proxmox VE. */
-export const readTokenPolicy = (store: ConfigStore): TokenPolicy =>
-  readPropertyString(tokenPolicyFields, datacenterOption(store, 'token-policy') ?? '').value ?? {};
+/** Reads each member on its own, so that an invalid or unknown one does not switch off the others. */
+export function readTokenPolicy(store: ConfigStore): TokenPolicy {
+  const members = (datacenterOption(store, 'token-policy') ?? '').split(',');
+  return Object.assign(
+    {},
+    ...members.map((member) => readPropertyString(tokenPolicyFields, member.trim()).value),
+  );
+}
 
 /** Returns the latest expiration date that the policy allows now, in seconds since the epoch. */
 const latestExpiry = ({ 'max-lifetime': lifetime = Infinity }: TokenPolicy): number =>
