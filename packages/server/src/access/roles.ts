@@ -39,7 +39,10 @@ export async function changeRole(
 ): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const role = requireCustomRole(config, id);
-    if (!append) role.clear();
+    if (!append) {
+      role.clear();
+      config.unknownPrivileges.delete(id);
+    }
     for (const priv of privs) role.add(priv);
     authorizeRoleChange(before, { ...config }, author, id);
   });
@@ -72,6 +75,7 @@ export async function removeRole(store: ConfigStore, id: string, author: string)
       }
     }
     config.roles.delete(id);
+    config.unknownPrivileges.delete(id);
     authorizeRoleChange(before, { ...config }, author, id);
   });
 }

@@ -19,7 +19,9 @@ export function formatUserConfig(config: UserConfigView): string {
         ...(pool.laterFields ? [pool.laterFields] : []),
       );
     }),
-    sorted(config.roles).map(([id, privs]) => line('role', id, list(privs))),
+    sorted(config.roles).map(([id, privs]) =>
+      line('role', id, list([...privs, ...(config.unknownPrivileges.get(id) ?? [])])),
+    ),
     sorted(config.acl).flatMap(([path, node]) => aclLines(path, node)),
     config.unknown,
   ];

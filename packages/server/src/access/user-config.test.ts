@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
 import { normalizeAclPath } from './acl-path.ts';
 import { privilegesOnPath } from './permissions.ts';
+import { changeRole } from './roles.ts';
 import { copyUserConfig, parseUserConfig, rolePrivileges } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';
 
@@ -134,6 +136,15 @@ describe('user.cfg', () => {
       'acl:1:/:root@pam!gone:PVEAdmin:',
       'acl:1:/vms:root@pam:Gone:',
     ]);
+  });
+
+  it('keeps the unknown privileges of a role until its privileges are replaced', async () => {
+    const store = new MemoryStore();
+    await store.commit([], [{ path: 'user.cfg', text: 'role:R:VM.Audit,VM.Fly:\n' }]);
+    await changeRole(store, 'R', ['VM.Console'], true, 'root@pam');
+    expect(store.get('user.cfg')?.text).toContain('role:R:VM.Audit,VM.Console,VM.Fly:');
+    await changeRole(store, 'R', ['VM.Console'], false, 'root@pam');
+    expect(store.get('user.cfg')?.text).toContain('role:R:VM.Console:');
   });
 
   it('treats a malformed privsep field as privilege-separated', () => {

@@ -70,6 +70,8 @@ export interface UserConfig {
   pools: Map<string, Pool>;
   /** Custom roles only. Use `rolePrivileges` to include the built-in roles. */
   roles: Map<string, Set<Privilege>>;
+  /** Privileges of custom roles that this version does not know. They grant nothing and are written back. */
+  unknownPrivileges: Map<string, Set<string>>;
   acl: Map<string, AclNode>;
   /** Unparsable lines, kept verbatim. */
   unknown: string[];
@@ -141,6 +143,7 @@ export function parseUserConfig(text: string): UserConfig {
     groups: new Map(),
     pools: new Map(),
     roles: new Map(),
+    unknownPrivileges: new Map(),
     acl: new Map(),
     unknown: [],
     problems: [],
@@ -189,6 +192,7 @@ export function copyUserConfig(config: UserConfigView): UserConfig {
       storages: new Set(storages),
     })),
     roles: copyOf(config.roles, (privs) => new Set(privs)),
+    unknownPrivileges: copyOf(config.unknownPrivileges, (privs) => new Set(privs)),
     acl: copyOf(config.acl, ({ users, groups, tokens }) => ({
       users: flags(users),
       groups: flags(groups),
@@ -248,13 +252,15 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
       return msg('config.accessInvalidRole')`invalid role id`;
     if (isBuiltinRole(id)) return msg('config.accessBuiltinRole')`a built-in role cannot be defined`;
     const known = splitList(privs).filter(isPrivilege);
-    const dropped = splitList(privs).filter((priv) => !isPrivilege(priv));
+    const unknown = splitList(privs).filter((priv) => !isPrivilege(priv));
     // Roles from other versions of Proxmox VE have privileges such as VM.Monitor.
-    if (dropped.length > 0)
+    if (unknown.length > 0) {
       report(
-        msg('config.accessUnknownPrivilege')`role '${id}': unknown privilege ${dropped.join(', ')}`,
+        msg('config.accessUnknownPrivilege')`role '${id}': unknown privilege ${unknown.join(', ')}`,
         true,
       );
+      config.unknownPrivileges.set(id, new Set([...(config.unknownPrivileges.get(id) ?? []), ...unknown]));
+    }
     config.roles.set(id, new Set([...(config.roles.get(id) ?? []), ...known]));
     return undefined;
   },

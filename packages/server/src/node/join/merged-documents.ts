@@ -204,7 +204,9 @@ function mergeAccess(parts: Parts, renames: Renames): [path: string, text: strin
   for (const [id, user] of added) all.users.set(id, user);
   for (const [id, privileges] of mine.roles) {
     const name = renames.roles.get(id) ?? id;
-    if (!all.roles.has(name)) all.roles.set(name, privileges);
+    if (all.roles.has(name)) continue;
+    all.roles.set(name, privileges);
+    all.unknownPrivileges.set(name, mine.unknownPrivileges.get(id) ?? new Set());
   }
   for (const [id, group] of mine.groups) all.groups.set(renames.groups.get(id) ?? id, group);
   const pooled = new Set([...all.pools.values()].flatMap(({ vms }) => [...vms]));
