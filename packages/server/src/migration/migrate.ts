@@ -16,12 +16,14 @@ import {
 } from '../guests/core/guest-store.ts';
 import { volumeExists } from '../guests/core/owned-volumes.ts';
 import { handOver } from '../guests/core/ownership.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { type LockedGuest, loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import { completePendingFailover } from '../replication/run.ts';
 import { replicaLock } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
+import { restoreBaseImages } from './base-images.ts';
 import { assertTargetCompatible, assertTargetReadsConfig } from './preflight.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
@@ -133,11 +135,13 @@ export async function receiveGuest(
   task: TaskContext,
 ): Promise<void> {
   // `withLockedGuest` does not apply, because the guest still belongs to the source node.
-  await guestLock(services, type, vmid, task, async () => {
+  const before = await guestLock(services, type, vmid, task, async () => {
     const origin = await waitForLockedConfig(services, type, vmid, offer, task.signal);
     task.undo(cleanUpMigrationTargetUndo, { vmid });
     await migrationStrategies[type].receive({ services, vmid, origin, task }, offer);
+    return origin.file.properties;
   });
+  await restoreBaseImages(services, guestDrivers[type], vmid, before, task);
 }
 
 /**

@@ -66,6 +66,8 @@ export const migration = {
   'migration.copied': '「{0}」をコピーしました',
   'migration.copiedDisks': 'コピーしたディスク: {0}',
   'migration.moved': 'VM {0} はノード「{1}」に移動しました',
+  'migration.noBaseImages':
+    'テンプレート {0} のディスクをベースイメージに変換できなかったため、フルクローンしか作成できません: {1}。ディスクごとに、オプション --disk を付けて「qm template」を実行してください',
   'migration.notRemoved': '「{0}」は不要になりましたが、削除できませんでした: {1}',
   'migration.prepares': 'ノード「{0}」で VM {1} の受け入れを準備しています: {2}',
   'migration.removed': '「{0}」を削除しました',
