@@ -1,7 +1,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { expect, test } from 'vitest';
+import { dataPaths } from '../../../host/paths.ts';
 import { checkMachineVersion } from '../command-line/devices/chipset.ts';
-import { withStateAdvice } from './load.ts';
+import { loadState, withStateAdvice } from './load.ts';
 
 test.each([
   [false, "run 'qm unlock 100 && qm start 100'"],
@@ -19,4 +20,14 @@ test.each([
 test('does not advise discarding the memory after an unrelated error', () => {
   const error = new RyokanError('failed', 'the storage is offline');
   expect(withStateAdvice(error, 100, false)).toBe(error);
+});
+
+test('fails instead of waiting for QEMU if the volume with the memory is missing', async () => {
+  const services = { paths: dataPaths('/nonexistent'), storage: { path: async () => '/nonexistent/state' } };
+  const qmp = { execute: async () => ({}), onEvent: () => () => {} };
+  const state = { volid: 'local:100/vm-100-state-suspend.raw', hardware: {} };
+  const context = { signal: new AbortController().signal };
+  await expect(loadState(services as never, 100, qmp as never, state, context as never)).rejects.toThrow(
+    /could not be loaded: ENOENT/,
+  );
 });

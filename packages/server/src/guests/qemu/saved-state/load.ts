@@ -72,11 +72,9 @@ export async function loadState(
   await qmp.execute('migrate-incoming', { uri: `unix:${socket}` });
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
-  const sent = sendState(path, socket, signal);
-  sent.catch(() => {});
   try {
-    await waitForStateLoaded(qmp, context.signal);
-    await sent;
+    // If the volume cannot be opened, QEMU never gets a connection and would wait forever.
+    await Promise.all([sendState(path, socket, signal), waitForStateLoaded(qmp, signal)]);
   } catch (cause) {
     throw new RyokanError(
       'failed',
