@@ -1,5 +1,6 @@
 /** A manual recovery names every requested guest that it does not move. */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
 import { dataPaths } from '../host/paths.ts';
@@ -32,5 +33,18 @@ test('reports the new owner of a guest whose disks cannot be prepared after the 
   expect(guestOwner(store, 100)?.node).toBe('pve2');
   expect(task.warn.mock.calls.map(String)).toEqual([
     expect.stringMatching(/100 now belongs to node pve2, but .*lock timeout/),
+  ]);
+});
+
+test('warns about a hibernated VM whose memory stayed on the failed node, and does not start it', async () => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const config = 'lock: suspended\nvmstate: local:100/vm-100-state-suspend.raw\n';
+  await registerGuest(bed.services.store, 'qemu', 'pve2', 100, config, 'test');
+  const task = { signal: new AbortController().signal, log() {}, warn: vi.fn() };
+  const recovery = { source: 'pve2', only: undefined };
+  expect(await recoverGuests(bed.services, recovery, 'test', task as never)).toEqual([]);
+  expect(task.warn.mock.calls.map(String)).toEqual([
+    expect.stringMatching(/stayed on node 'pve2'.*qm unlock 100 && qm start 100/),
   ]);
 });

@@ -15,6 +15,7 @@ import { type Handover, handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { disksToMove } from '../migration/shared-host-paths.ts';
+import { isOnThisNode } from '../migration/storages.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 import { withoutSafeLock } from './failover-locks.ts';
@@ -112,7 +113,14 @@ async function recoverGuest(
   try {
     await fenceDisks(services, config, vmid);
     await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
-    return true;
+    const { lock, vmstate } = readGuest(store, type, to, vmid).file.properties;
+    if (lock !== 'suspended' || vmstate === undefined || (await isOnThisNode(services, vmstate))) return true;
+    context.warn(
+      msg(
+        'guest.recoveredWithoutMemory',
+      )`VM ${vmid} is hibernated and cannot resume here, because its saved memory '${vmstate}' stayed on node '${from}'. To boot from the disks instead, as after a power loss, run '${`qm unlock ${vmid} && qm start ${vmid}`}'`,
+    );
+    return false;
   } catch (error) {
     context.warn(
       msg(

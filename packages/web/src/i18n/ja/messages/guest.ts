@@ -97,6 +97,8 @@ export const guest = {
   'guest.recovered': '{0} {1} はノード {2} に移りました',
   'guest.recoveredUnprepared':
     '{0} {1} はノード {2} に移りましたが、ディスクを準備できませんでした。次回の起動時に再試行します。原因: {3}',
+  'guest.recoveredWithoutMemory':
+    'VM {0} は休止状態ですが、保存されたメモリ「{1}」がノード「{2}」に残っているため、このノードでは再開できません。電源断の後と同じようにディスクから起動するには、「{3}」を実行してください',
   'guest.repairDamaged': '新しい設定にも誤りがあるため、変更しませんでした: {0}',
   'guest.repairSections':
     '設定ファイル内の保留中の変更とスナップショットを変更できるのは root@pam だけです。',
