@@ -22,9 +22,13 @@ function refuse(sid: string, reason: AnyText | undefined): void {
   );
 }
 
-export function assertStartPossible(services: RequestServices, sid: string): void {
-  if (services.guests.get(vmidOf(sid))?.template)
+export function assertNotTemplate({ guests }: Pick<RequestServices, 'guests'>, sid: string): void {
+  if (guests.get(vmidOf(sid))?.template)
     refuse(sid, msg('ha.isTemplate')`it is a template. Clone it and start the clone`);
+}
+
+export function assertStartPossible(services: RequestServices, sid: string): void {
+  assertNotTemplate(services, sid);
   refuse(
     sid,
     inactionReason(services, sid) ?? lockReason(services, sid, 'suspended') ?? noNodeReason(services, sid),
@@ -63,10 +67,16 @@ function isDisarmedAfterQueue({ store, ha }: HaServices): boolean {
 }
 
 /** Throws if the requested state would have no effect. Only `disabled` and `ignored` end the error state. */
-export function assertStateRequestable({ ha }: HaServices, sid: string, state: string | undefined): void {
+export function assertStateRequestable(
+  services: RequestServices,
+  sid: string,
+  state: string | undefined,
+): void {
+  const { ha } = services;
   const isInError = ha.env.managerStatus()?.value.service_status[sid]?.state === 'error';
   // Clients send the unchanged state along with other options.
   const isNew = state !== ha.env.configuration().services.get(sid)?.state;
+  if (isNew && state === 'started') assertNotTemplate(services, sid);
   if (isInError && isNew && (state === 'started' || state === 'stopped')) refuse(sid, errorStateReason(sid));
 }
 

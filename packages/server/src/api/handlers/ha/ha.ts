@@ -56,6 +56,7 @@ import { effectiveRules } from '../../../ha/placement/effective-rules.ts';
 import { plannedMove } from '../../../ha/placement/planned-move.ts';
 import {
   assertMovePossible,
+  assertNotTemplate,
   assertStateRequestable,
   assertStopPossible,
 } from '../../../ha/request-checks.ts';
@@ -101,6 +102,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
     if (type !== undefined && !sid.startsWith(type))
       throw new ParameterError({ type: msg('ha.wrongType')`'${given}' has another type` });
     assertGroupExists(services, options.group);
+    if ((stateValues(options).state ?? 'started') === 'started') assertNotTemplate(services, sid);
     if (accepts) await acceptSingleLink(store, call.user);
     await addResource(store, sid, stateValues(options), { author: call.user });
     return null;
