@@ -3,6 +3,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { normalizeBoolean } from '../../../config-store/documents/file-text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { copyOfAccess, editAccess } from '../../access-documents.ts';
 import { type RealmConfig, realmSecret, realms, requireRealm } from '../realm-config.ts';
@@ -107,5 +108,6 @@ export function syncOptions(store: ConfigStore, { options }: RealmConfig, reques
 }
 
 function readDefaults(text = ''): Readonly<Record<string, string>> {
-  return Object.fromEntries(text.split(',').map((part) => part.split('=').map((field) => field.trim())));
+  const pairs = text.split(',').map((part) => part.split('=').map((field) => field.trim()));
+  return Object.fromEntries(pairs.map(([key, value = '']) => [key, normalizeBoolean(value)]));
 }
