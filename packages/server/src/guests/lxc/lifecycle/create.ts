@@ -26,6 +26,7 @@ import { detectSystem } from '../setup/detect.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
+import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
 import { containerVolumes, flushVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
@@ -101,13 +102,14 @@ export async function provisionContainer(
     options.restores ? ['rootfs', ...lxcMountKeys] : ['rootfs'],
   );
   const owner: VolumeOwner = { services, vmid, ids };
+  const dataKeys = options.restores ? [] : lxcMountKeys.filter((key) => namesImage(key, values));
   for (const key of ['rootfs', ...lxcMountKeys]) {
     const text = values[key];
     if (text !== undefined) values[key] = await prepareVolume(owner, key, text, context);
     context.signal.throwIfAborted();
   }
   try {
-    await populateVolumes(owner, values, options, context);
+    await populateVolumes(owner, values, dataKeys, options, context);
   } finally {
     if (hasHostRoot) await discardUnpackedRoot(services.paths, vmid);
   }
@@ -131,9 +133,14 @@ function assertUnpacksIntoOwnVolumes(
           'lxc.foreignVolume',
         )`${key}: '${volid}' belongs to guest ${owner}, and its files would be overwritten. Attach it after the container has been created.`,
       );
-    const isExisting = volid !== '' && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image';
-    if (isExisting) assertNoOtherUser(services, vmid, volid);
+    if (namesImage(key, values)) assertNoOtherUser(services, vmid, volid);
   }
+}
+
+/** Returns true if the option names an existing volume instead of the size of a new one. */
+function namesImage(key: string, values: Readonly<Record<string, string>>): boolean {
+  const volid = volumeOf(key, values[key] ?? '');
+  return volid !== undefined && tryParseVolumeName(volid.slice(volid.indexOf(':') + 1))?.kind === 'image';
 }
 
 /** The members that hold the guest config in a backup. Other files in that directory are the container's own. */
@@ -142,16 +149,18 @@ const embeddedConfig = ['etc/vzdump', 'etc/vzdump/pct.conf', 'etc/vzdump/pct.fw'
   `./${path}`,
 ]);
 
-/** Mounts the volumes, unpacks the template into them and runs the initial setup. */
+/** Mounts the volumes, unpacks the template into them and runs the initial setup. `dataKeys` may hold user data. */
 async function populateVolumes(
   owner: VolumeOwner,
   values: Record<string, string>,
+  dataKeys: readonly string[],
   options: CreateOptions,
   context: ChangeContext,
 ): Promise<void> {
   const { services, vmid, ids } = owner;
   const { archive, content, pace, ignoresErrors, onIgnoredError, restores = false } = options;
-  const volumes = containerVolumes(values, options.mountPaths);
+  const all = containerVolumes(values, options.mountPaths);
+  const volumes = await withoutFilledVolumes(owner, all, dataKeys, context);
   await withVolumes(owner, volumes, context, async (root) => {
     const { program } = await unpackTemplate({
       archive,
