@@ -12,7 +12,7 @@ import { attachedVolumesIn, removeVolumeIfExists, volumeExists } from '../owned-
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
-import { findWriteConflict, imageAccess } from './shared-disks.ts';
+import { findSnapshotOwner, findWriteConflict, imageAccess } from './shared-disks.ts';
 
 /**
  * Removes a snapshot from every disk and then from the config. If removal fails partway, the snapshot stays
@@ -29,7 +29,17 @@ export async function removeSnapshot(
   await guestLock(services, driver.type, vmid, task, async () => {
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     assertGuestUnlocked(file.properties, driver.type);
-    const disks = driver.config.disksOf(sectionOf(file, name));
+    const isOwnPart = (volid: string) => {
+      const other = findSnapshotOwner(services, vmid, volid, name);
+      if (other)
+        task.log(
+          msg(
+            'snapshot.ofOtherGuest',
+          )`'${volid}' is left unchanged, because guest ${other.vmid} has the same snapshot`,
+        );
+      return !other;
+    };
+    const disks = driver.config.disksOf(sectionOf(file, name)).filter(({ volid }) => isOwnPart(volid));
     const conflicts = new Map<string, Error>();
     for (const { volid } of disks) {
       const conflict = await findWriteConflict(services, volid, imageAccess(driver, vmid));
@@ -60,7 +70,11 @@ export async function removeSnapshot(
       }
     });
     const { vmstate } = sectionOf(file, name);
-    if (vmstate !== undefined && (await removeVolumeIfExists(services, vmstate, 'requested'))) {
+    if (
+      vmstate !== undefined &&
+      isOwnPart(vmstate) &&
+      (await removeVolumeIfExists(services, vmstate, 'requested'))
+    ) {
       task.log(msg('snapshot.memoryRemoved')`removed the memory state '${vmstate}'`);
     }
     await updateGuestConfigFile(services, vmid, task.user, (now) =>

@@ -80,6 +80,20 @@ test('does not merge the snapshot of a qcow2 image that is attached on another n
   expect(await hasSnapshot(bed.services, volid, 'one')).toBe(true);
 });
 
+test("keeps the original's snapshot and memory when the snapshot is removed from a copied config", async () => {
+  const state = { vmid: 100, format: 'raw', size: 1024 ** 2, name: 'vm-100-state-one.raw' } as const;
+  const memory = await bed.services.storage.allocate('chain', state);
+  await register(100, `${disk}${snapshot}vmstate: ${memory}\n`);
+  await register(101, `cores: 1\n${snapshot}vmstate: ${memory}\n`);
+  await remove(101);
+  expect(config(101).snapshots).toEqual({});
+  expect(await hasSnapshot(bed.services, volid, 'one')).toBe(true);
+  expect(await volumeExists(bed.services, memory)).toBe(true);
+  await remove(100);
+  expect(await hasSnapshot(bed.services, volid, 'one')).toBe(false);
+  expect(await volumeExists(bed.services, memory)).toBe(false);
+});
+
 test('does not list a disk of another VMID as unused after a rollback or a snapshot removal', async () => {
   await register(101, `${disk}\n[one]\ncores: 1\n`);
   await rollBack(101);

@@ -40,6 +40,25 @@ export function assertRollbackAffectsNoOther(services: GuestServices, vmid: numb
     );
 }
 
+/**
+ * Returns another guest whose snapshot of the same name includes a volume that `vmid` does not own. That happens when a
+ * config is copied. The snapshot on the volume, or the memory state, then belongs to the other guest.
+ */
+export function findSnapshotOwner(
+  services: GuestServices,
+  vmid: number,
+  volid: string,
+  snapshot: string,
+): VolumeUser | undefined {
+  if (!isForeignVolume(volid, vmid) || !hasDefinedStorage(services, volid)) return undefined;
+  return findVolumeUsers(services, volid).find(
+    (user) => user.vmid !== vmid && user.section === snapshot && user.isSameVolume && isAttached(user),
+  );
+}
+
+const hasDefinedStorage = (services: GuestServices, volid: string): boolean =>
+  services.storage.configs().some(({ storage }) => volid.startsWith(`${storage}:`));
+
 export interface WriteAccess {
   /** The guest on whose behalf the node writes to the volume. */
   readonly vmid: number;
@@ -67,7 +86,7 @@ export async function findWriteConflict(
   volid: string,
   { vmid, type, format, isRunning }: WriteAccess,
 ): Promise<RyokanError | undefined> {
-  if (!services.storage.configs().some(({ storage }) => volid.startsWith(`${storage}:`))) return undefined;
+  if (!hasDefinedStorage(services, volid)) return undefined;
   const mayHaveOpen = (user: VolumeUser) =>
     user.path !== guestPath(type, services.settings.node, user.vmid) ||
     /^lock: mounted$/m.test(user.text) ||
