@@ -2,11 +2,12 @@
 
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
-import { volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
+import { reasonToKeep, volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
 import { removeWithVolumes } from './removal.ts';
 
 /** Destroys a local guest. The caller must hold the guest lock. */
@@ -56,7 +57,15 @@ async function volumesToRemove(
   task: Pick<TaskContext, 'warn'>,
 ): Promise<Set<string>> {
   const volumes = new Set(driver.config.ownedVolumes(vmid, file));
-  if (unreferenced)
-    for (const { volid } of await volumesOfGuest(services, driver, vmid, task)) volumes.add(volid);
+  if (!unreferenced) return volumes;
+  for (const { volid } of await volumesOfGuest(services, driver, vmid, task)) {
+    if (volumes.has(volid)) continue;
+    // An unused disk counts too: a guest whose config was renamed still has disks with its former VMID.
+    const other = findVolumeUsers(services, volid).find(
+      (user) => user.vmid !== vmid && user.isSameVolume && !user.isClone,
+    );
+    if (other) task.warn(reasonToKeep(volid, other));
+    else volumes.add(volid);
+  }
   return volumes;
 }

@@ -148,6 +148,22 @@ describe.each([
     await services.storage.info(volid);
   });
 
+  it('keeps it as an unused disk when its VMID is destroyed with unreferenced disks', async () => {
+    await registerGuest(services.store, type, 'pve1', 101, `unused0: ${volid}\n`, 'test');
+    await registerGuest(services.store, type, 'pve1', 9999, 'cores: 1\n', 'test');
+    const orphan = await allocate('vm-9999-disk-0.raw');
+    const lifecycle = { ...driver.lifecycle, kill: async () => {} };
+    await destroyGuest(
+      services,
+      { ...driver, lifecycle },
+      9999,
+      { unreferenced: true },
+      { ...task, warn() {} },
+    );
+    await services.storage.info(volid);
+    await expect(services.storage.info(orphan)).rejects.toMatchObject({ code: 'not-found' });
+  });
+
   it("does not count another guest's linked clone of its base image as its own", () => {
     const text = `${key}: local:100/base-100-disk-0.raw/101/vm-101-disk-0.qcow2${options}\n`;
     expect(driver.config.ownedVolumes(100, parseConfigFile(text, '100.conf'))).toEqual([]);
