@@ -265,6 +265,8 @@ export interface Lifecycle extends GuestRuntime {
   stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
   /** Like `stop`, but without the pre-stop hook, for a guest that is about to be removed. */
   kill(services: GuestServices, vmid: number, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void>;
+  /** Returns true if the running guest writes to a volume's file through the node's page cache. VMs only. */
+  cachesWrites?(paths: DataPaths, vmid: number, volumeName: string): boolean;
 }
 
 export interface DestroyOptions {

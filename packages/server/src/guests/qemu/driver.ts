@@ -5,7 +5,9 @@ import { vmConfigRules } from './config-rules.ts';
 import { vmCloning } from './copy/clone.ts';
 import { vmVolumes } from './copy/volume-operations.ts';
 import { assertVmRemovable } from './lifecycle/destroy.ts';
+import { writesThroughPageCache } from './lifecycle/direct-io.ts';
 import { killVm, requireRunningVm, stopVm } from './lifecycle/power.ts';
+import { vmProcess } from './lifecycle/process.ts';
 import { vmRuntime } from './lifecycle/runtime.ts';
 import { shutDown } from './lifecycle/shutdown.ts';
 import { assertVmStartable, startVm } from './lifecycle/start.ts';
@@ -29,6 +31,10 @@ export const qemuDriver: GuestDriver = {
     shutdown: shutDown,
     stop: stopVm,
     kill: killVm,
+    cachesWrites(paths, vmid, volumeName) {
+      const qemu = vmProcess(paths, vmid);
+      return qemu !== undefined && writesThroughPageCache(qemu.pid, volumeName);
+    },
   },
   permissions: vmPermissions,
   registerUndos: vmUndos,

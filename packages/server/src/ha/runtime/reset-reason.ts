@@ -8,9 +8,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import { loadGuest } from '../../guests/guest.ts';
-import { writesThroughPageCache } from '../../guests/qemu/lifecycle/direct-io.ts';
-import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
+import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { isShared } from '../../storage/storage-config.ts';
 
 /** Matches the cache modes that bypass the host's page cache. */
@@ -37,7 +35,7 @@ export function resetReason(
       const text = guest.config.properties[key] ?? '';
       return /(?:^|,)cache=/.test(text) && !direct.test(text);
     });
-    if (!cached) return misalignedReason(services, vmid, shared);
+    if (!cached) return misalignedReason(services, guest, shared);
     return msg(
       'ha.cachedReset',
     )`Disk ${cached.key} of VM ${vmid} is cached by its node. When the node loses contact with the cluster, it is reset with all of its guests. The cache mode none avoids that`;
@@ -50,12 +48,13 @@ export function resetReason(
 /** A raw file that is misaligned for direct I/O is opened with the page cache, whatever its cache mode. */
 function misalignedReason(
   { paths }: Pick<GuestServices, 'paths'>,
-  vmid: number,
+  { vmid, driver }: Guest,
   disks: readonly { readonly key: string; readonly volid: string }[],
 ): Text | undefined {
-  const raw = disks.filter(({ volid }) => volid.endsWith('.raw'));
-  const qemu = raw.length > 0 ? vmProcess(paths, vmid) : undefined;
-  const cached = qemu && raw.find(({ volid }) => writesThroughPageCache(qemu.pid, parseVolumeId(volid).name));
+  const cached = disks.find(
+    ({ volid }) =>
+      volid.endsWith('.raw') && driver.lifecycle.cachesWrites?.(paths, vmid, parseVolumeId(volid).name),
+  );
   if (!cached) return undefined;
   return msg(
     'ha.misalignedReset',
