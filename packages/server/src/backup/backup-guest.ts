@@ -16,6 +16,7 @@ import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
+import { prepareBackupKeys } from '../storage/driver-host.ts';
 import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { whileLocked } from './guest-lock.ts';
@@ -183,6 +184,7 @@ async function makeBackup(
 ): Promise<string | undefined> {
   const { mode, pipe } = settings;
   const datastore = await datastoreOf(services, settings);
+  if (datastore) await prepareBackupKeys(services.store, services.storage.config(settings.storage));
   const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
   return whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
     const isUp = locked.isRunning();

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { DataKey, formatKeyFile } from '../storage/datastore/data-key.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
 import { StreamWriter } from '../storage/datastore/stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -103,4 +104,28 @@ test.each([
   const lines: string[] = [];
   expect(await copy('near', lines)).toEqual([]);
   expect(lines.filter((line) => line.includes('not encrypted'))).toHaveLength(count);
+});
+
+const writeKeyFile = (text: string | null) =>
+  bed.services.store.commit([], [{ path: 'priv/storage/far.enc', text }]);
+
+test('writes nothing to an encrypted storage whose key file is missing', async () => {
+  await bed.call('PUT', '/storage/far', { 'encryption-key': 'autogen' });
+  await writeKeyFile(null);
+  await backUp('near', 1000);
+  await expect(copy()).rejects.toThrow(/key file 'priv\/storage\/far.enc' is missing/);
+  expect(await bed.services.storage.list('far', { content: 'backup' })).toEqual([]);
+  await bed.call('PUT', '/storage/far', { delete: 'encryption-key' });
+  expect(await copy()).toEqual([]);
+});
+
+test('can read a backup after the key file that it was written with has been overwritten', async () => {
+  const key = DataKey.create();
+  await writeKeyFile(formatKeyFile(key));
+  const name = await backUp('near', 1000);
+  await copy();
+  await writeKeyFile(formatKeyFile(DataKey.create()));
+  const stored = await (await datastoreOf('far')).open(name);
+  expect(stored.key?.fingerprint).toBe(key.fingerprint);
+  expect(String(await stored.blob('pct.conf'))).toContain('hostname: web');
 });

@@ -13,7 +13,7 @@ import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import { NodeFolder } from '../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../storage/datastore/s3/bucket-datastore.ts';
 import { parseSnapshotName, type SnapshotInfo } from '../storage/datastore/snapshots.ts';
-import { driverHost } from '../storage/driver-host.ts';
+import { driverHost, prepareBackupKeys } from '../storage/driver-host.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -115,6 +115,7 @@ async function copyFrom(
 ): Promise<void> {
   const { storage: storages } = services;
   const target = await requireTargetDatastore(storages, to);
+  await prepareBackupKeys(services.store, storages.config(to));
   const isSelected = ({ vmid }: ListedBackup) => !vmids || vmids.has(vmid);
   const existing = (await storages.list(to, { content: 'backup' }))
     .flatMap(snapshotInfoOf)

@@ -5,11 +5,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../cluster/cluster-lock.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { readMounts } from '../host/mount-table.ts';
 import { parseKeyFile } from './datastore/data-key.ts';
-import type { DriverHost, StorageSecret } from './driver.ts';
+import type { DriverHost, StorageConfig, StorageSecret } from './driver.ts';
 import { isWithin } from './relative-paths.ts';
 
 /** Config store path of each secret. Paths and formats match Proxmox VE. */
@@ -94,6 +96,31 @@ export function secretWrites(store: Pick<ConfigStore, 'get'>, storage: string, f
     for (const key of [store.get(documents['encryption-key'](storage))?.text, fresh['encryption-key']])
       if (key) writes.set(retainedKeyPath(keyId(key)), key);
   return [...writes].map(([path, text]) => ({ path, text }));
+}
+
+/**
+ * Call before a backup is written to a storage. storage.cfg and the key files can be edited separately in /etc/pve, so
+ * this throws if the definition names a key whose file is missing, and retains a key that was added as a file.
+ */
+export async function prepareBackupKeys(
+  store: ConfigStore,
+  { storage, properties }: StorageConfig,
+): Promise<void> {
+  for (const name of ['encryption-key', 'master-pubkey'] as const) {
+    const path = documents[name](storage);
+    if (!properties[name] || properties[name] === '0' || store.get(path)) continue;
+    throw new RyokanError(
+      'state',
+      msg(
+        'storage.keyFileMissing',
+      )`Storage '${storage}' has the option '${name}', but its key file '${path}' is missing. Set the key again, or delete the option`,
+    );
+  }
+  const text = store.get(documents['encryption-key'](storage))?.text;
+  if (!text) return;
+  const path = retainedKeyPath(keyId(text));
+  // A copy works without quorum, where this fails. The key file is still there, and the next backup tries again.
+  if (!store.get(path)) await store.commit([], [{ path, text }], { author: 'backup' }).catch(() => {});
 }
 
 /** Returns the fingerprint. A key file that cannot be parsed may still be someone's only copy, so it gets a hash. */

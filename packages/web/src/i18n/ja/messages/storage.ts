@@ -82,6 +82,8 @@ export const storage = {
     'マウントオプション「{0}」は使用できません。username、password、domain の各プロパティを使用してください。',
   'storage.longSnippet': '「{0}」のサイズは {1} バイトです。編集できるスニペットは {2} バイトまでです。',
   'storage.longText': 'テキストは {0} バイトあり、上限の {1} バイトを超えています。',
+  'storage.keyFileMissing':
+    'ストレージ「{0}」にはオプション「{1}」が設定されていますが、鍵ファイル「{2}」がありません。鍵を設定し直すか、オプションを削除してください',
   'storage.masterWithoutKey': '「master-pubkey」は「encryption-key」と一緒にのみ使用できます。',
   'storage.missing': 'ストレージ「{0}」は存在しません。',
   'storage.mountFailed': 'ストレージ「{0}」はオフラインです。「{1}」をマウントできません ({2})。',
