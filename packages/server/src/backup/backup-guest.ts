@@ -185,6 +185,7 @@ async function makeBackup(
   const { mode, pipe } = settings;
   const datastore = await datastoreOf(services, settings);
   if (datastore) await prepareBackupKeys(services.store, services.storage.config(settings.storage));
+  else if (usesStorage(settings)) warnOfIgnoredOptions(services, settings.storage, task);
   const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
   return whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
     const isUp = locked.isRunning();
@@ -198,6 +199,17 @@ async function makeBackup(
       ? writeSnapshot(services, datastore, request, task)
       : writeArchive(services, request, task);
   });
+}
+
+/** The API refuses these options without `deduplicate`, but storage.cfg can also be edited as a file. */
+function warnOfIgnoredOptions({ storage }: GuestServices, id: string, task: TaskContext): void {
+  for (const option of ['encryption-key', 'immutable-days'])
+    if ((storage.config(id).properties[option] ?? '0') !== '0')
+      task.warn(
+        msg(
+          'backup.optionNeedsDeduplicate',
+        )`the option '${option}' of storage '${id}' has no effect, because this backup is an archive. Set 'deduplicate' on that storage`,
+      );
 }
 
 /**

@@ -111,6 +111,29 @@ test('runs a script inside a storage only with the content that root approved', 
   await expect(backUp({ script })).rejects.toThrow('has not approved');
 });
 
+/** Defines the storage 'vault' with an encryption key, as an edit of storage.cfg does: without a key file. */
+function defineVault(deduplicate: 0 | 1) {
+  const options = [
+    `path ${at('storage')}`,
+    'content backup',
+    `deduplicate ${deduplicate}`,
+    'encryption-key 1',
+  ];
+  const text = `dir: vault\n${options.map((line) => `\t${line}\n`).join('')}`;
+  return bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+}
+
+test('fails if the key file of an encrypted storage is missing', async () => {
+  await defineVault(1);
+  await expect(backUp({ storage: 'vault' })).rejects.toThrow("'priv/storage/vault.enc' is missing");
+});
+
+test('warns that an archive is not encrypted with the key of its storage', async () => {
+  await defineVault(0);
+  await backUp({ storage: 'vault' });
+  expect(warnings).toEqual([expect.stringContaining("'encryption-key' of storage 'vault' has no effect")]);
+});
+
 test('applies vzdump.conf and warns of its invalid lines', async () => {
   await writeFile(at('vzdump.conf'), 'notes-template: {{node}}: {{vmid}}\ncompress: 0\nmode: fast\n');
   await backUp({});

@@ -146,6 +146,8 @@ export const backup = {
   'backup.mountInDev':
     '{0}: /dev 内にマウントされているため、新しいボリュームは空です。ファイルを取り出すには、ファイルリストアを使用してください',
   'backup.mountIncluded': '対象のマウントポイント: {0} (「{1}」)',
+  'backup.optionNeedsDeduplicate':
+    'このバックアップはアーカイブであるため、ストレージ「{1}」のオプション「{0}」は適用されません。そのストレージに「deduplicate」を設定してください',
   'backup.mountRetained':
     '{0}: このボリュームはバックアップに含まれていないため、現在のボリュームを引き続き使用します',
   'backup.newVolumeOnly':
