@@ -44,7 +44,7 @@ export async function restoreConfig(
   task.log(
     msg(
       'backup.configRestored',
-    )`${driver.label} ${vmid} has the configuration of its backup; its disks are as they were`,
+    )`${driver.label} ${vmid} has the configuration of its backup. Its drives, mount points and firewall rules are unchanged`,
   );
 }
 
