@@ -160,6 +160,24 @@ async function close(node: number, handle: Buffer): Promise<void> {
   await fuseRequest(Operation.release, node, handle);
 }
 
+test('handles a request only after the empty content of a closed file is stored', async () => {
+  const { node, handle } = await create('notes');
+  const commit = store.commit.bind(store);
+  let answer = () => {};
+  const answered = new Promise<void>((resolve) => {
+    answer = resolve;
+  });
+  store.commit = (...args) => answered.then(() => commit(...args));
+  // The kernel does not wait for the answer to a release.
+  const released = fuseRequest(Operation.release, node, handle);
+  const opened = open(node, writeTruncateFlags);
+  answer();
+  await released;
+  await write(node, await opened, 'text');
+  await close(node, await opened);
+  expect(store.get('notes')?.text).toBe('text');
+});
+
 test('reports the time of the last change, also after a restart', async () => {
   const modified = async (node: number) => {
     const response = await fuseRequest(Operation.getattr, node);

@@ -48,6 +48,11 @@ export class FileSystem {
   private next = root + 1;
   private nextHandle = 1;
   private lastStore: Promise<unknown> = Promise.resolve();
+  /**
+   * Settles when the last file that was closed empty is stored. close(2) returns before that, so later requests wait
+   * for it. After `touch f`, the write of `echo a > f` would otherwise conflict with it.
+   */
+  private lastRelease: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly tree: ConfigTree) {}
 
@@ -61,6 +66,7 @@ export class FileSystem {
     )
       return undefined;
     try {
+      if (operation !== Operation.release) await this.lastRelease;
       return { error: 0, body: await this.perform(request) };
     } catch (error) {
       return { error: toErrno(error) };
@@ -270,7 +276,10 @@ export class FileSystem {
   private async release(body: Buffer): Promise<void> {
     const handle = this.handle(body);
     try {
-      if (handle.state === 'emptied') await this.store(handle);
+      if (handle.state !== 'emptied') return;
+      const stored = this.store(handle);
+      this.lastRelease = stored.catch(() => {});
+      await stored;
     } finally {
       this.handles.delete(Number(body.readBigUInt64LE(0)));
     }
