@@ -34,7 +34,7 @@ export interface IncomingServices {
 /**
  * Validates an upload before it starts. Checks that:
  * - the content type, file name and checksum format are valid
- * - the name is unused, unless `mayReplace` is set
+ * - the name is unused, unless `mayReplace` is set and the name identifies the file
  * - `length` bytes fit, if the length is known
  * - `tmpfilename`, if set, is a file in the spool directory
  */
@@ -52,6 +52,13 @@ export async function checkUpload(
         'upload.mayNotReplace',
       )`volume '${volid}' already exists. Replacing it requires Datastore.Allocate on /storage/${params.storage}. Choose another name.`,
     );
+  if (isAmbiguousName(params.filename) && (await volumeIfPresent(storage, volid)))
+    throw new RyokanError(
+      'exists',
+      msg(
+        'upload.ambiguousName',
+      )`'${params.filename}' would be stored as '${volid}', which already exists and may be another file. Choose a name with only ASCII characters.`,
+    );
   if (params.tmpfilename !== undefined) await spooledFile(paths, params.tmpfilename);
   if (length === undefined || params.tmpfilename !== undefined) return;
   const { available } = await (await storage.driver(params.storage)).status();
@@ -66,6 +73,9 @@ export async function checkUpload(
     );
   }
 }
+
+/** Non-ASCII characters are stored as `_`, so all Japanese names of the same length become the same name. */
+const isAmbiguousName = (filename: string): boolean => /\P{ASCII}/u.test(basename(filename));
 
 /** Validates a download before it starts. With a checksum, the task decides whether an existing file is the wanted one. */
 export async function checkDownload({ storage }: IncomingServices, params: DownloadParams): Promise<void> {
@@ -133,7 +143,13 @@ export async function receiveUpload(
       });
       task.log(msg('upload.checksumMatches')`the checksum matches`);
     }
-    await finalizeIncomingFile(storage, params, staged, task, mayReplace);
+    await finalizeIncomingFile(
+      storage,
+      params,
+      staged,
+      task,
+      mayReplace && !isAmbiguousName(params.filename),
+    );
   } finally {
     await rm(staged, { force: true });
     await rm(received, { force: true });

@@ -506,6 +506,13 @@ describe('uploads', () => {
     expect(await leftovers()).toEqual([]);
   });
 
+  it('do not replace a file whose name only matches without its non-ASCII characters', async () => {
+    await commit(await spooled('old'), { filename: '設計.iso' });
+    expect((await begin({ filename: '写真.iso' })).reason).toMatch(/already exists.*ASCII/);
+    expect(await readFile(await bed.services.storage.path('local:iso/__.iso'), 'utf8')).toBe('old');
+    expect((await commit(await spooled('new'), { filename: '__.iso' })).status).toBe('OK');
+  });
+
   it('do not replace a file that the user may not remove', async () => {
     await commit(await spooled());
     expect((await begin({}, 10, 'uploader@pve')).reason).toMatch(/already exists.*Datastore.Allocate/);

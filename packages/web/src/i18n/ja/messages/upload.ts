@@ -4,6 +4,8 @@ export const upload = {
   'upload.replaced': '既存のファイル「{0}」を置き換えました',
   'upload.mayNotReplace':
     'ボリューム「{0}」はすでにあります。置き換えるには /storage/{1} の Datastore.Allocate が必要です。別の名前を指定してください。',
+  'upload.ambiguousName':
+    '「{0}」は「{1}」として保存されますが、このボリュームはすでにあり、別のファイルの可能性があります。ASCII 文字だけの名前を指定してください。',
   'upload.malformed': 'アップロードのデータが multipart/form-data として正しくありません。',
   'upload.timeout': 'ファイルが送信される前にタイムアウトしました。もう一度アップロードしてください。',
   'upload.noFile': 'アップロードにファイルが含まれていません。',
