@@ -25,8 +25,8 @@ export interface LeaveOptions {
   readonly recoverable?: ReadonlySet<number>;
   /** Further guests whose config this node keeps, unless the other nodes turn out to be alive. */
   readonly recoverableIfLost?: readonly number[];
-  /** Called before a leave that the cluster will take for a failure of this node. Rejects to prevent the leave. */
-  readonly beforeUnnoticedLeave?: () => Promise<void>;
+  /** Called if the cluster may recover this node's guests, as after a failure. Rejects to prevent the leave. */
+  readonly assertRecoveryIsSafe?: () => Promise<void>;
   /** Called if the cluster may recover this node's guests. The writes are applied atomically with the leave. */
   readonly writesAfterRemoval: () => Promise<readonly Write[]>;
   /** Returns writes for the guests whose configs this node drops. They are applied atomically with the leave. */
@@ -44,7 +44,7 @@ export async function detachFromCluster(
     force,
     recoverable = new Set(),
     recoverableIfLost = [],
-    beforeUnnoticedLeave,
+    assertRecoveryIsSafe,
     writesAfterRemoval,
     writesForDropped,
   }: LeaveOptions,
@@ -76,9 +76,9 @@ export async function detachFromCluster(
       if (!force) throw error;
     }
   }
-  if (isUnnoticed) await beforeUnnoticedLeave?.();
   // The cluster recovers the guests of a node that it has removed or lost. HA would start them here a second time.
   const mayBeRecovered = isRemoved || isUnnoticed;
+  if (mayBeRecovered) await assertRecoveryIsSafe?.();
   const keptGuests = new Set([...recoverable, ...(areOthersLost ? recoverableIfLost : [])]);
   const keeps = (path: string) =>
     path.startsWith('ha/')

@@ -1,7 +1,13 @@
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { assertChecksPassed, checkJobsThatEnd, checkLink, checkSharedDisks } from './change-checks.ts';
+import {
+  assertChecksPassed,
+  checkHaGuestsThatStop,
+  checkJobsThatEnd,
+  checkLink,
+  checkSharedDisks,
+} from './change-checks.ts';
 import { planJoin } from './join-plan.ts';
 
 const textOf = async (...args: Parameters<typeof checkLink>) => {
@@ -53,4 +59,18 @@ test('warns a leaving node of the shared storages that the guests of other nodes
     (await checkSharedDisks({ store, storage, settings: { node } } as never)).map(({ text }) => String(text));
   expect(await warningsOf('pve1')).toEqual([expect.stringContaining('guests of the cluster use nas')]);
   expect(await warningsOf('pve2')).toEqual([expect.stringContaining('disks of 100')]);
+});
+
+test('names the HA guests that a running node stops when it is removed', async () => {
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [
+      { path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{}}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n' },
+      ...[100, 101].map((vmid) => ({ path: `vmlist/${vmid}`, text: 'qemu pve1\n' })),
+    ],
+  );
+  expect(String(checkHaGuestsThatStop(store, 'pve1')[0]?.text)).toContain('if they can: 100.');
+  expect(checkHaGuestsThatStop(store, 'pve2')).toEqual([]);
 });

@@ -19,6 +19,7 @@ import { quorumLoss } from '../../cluster/quorum.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { parseGuestPath } from '../../guests/core/guest-store.ts';
+import { haGuests } from '../../guests/core/ha-start.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
@@ -163,6 +164,17 @@ async function clockOf(member: NodeAddress): Promise<Check[]> {
   return Number.isNaN(time) ? [] : [checkClock(time, sent, Date.now(), 999)];
 }
 
+/** Warns that a running node stops its HA guests when it is removed, because its heartbeats fail. */
+export function checkHaGuestsThatStop(store: ConfigStore, node: string): readonly Check[] {
+  const managed = haGuests(store);
+  const vmids = guestsOfNode(store, node).filter((vmid) => managed.has(vmid));
+  if (vmids.length === 0) return [];
+  const text = msg(
+    'preflight.haGuestsStop',
+  )`High availability: '${node}' stops these guests without a shutdown, and other nodes take them over if they can: ${vmids.join(', ')}. To avoid this, migrate them first`;
+  return [check('warning', text)];
+}
+
 async function checkRemoved({ store }: Parts, members: Members, name: string): Promise<readonly Check[]> {
   const node = members.nodes[name];
   if (!node) return [];
@@ -174,8 +186,9 @@ async function checkRemoved({ store }: Parts, members: Members, name: string): P
         'warning',
         msg(
           'preflight.stillOn',
-        )`Node: '${name}' is running. Its guests keep running there, and it can change nothing any more. To take it out together with its guests, run 'pvecm leave' on it instead`,
+        )`Node: '${name}' is running. Its guests without high availability keep running there, and it can change nothing any more. To take it out together with its guests, run 'pvecm leave' on it instead`,
       ),
+      ...checkHaGuestsThatStop(store, name),
     );
   const guests = store.list('vmlist/').filter(({ text }) => text.trim().endsWith(` ${name}`)).length;
   if (guests > 0)

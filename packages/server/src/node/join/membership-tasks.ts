@@ -56,7 +56,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
     force,
     recoverable,
     recoverableIfLost: onSharedStorage,
-    beforeUnnoticedLeave: () => assertGuardedGuestsStopped(services),
+    assertRecoveryIsSafe: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
     writesForDropped: (isDropped) => separationWrites(services, ({ path }) => isDropped(path)),
   });
@@ -90,6 +90,7 @@ export async function leaveFormerCluster(services: Services, task: TaskContext):
   if (membership.removed === undefined) return;
   const backup = await membership.leave({
     force: false,
+    assertRecoveryIsSafe: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
     writesForDropped: (isDropped) => separationWrites(services, ({ path }) => isDropped(path)),
   });

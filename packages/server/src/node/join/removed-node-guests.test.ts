@@ -3,9 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import * as guard from '../../cluster/fencing/guard.ts';
 import * as formerMember from '../../cluster/former-member.ts';
 import { Membership } from '../../cluster/membership.ts';
 import { openConfigStore } from '../../config-store/config-store.ts';
+import * as drivers from '../../guests/drivers.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { leaveCluster, leaveFormerCluster } from './membership-tasks.ts';
 
@@ -49,7 +51,7 @@ test.each<[string, number | undefined, typeof forcedLeave, string[], object?]>([
       if (name === 'unknown') throw new Error('no such storage');
       return { shared: name === 'nfs' };
     };
-    const parts = { store, paths, settings: { node: 'pve1' }, storage: { summary } };
+    const parts = { store, paths, settings: { node: 'pve1' }, storage: { summary, configs: () => [] } };
     const membership = new Membership(parts as never);
     const mark = vi.spyOn(store, 'removed', 'get').mockReturnValue(removed);
     vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(removed !== undefined);
@@ -98,4 +100,41 @@ test.each([
   expect(store.list('vmlist/').map(({ path }) => path)).toEqual(kept);
   expect(store.list('former-nodes/')).toHaveLength(kept.length);
   expect(log.mock.calls.join().includes('pvecm recover-guests pve2')).toBe(!isRemoved);
+});
+
+test.each<[string, typeof forcedLeave]>([
+  ['leave', (services, task) => leaveCluster(services, false, task)],
+  ['leave by force', forcedLeave],
+  ['join again', leaveFormerCluster],
+])('a removed node cannot %s until its guard has stopped the HA guests', async (_title, leave) => {
+  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-removed-')));
+  const store = openConfigStore(paths.configDb);
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await store.close();
+    rmSync(paths.root, { recursive: true });
+  });
+  await store.commit(
+    [],
+    [
+      { path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{}}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n' },
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+      { path: configPath('100'), text: 'memory: 32\n' },
+    ],
+  );
+  const parts = { store, paths, settings: { node: 'pve1' }, storage: { configs: () => [] } };
+  const membership = new Membership(parts as never);
+  vi.spyOn(store, 'removed', 'get').mockReturnValue(1);
+  vi.spyOn(formerMember, 'wasRemoved').mockResolvedValue(true);
+  vi.spyOn(membership, 'members', 'get').mockReturnValue({ nodes: { pve1: {}, pve2: {} } } as never);
+  vi.spyOn(guard, 'guardStatus').mockResolvedValue({ phase: 'alive' } as never);
+  const isRunning = vi.spyOn(drivers, 'isGuestRunning').mockReturnValue(true);
+  const discard = vi.spyOn(membership, 'discardClusterState').mockResolvedValue();
+  const run = () => leave({ ...parts, membership } as never, { log() {}, warn() {} } as never);
+  await expect(run()).rejects.toThrow('which still run here: 100.');
+  expect(store.get('ha/resources.cfg')).toBeDefined();
+  isRunning.mockReturnValue(false);
+  await run();
+  expect(discard).toHaveBeenCalledOnce();
 });
