@@ -94,6 +94,9 @@ const checkpoint = 64;
 /** Interval between reads of the file names that tar has printed. */
 const countIntervalMs = 20;
 
+/** With `--block-number`, tar lists empty blocks and the end of its input. It has no other way to report them. */
+const markerLine = /^block \d+: \*\* (Block of NULs|End of File) \*\*$/;
+
 const tarOptions = [
   ...[
     '--extract',
@@ -148,7 +151,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
         ? unpackStream(file.createReadStream({ start: 0, autoClose: false }), compression)
         : unpackTree(name, file.fd, compression, options);
     if (options.isBackup && compression === undefined && !(await hasEndMarker(file)))
-      failOrIgnore(damagedBackup(name, msg('backup.cutOff')`it is truncated`), options);
+      failOrIgnore(truncatedBackup(name), options);
     const program =
       compression === undefined && !options.isBackup && (await isOciArchive(archive, signal))
         ? await unpackImage(name, options)
@@ -161,6 +164,8 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
     await file.close();
   }
 }
+
+const truncatedBackup = (name: string) => damagedBackup(name, msg('backup.cutOff')`it is truncated`);
 
 /** A tar archive ends with two empty blocks. tar itself accepts an archive that is truncated between two files. */
 async function hasEndMarker(file: FileHandle): Promise<boolean> {
@@ -246,10 +251,17 @@ async function unpackTree(
     limits.processLine(line, stream);
     if (limits.problem) stopped.abort();
   };
+  // The checksum only covers what the compressor was given, which is incomplete after an aborted `vzdump --stdout`.
+  const checksEnd = isBackup === true && compression !== undefined;
+  let endsWithZeros = false;
   const names = {
     path: stagingPath(options.scratch ?? dirname(options.archive)),
     intervalMs: countIntervalMs,
-    onLine: (line: string) => handleLine(line, 'stdout'),
+    onLine(line: string) {
+      const marker = markerLine.exec(line)?.[1];
+      if (marker !== 'End of File') endsWithZeros = marker !== undefined;
+      if (marker === undefined) handleLine(line, 'stdout');
+    },
   };
   const stopMeter = startMeter(file, options.onProgress);
   try {
@@ -264,6 +276,7 @@ async function unpackTree(
     if (options.isBackup) args.push(...allAttributeOptions, '--warning=xattr-write');
     // Otherwise tar stops at the first empty blocks, which damage can produce, before the checksum has been verified.
     if (isBackup) args.push('--ignore-zeros');
+    if (checksEnd) args.push('--block-number');
     // Archives from Proxmox VE name the users and groups in ACLs as the host knows them, such as `www-data`.
     const read: Record<string, string> = isBackup
       ? { '/etc/passwd': '/etc/passwd', '/etc/group': '/etc/group' }
@@ -277,6 +290,7 @@ async function unpackTree(
         onLine: handleLine,
       }),
     );
+    if (checksEnd && !endsWithZeros) failOrIgnore(truncatedBackup(name), options);
     options.log(msg('lxc.unpacked')`extracted ${limits.entries} files from '${name}'`);
   } catch (error) {
     if (signal?.aborted) throw error;

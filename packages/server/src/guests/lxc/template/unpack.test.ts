@@ -1,0 +1,39 @@
+/**
+ * Tests that a restore notices an incomplete tar stream inside an intact compressed file.
+ *
+ * @module-tag safety
+ */
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { expect, onTestFinished, test } from 'vitest';
+import { run } from '../../../host/process/exec.ts';
+import { unpackTemplate } from './unpack.ts';
+
+/** Unpacks the first `length` bytes of an archive in which the header of the last file starts at byte 2560. */
+async function unpackStart(length: number, ignoresErrors = false): Promise<string[]> {
+  const folder = await mkdtemp('/tmp/ryokan-unpack-');
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const [tree, root, archive] = [join(folder, 'tree'), join(folder, 'root'), join(folder, 'a.tar')];
+  for (const path of [tree, root]) await mkdir(path);
+  for (const name of ['a', 'b']) await writeFile(join(tree, name), Buffer.alloc(1536));
+  await run('tar', ['--format=ustar', '--sort=name', '--numeric-owner', '-cf', archive, '-C', tree, '.']);
+  await writeFile(archive, gzipSync((await readFile(archive)).subarray(0, length)));
+  const lines: string[] = [];
+  const log = (line: unknown) => void lines.push(String(line));
+  const ids = [{ container: 0, host: 100_000, count: 65_536 }];
+  await unpackTemplate({ archive, root, ids, isBackup: true, ignoresErrors, log });
+  return lines;
+}
+
+test.each([2560, 3071, 4608])('refuses a backup that ends at byte %i', async (length) => {
+  await expect(unpackStart(length)).rejects.toThrow('it is truncated');
+});
+
+test('reports the truncation if errors are ignored', async () => {
+  expect((await unpackStart(2560, true)).join()).toContain('it is truncated');
+});
+
+test('counts only the files of a complete backup', async () => {
+  expect(await unpackStart(Infinity)).toEqual(["extracted 3 files from 'a.tar'"]);
+});
