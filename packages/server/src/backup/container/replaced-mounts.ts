@@ -13,7 +13,7 @@ import {
 import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
 
 /** Returns the normalized mount path with a trailing slash. */
-const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');
+export const pathOf = ({ mp = '' }: VolumeValue): string => posix.join('/', mp, '/');
 
 /**
  * Returns the backup's entries for the volumes that are restored to a new volume at the same path. Throws if a

@@ -46,6 +46,7 @@ async function restore(
   sizes: number[] = [],
   lines: string[] = [],
   exclude: string[] = [],
+  changes: Record<string, string> = {},
 ) {
   const storage = {
     assertContentAllowed() {},
@@ -64,7 +65,7 @@ async function restore(
   const services = { ...bed.services, storage } as unknown as GuestServices;
   const log = (line: unknown) => void lines.push(String(line));
   const task = { log, warn: log, undo() {}, signal: new AbortController().signal } as unknown as TaskContext;
-  const options = { source: await archiveWith(config, exclude), changes: {}, limit: {} };
+  const options = { source: await archiveWith(config, exclude), changes, limit: {} };
   return containerRestorer.restoreVolumes(services, 100, options as never, task);
 }
 
@@ -131,6 +132,28 @@ test.skipIf(process.getuid?.() !== 0)('keeps an excluded mount point of another 
   const config = `rootfs: tank:subvol-100-disk-0,size=1G\nmp0: ${mp0}\n`;
   await bed.services.store.commit([], [{ path: 'nodes/pve1/lxc/100.conf', text: config }]);
   expect((await restore(config, 'subvol')).config.properties.mp0).toBe(mp0);
+});
+
+test.skipIf(process.getuid?.() !== 0)(
+  'keeps backup=1 if a new size spells the path differently',
+  async () => {
+    const saved =
+      'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/usr/lib/x,backup=1,size=1G\n';
+    const { config } = await restore(saved, 'subvol', [], [], [], { mp0: 'tank:2,mp=/usr/lib/x/' });
+    expect(config.properties.mp0).toContain('backup=1');
+  },
+);
+
+test.each([
+  ['1', true],
+  ['0', false],
+])('with unprivileged=%s, warns about the owners on a retained volume: %s', async (unprivileged, warns) => {
+  const config = 'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-5,mp=/data,size=1G\n';
+  await bed.services.store.commit([], [{ path: 'nodes/pve1/lxc/100.conf', text: config }]);
+  const lines: string[] = [];
+  // Only the log matters here. The later steps need an image.
+  await restore(config, 'raw', [], lines, [], { unprivileged }).catch(() => {});
+  expect(lines.join().includes('mp0: the restored container has a different ID mapping')).toBe(warns);
 });
 
 test.each([

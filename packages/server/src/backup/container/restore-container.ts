@@ -17,6 +17,7 @@ import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { withoutUid } from '../../guests/core/identity.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
+import { idRanges } from '../../guests/lxc/ids.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
@@ -35,7 +36,7 @@ import { hiddenVolumes, volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';
-import { restoredMounts } from './replaced-mounts.ts';
+import { pathOf, restoredMounts } from './replaced-mounts.ts';
 import { storedFiles } from './stored-files.ts';
 
 export const containerRestorer: BackupRestorer = {
@@ -83,6 +84,7 @@ async function restoreVolumes(
     ...withSavedVolumeOptions(changes, properties),
   };
   warnOfMissingRoot(file.properties.rootfs, wanted.rootfs, task);
+  warnOfChangedOwners(retained, current.config.properties, wanted, task);
   const { hookscript } = toCreate;
   if (hookscript !== undefined && task.user === 'root@pam' && (await scriptDigest(services, hookscript)))
     await approveScript(services, hookscript);
@@ -156,11 +158,30 @@ function warnOfMissingRoot(saved: string | undefined, wanted: string | undefined
   );
 }
 
+/** The files on a retained volume keep their owners on the node, whatever ID mapping the restored container has. */
+function warnOfChangedOwners(
+  retained: ConfigProperties,
+  current: ConfigProperties,
+  restored: ConfigProperties,
+  task: TaskContext,
+): void {
+  const mappingOf = ({ lxc = '', unprivileged }: ConfigProperties) =>
+    JSON.stringify(idRanges({ lxc, unprivileged: unprivileged === '1' }));
+  if (mappingOf(current) === mappingOf(restored)) return;
+  for (const { key, value } of containerVolumes(retained))
+    if (value.idmap !== 'passthrough')
+      task.warn(
+        msg(
+          'backup.retainedOwners',
+        )`${key}: the restored container has a different ID mapping, so the files on this volume have other owners in it and may be inaccessible. Correct the owners on the node with 'pct mount'`,
+      );
+}
+
 /** A volume that is only given another storage or size keeps its other options, above all `backup=1`. */
 function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigProperties): ConfigProperties {
   const merged = containerVolumes(changes).flatMap(({ key, value }) => {
     const { size: _size, ...saved } = salvageVolume(key, backup[key] ?? '') ?? value;
-    const isSameMount = saved.mp === value.mp && volumeKind(saved) === 'volume';
+    const isSameMount = pathOf(saved) === pathOf(value) && volumeKind(saved) === 'volume';
     return isSameMount ? [[key, formatVolume(key, { ...saved, ...value })]] : [];
   });
   return { ...changes, ...Object.fromEntries(merged) };

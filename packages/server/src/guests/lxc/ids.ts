@@ -23,7 +23,7 @@ export const isUnprivileged = ({ unprivileged, lxc }: ConfigProperties): boolean
  * Returns the ID ranges from the raw `lxc.idmap` lines. Without such lines, an unprivileged container gets
  * the default range and a privileged one gets none.
  */
-export function idRanges(config: LxcConfig): IdRange[] {
+export function idRanges(config: Pick<LxcConfig, 'lxc' | 'unprivileged'>): IdRange[] {
   const own = [...(config.lxc ?? '').matchAll(idmapLine)];
   if (own.length === 0) return config.unprivileged ? [defaultRange] : [];
   const of = (kind: 'u' | 'g') =>

@@ -250,6 +250,8 @@ export const backup = {
   'backup.replacedRemoved': '置き換えられたボリューム「{0}」を削除しました',
   'backup.restoringDisk': '{0}: {1} を「{2}」にリストアしています',
   'backup.restoringForTest': '「{0}」を一時ゲスト {1} としてネットワークなしでリストアしています',
+  'backup.retainedOwners':
+    "{0}: リストアしたコンテナは ID マッピングが異なるため、このボリュームのファイルの所有者が変わり、アクセスできない可能性があります。ノード上で 'pct mount' を使って所有者を修正してください",
   'backup.rootMount':
     '{0}: ノードのディレクトリやデバイスをリストアできるのは root@pam だけのため、除外しました',
   'backup.rootNotIncluded':
