@@ -1,5 +1,5 @@
 /**
- * Tests that a restore notices an incomplete tar stream inside an intact compressed file.
+ * Tests that a restore notices an incomplete tar stream, also inside an intact compressed file.
  *
  * @module-tag safety
  */
@@ -11,14 +11,18 @@ import { run } from '../../../host/process/exec.ts';
 import { unpackTemplate } from './unpack.ts';
 
 /** Unpacks the first `length` bytes of an archive in which the header of the last file starts at byte 2560. */
-async function unpackStart(length: number, ignoresErrors = false): Promise<string[]> {
+async function unpackStart(
+  length: number,
+  { ignoresErrors = false, isPlain = false } = {},
+): Promise<string[]> {
   const folder = await mkdtemp('/tmp/ryokan-unpack-');
   onTestFinished(() => rm(folder, { recursive: true }));
   const [tree, root, archive] = [join(folder, 'tree'), join(folder, 'root'), join(folder, 'a.tar')];
   for (const path of [tree, root]) await mkdir(path);
   for (const name of ['a', 'b']) await writeFile(join(tree, name), Buffer.alloc(1536));
   await run('tar', ['--format=ustar', '--sort=name', '--numeric-owner', '-cf', archive, '-C', tree, '.']);
-  await writeFile(archive, gzipSync((await readFile(archive)).subarray(0, length)));
+  const start = (await readFile(archive)).subarray(0, length);
+  await writeFile(archive, isPlain ? start : gzipSync(start));
   const lines: string[] = [];
   const log = (line: unknown) => void lines.push(String(line));
   const ids = [{ container: 0, host: 100_000, count: 65_536 }];
@@ -30,8 +34,12 @@ test.each([2560, 3071, 4608])('refuses a backup that ends at byte %i', async (le
   await expect(unpackStart(length)).rejects.toThrow('it is truncated');
 });
 
+test('does not take the zeros in a file for the end marker', async () => {
+  await expect(unpackStart(2560, { isPlain: true })).rejects.toThrow('it is truncated');
+});
+
 test('reports the truncation if errors are ignored', async () => {
-  expect((await unpackStart(2560, true)).join()).toContain('it is truncated');
+  expect((await unpackStart(2560, { ignoresErrors: true })).join()).toContain('it is truncated');
 });
 
 test('counts only the files of a complete backup', async () => {

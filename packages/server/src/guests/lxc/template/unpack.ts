@@ -3,7 +3,7 @@
  * (root-sandbox.ts) that exposes only the container's root file system. See
  * docs/decisions/0012-container-trees.md.
  */
-import { chmod, chown, type FileHandle, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
+import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -150,8 +150,6 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
       options.pace
         ? unpackStream(file.createReadStream({ start: 0, autoClose: false }), compression)
         : unpackTree(name, file.fd, compression, options);
-    if (options.isBackup && compression === undefined && !(await hasEndMarker(file)))
-      failOrIgnore(truncatedBackup(name), options);
     const program =
       compression === undefined && !options.isBackup && (await isOciArchive(archive, signal))
         ? await unpackImage(name, options)
@@ -163,17 +161,6 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   } finally {
     await file.close();
   }
-}
-
-const truncatedBackup = (name: string) => damagedBackup(name, msg('backup.cutOff')`it is truncated`);
-
-/** A tar archive ends with two empty blocks. tar itself accepts an archive that is truncated between two files. */
-async function hasEndMarker(file: FileHandle): Promise<boolean> {
-  const marker = Buffer.alloc(1024);
-  const start = (await file.stat()).size - marker.length;
-  return (
-    start >= 0 && (await file.read(Buffer.alloc(marker.length), { position: start })).buffer.equals(marker)
-  );
 }
 
 function failOrIgnore(
@@ -251,8 +238,8 @@ async function unpackTree(
     limits.processLine(line, stream);
     if (limits.problem) stopped.abort();
   };
-  // The checksum only covers what the compressor was given, which is incomplete after an aborted `vzdump --stdout`.
-  const checksEnd = isBackup === true && compression !== undefined;
+  // tar accepts an archive that is truncated between two files. So does a compressor behind `vzdump --stdout`.
+  const checksEnd = isBackup === true && !options.content;
   let endsWithZeros = false;
   const names = {
     path: stagingPath(options.scratch ?? dirname(options.archive)),
@@ -290,7 +277,8 @@ async function unpackTree(
         onLine: handleLine,
       }),
     );
-    if (checksEnd && !endsWithZeros) failOrIgnore(truncatedBackup(name), options);
+    if (checksEnd && !endsWithZeros)
+      failOrIgnore(damagedBackup(name, msg('backup.cutOff')`it is truncated`), options);
     options.log(msg('lxc.unpacked')`extracted ${limits.entries} files from '${name}'`);
   } catch (error) {
     if (signal?.aborted) throw error;
