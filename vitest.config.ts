@@ -20,7 +20,8 @@ export default defineConfig({
         ...(needsRoot
           ? { testTimeout: 300_000, hookTimeout: 300_000, setupFiles: ['scripts/test/set-log-folder.ts'] }
           : // Isolation would reload the same modules for each file and double the run time. Without isolation, unit tests must not leave state behind.
-            { isolate: false }),
+            // The default timeout of 5 s is too short for tests that compute for a second on a busy machine.
+            { isolate: false, testTimeout: 30_000 }),
       },
     })),
   },
