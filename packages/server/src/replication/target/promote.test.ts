@@ -33,3 +33,22 @@ test.each([true, false])(
     expect(await hasSnapshot(services, shared, 'lost')).toBe(isAttached);
   },
 );
+
+test.each([
+  ['1M', 0],
+  ['4M', 1],
+])('a failover records the real size of a disk with size=%s', async (size, warningCount) => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const { store, storage, paths } = bed.services;
+  const text = `dir: own\n\tpath ${paths.storage}\n\tcontent images\n`;
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+  const volid = await storage.allocate('own', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+  await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [volid] });
+  await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${volid},size=${size}\n`, 'test');
+  const warnings: string[] = [];
+  const warn = (line: unknown) => warnings.push(String(line));
+  await promoteReplica(bed.services, 100, { signal: new AbortController().signal, undo() {}, warn });
+  expect(readGuest(store, 'qemu', 'pve1', 100).file.properties.scsi0).toBe(`${volid},size=1M`);
+  expect(warnings.filter((line) => line.includes('was enlarged'))).toHaveLength(warningCount);
+});

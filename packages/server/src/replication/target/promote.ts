@@ -28,6 +28,7 @@ import {
   removeReplicaMetadata,
   replicaLock,
 } from './replica.ts';
+import { correctReplicaSizes } from './replica-sizes.ts';
 import { detachSavedMemory } from './saved-memory.ts';
 import { disksIn, removeReplicaSnapshots, withLocalVolumeIds } from './snapshots.ts';
 
@@ -139,6 +140,9 @@ async function syncConfigWithReplica(
       )`The disks of ${driver.label} ${vmid} have a snapshot '${name}' that its configuration does not list. It is kept, because the configuration may be from an older backup. Use the tools of the storage to read or remove it`,
     );
   await updateGuestConfigFile(services, vmid, 'replication', () => described);
+  await correctReplicaSizes(services, vmid, present, task).catch((error: unknown) =>
+    task.warn(textOf(error)),
+  );
   await setUnlistedAside(services, replica, task).catch((error: unknown) => task.warn(textOf(error)));
 }
 
