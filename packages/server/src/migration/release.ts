@@ -7,6 +7,7 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
 import { removeVolumeIfExists, withoutForeignReferences } from '../guests/core/owned-volumes.ts';
 import { setJobSource } from '../replication/job-state.ts';
+import { recordModificationTimes } from '../replication/target/ownership.ts';
 import { becomeReplica } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { OutgoingMigration } from './strategy.ts';
@@ -25,14 +26,16 @@ interface SourceVolumes {
  * kept and become the replica. `origin` is the locked guest as it was stored on this node.
  */
 export async function releaseSource(
-  { services, replica, target, task }: OutgoingMigration,
+  { services, guest, replica, target, task }: OutgoingMigration,
   origin: StoredGuest,
   { copied, replicated, moment }: SourceVolumes,
 ): Promise<void> {
   await waitForConfigHandover(services, origin);
   task.keep();
-  if (replica && !replica.isSeed)
+  if (replica && !replica.isSeed) {
     await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
+    await recordModificationTimes(services, replica.job.id, guest.driver.type);
+  }
   await setJobSource(services.store, origin.vmid, target);
   const sources = replica?.isSeed ? [...copied, ...replicated] : copied;
   await removeSourceVolumes(services, withoutForeignReferences(services, origin.vmid, sources, task), task);

@@ -4,12 +4,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { setAsideVolume } from '../../guests/core/set-aside.ts';
 import { findReference } from '../../guests/core/undo-volume.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { areDifferentGuests } from '../jobs.ts';
-import { isReplicaVolumeComplete, type Replica } from './replica.ts';
+import { isReplicaVolumeComplete, type Replica, readReplica, writeReplica } from './replica.ts';
 
 export interface Claim {
   /** The uid of the guest that the job replicates. */
@@ -58,6 +59,25 @@ export async function modificationTimes(
     if (file.isFile()) times[volid] = String(file.mtimeNs);
   }
   return times;
+}
+
+/**
+ * Records the modification times of a replica, so that later writes by anything else are noticed. The next increment
+ * would not undo them. The caller must hold the replica's lock and have closed its volumes.
+ */
+export async function recordModificationTimes(
+  services: GuestServices,
+  job: string,
+  type: GuestType,
+): Promise<void> {
+  // Mounting the image of a container changes its modification time, even without a write.
+  const replica = type === 'qemu' ? readReplica(services.paths, job) : undefined;
+  if (!replica) return;
+  const complete = replica.volumes.filter((volid) => isReplicaVolumeComplete(replica, volid));
+  await writeReplica(services.paths, job, {
+    ...replica,
+    modified: await modificationTimes(services, complete),
+  });
 }
 
 /** Returns the volumes that something has written to since the last run. */

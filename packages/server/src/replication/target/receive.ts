@@ -13,7 +13,7 @@ import { offeredType, type ReplicaOffer, type ReplicaVolume } from '../protocol.
 import { replicationStrategies } from '../strategies.ts';
 import type { IncomingReplica } from '../strategy.ts';
 import { claimVolumes } from './claim-volumes.ts';
-import { modificationTimes } from './ownership.ts';
+import { recordModificationTimes } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
 import { isReplicaVolumeComplete, type Replica, readReplica, replicaLock, writeReplica } from './replica.ts';
 import {
@@ -33,19 +33,16 @@ export async function receiveReplica(
   offer: ReplicaOffer,
   task: TaskContext,
 ): Promise<void> {
-  const { store, paths, locks } = services;
+  const { store, locks } = services;
   const type = offeredType(offer);
   const receive = async (task: TaskContext) => {
     const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
-    await replicationStrategies[type].receive({ services, job, offer, replica, fresh, task });
-    await removeObsoleteVolumes(services, job, offer, task);
-    // Mounting the image of a container changes its modification time, even without a write.
-    const received = type === 'qemu' ? readReplica(paths, job) : undefined;
-    if (received)
-      await writeReplica(paths, job, {
-        ...received,
-        modified: await modificationTimes(services, received.volumes),
-      });
+    try {
+      await replicationStrategies[type].receive({ services, job, offer, replica, fresh, task });
+      await removeObsoleteVolumes(services, job, offer, task);
+    } finally {
+      await recordModificationTimes(services, job, type);
+    }
   };
   const source = clusterPeer(store, offer.source ?? requireGuestOwner(store, offer.vmid).node);
   // The run gives way to a failover, and to a newer run after the source has given up on this one.
