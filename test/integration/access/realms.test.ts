@@ -292,7 +292,7 @@ describe.skipIf(slapdSkipReason !== '')(
       });
 
       it('times out when the server accepts the connection but does not respond', async () => {
-        server.pause();
+        await server.pause();
         try {
           const started = performance.now();
           await expect(checkDirectoryPassword(draftSettings(ldap()), 'ann', 'x')).rejects.toThrow(

@@ -2,8 +2,9 @@
  * Runs a real OpenLDAP server for tests, as Debian's `openldap` user. Its config, data and certificates are
  * in a temporary directory.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -45,7 +46,7 @@ export interface DirectoryServer {
   /** Calls `work` with a client bound as cn=admin, to add, modify or delete entries. */
   change(work: (client: Client) => Promise<unknown>): Promise<void>;
   /** Suspends the server until `resume` is called. The port stays open, but requests get no response. */
-  pause(): void;
+  pause(): Promise<void>;
   resume(): void;
   stop(): Promise<void>;
 }
@@ -80,7 +81,16 @@ export async function startDirectory(
         await client.unbind();
       }
     },
-    pause: () => void child.kill('SIGSTOP'),
+    async pause() {
+      child.kill('SIGSTOP');
+      // One thread receives the signal and stops the others, which can serve requests until then.
+      const threads = `/proc/${child.pid}/task`;
+      const isStopped = (id: string) => readFileSync(`${threads}/${id}/stat`, 'utf8').includes(') T ');
+      await waitFor(() => readdirSync(threads).every(isStopped), {
+        timeout: 30,
+        what: 'a stopped directory server',
+      });
+    },
     resume: () => void child.kill('SIGCONT'),
     async stop() {
       child.kill('SIGCONT');
