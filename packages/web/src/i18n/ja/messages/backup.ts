@@ -22,7 +22,8 @@ export const backup = {
   'backup.changedData': '前回のバックアップから変更',
   'backup.configLineProblem': 'バックアップ内の設定、{0} 行目: {1}',
   'backup.configProblem': 'バックアップ内の設定: {0}',
-  'backup.configRestored': '{0} {1} の設定をバックアップからリストアしました。ドライブ、マウントポイント、ファイアウォールのルールは変更していません',
+  'backup.configRestored':
+    '{0} {1} の設定をバックアップからリストアしました。ドライブ、マウントポイント、ファイアウォールのルールは変更していません',
   'backup.consoleEnded': '「{0}」が表示される前にゲストが終了しました',
   'backup.containerEnded': 'コンテナは起動後に自動的に終了しました',
   'backup.copied': '「{0}」をストレージ「{1}」にコピーしました (新規データ {2})',
