@@ -87,8 +87,8 @@ async function transfer(
 }
 
 /**
- * Makes a failed write to standard output an error. That includes EPIPE, which main.ts accepts for text. The exit closes
- * the FIFO in `folder`, so the task fails too.
+ * Exits with an error if a write to standard output fails, even with EPIPE, which main.ts accepts for text. The exit
+ * closes the FIFO in `folder`, so the task fails too.
  */
 function exitOnOutputError(folder: string): void {
   process.stdout.prependListener('error', ({ message }: Error) => {

@@ -19,7 +19,7 @@ export async function correctStandaloneGuests(paths: DataPaths, log: Logger): Pr
   try {
     // A replica is replaced with the present config of its cluster.
     if (store.replica.state()) return;
-    // Of several restores in a row, only the first has replaced a config that was in use.
+    // After several restores in a row, only the first one has replaced a config that was in use.
     const [file] = replacedSinceStart(paths.root);
     const isChecked = await withStoreIn(file, log, async (replaced) => {
       const running = new Set([...usedVmids(store)].filter((vmid) => isGuestRunning(paths, vmid)));
