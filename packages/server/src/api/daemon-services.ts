@@ -12,6 +12,7 @@ import type { HighAvailability } from '../ha/service.ts';
 import type { AcceleratorResult, AcceleratorSetting } from '../host/hardware/accelerator.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import type { Sampler } from '../metrics/sampler.ts';
+import type { HealthMonitor } from '../node/health/monitor.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import type { MetricExport } from '../status/metric-export.ts';
@@ -40,6 +41,8 @@ export interface DaemonServices extends Services {
   readonly accelerator: () => AcceleratorResult;
   readonly qemuVersion: () => Promise<string>;
   readonly healthChecks: readonly HealthCheck[];
+  /** Other modules take it as a `HealthReader` (host/health-reader.ts). */
+  readonly health: HealthMonitor;
   /** Saves the node's accelerator setting and probes the accelerator again. */
   readonly setAccelerator: (setting: AcceleratorSetting) => Promise<AcceleratorResult>;
   /** The node's current certificate chain in PEM format and its SHA-256 fingerprint. */

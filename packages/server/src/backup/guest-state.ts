@@ -24,6 +24,8 @@ export interface BootTestRecord extends BackupRecord {
 
 export interface BackupState {
   readonly backup?: BackupRecord | undefined;
+  /** Time of the last successful backup, if `backup` failed. */
+  readonly lastGood?: number | undefined;
   readonly test?: BootTestRecord | undefined;
   /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
   readonly testEnd?: number;
@@ -47,6 +49,29 @@ export function backupState(store: ConfigStore, vmid: number): BackupState {
   }
 }
 
+export const lastGoodTime = ({ backup, lastGood }: BackupState): number | undefined =>
+  backup?.problem === undefined ? backup?.time : lastGood;
+
+/** Times in seconds since the epoch. A time is undefined if no such event is on record. */
+export interface BackupTimes {
+  readonly lastGood: number | undefined;
+  readonly lastAttempt: number | undefined;
+  readonly lastAttemptFailed: boolean;
+  /** Undefined if the last boot test failed. */
+  readonly lastGoodTest: number | undefined;
+}
+
+/** Returns when a guest on any node was last backed up and tested. Does not access the storages. */
+export function backupTimes(store: ConfigStore, vmid: number): BackupTimes {
+  const state = backupState(store, vmid);
+  return {
+    lastGood: lastGoodTime(state),
+    lastAttempt: state.backup?.time,
+    lastAttemptFailed: state.backup?.problem !== undefined,
+    lastGoodTest: state.test?.problem === undefined ? state.test?.time : undefined,
+  };
+}
+
 /** Returns the volume IDs of the backups that unfinished live restores on any node depend on. */
 export const liveRestoreArchives = (store: ConfigStore): string[] =>
   [...usedVmids(store)].flatMap((vmid) => backupState(store, vmid).liveRestore?.archive ?? []);
@@ -61,7 +86,8 @@ export async function updateBackupState(
     backupStatePath(vmid),
     (text) => {
       const present = text === undefined ? {} : (JSON.parse(text) as BackupState);
-      return `${JSON.stringify({ ...present, ...change })}\n`;
+      const lastGood = change.backup?.problem === undefined ? undefined : lastGoodTime(present);
+      return `${JSON.stringify({ ...present, ...('backup' in change ? { lastGood } : {}), ...change })}\n`;
     },
     { author: 'backup' },
   );

@@ -23,6 +23,7 @@ import { workerFlags } from '../host/process/heap-tuning.ts';
 import { SpaceWatch } from '../host/space-reserve.ts';
 import { FirewallWatch } from '../network/firewall/watch.ts';
 import { NodeAccelerator } from '../node/accelerator.ts';
+import { HealthMonitor } from '../node/health/monitor.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
@@ -90,6 +91,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,
   });
+  const health = new HealthMonitor(() => services.healthChecks, settings.node);
   const services: QemuDaemonServices & LxcDaemonServices = {
     ...core.services,
     quorum,
@@ -111,6 +113,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     accelerator: () => accelerator.current,
     qemuVersion: () => qemuVersion(join(paths.run, 'qemu-version')),
     healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha, firewall }),
+    health,
     setAccelerator: (setting) => accelerator.set(setting),
     certificate,
   };

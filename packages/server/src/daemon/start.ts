@@ -151,6 +151,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'job scheduler',
       new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
     ),
+    fromComponent('health', services.health),
     fromStarter('host interface', () => provideHostInterface(services)),
     // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>

@@ -1,24 +1,60 @@
 /** The interface through which a module reports problems that an administrator should know about or fix. */
 import { type AnyText, type TextsByProperty, withTexts } from '@ryokan/api/text.ts';
 
+/** The object that a finding is about, such as `guest/100` or `storage/local`. */
+export type Subject = `${'guest' | 'storage' | 'node' | 'disk' | 'pool' | 'interface'}/${string}`;
+
 export interface Finding {
+  /**
+   * Stays the same for as long as the problem lasts, because mutes and notifications refer to it. It must not
+   * contain a measurement, a time or a position in a list.
+   */
   readonly id: string;
-  readonly severity: 'info' | 'warning' | 'danger';
+  /** `unknown` is for a single object that could not be checked. `info` is advice and sends no notification. */
+  readonly severity: 'info' | 'warning' | 'danger' | 'unknown';
+  /** What is wrong. */
   readonly text: string;
+  /** What was observed: figures, or the output of a program. Never a secret. */
+  readonly evidence?: string;
+  /** What the administrator should do. */
+  readonly remedy?: string;
+  /** Absent if the finding is about the node or the cluster as a whole. */
+  readonly subject?: Subject;
   readonly texts?: TextsByProperty;
   /** ID of the API method that fixes the problem. */
   readonly action?: string;
 }
 
 export interface HealthCheck {
-  /** Identifies the check in the log. */
   readonly id: string;
+  /**
+   * `cluster` is for a check that has the same result on every node, so that its findings are listed and
+   * announced only once. The default is `node`.
+   */
+  readonly scope?: 'node' | 'cluster';
+  /**
+   * Time between runs. Set it if the check starts a program or is slow. Without it, the check runs every
+   * minute and on each request for the node's warnings, which the Web UI shows as banners.
+   */
+  readonly intervalMs?: number;
   /** Returns no findings only if everything is healthy. Throws if the state cannot be determined. */
   run(): readonly Finding[] | Promise<readonly Finding[]>;
 }
 
-export const finding = (id: string, severity: Finding['severity'], text: AnyText): Finding => ({
+export interface FindingDetails {
+  readonly evidence?: AnyText | undefined;
+  readonly remedy?: AnyText | undefined;
+  readonly subject?: Subject | undefined;
+}
+
+export const finding = (
+  id: string,
+  severity: Finding['severity'],
+  text: AnyText,
+  { evidence, remedy, subject }: FindingDetails = {},
+): Finding => ({
   id,
   severity,
-  ...withTexts({ text }),
+  ...(subject === undefined ? {} : { subject }),
+  ...withTexts({ text, evidence, remedy }),
 });

@@ -2,13 +2,16 @@
 import type { Finding, HealthCheck } from '../../host/health-check.ts';
 import type { Logger } from '../../host/log.ts';
 
+type Warning = Finding & { readonly severity: Exclude<Finding['severity'], 'unknown'> };
+
 /**
+ * Runs the checks that have no interval of their own.
  * Returns the findings in the order of `checks`. Rejects if a check throws, because a list without that
  * check's findings would look like a healthy result.
  */
-export async function runHealthChecks(checks: readonly HealthCheck[], log: Logger): Promise<Finding[]> {
+export async function runHealthChecks(checks: readonly HealthCheck[], log: Logger): Promise<Warning[]> {
   const findings: Finding[] = [];
-  for (const check of checks) {
+  for (const check of checks.filter(({ intervalMs }) => intervalMs === undefined)) {
     try {
       findings.push(...(await check.run()));
     } catch (error) {
@@ -16,5 +19,8 @@ export async function runHealthChecks(checks: readonly HealthCheck[], log: Logge
       throw error;
     }
   }
-  return findings;
+  return findings.map(({ severity, ...rest }) => ({
+    ...rest,
+    severity: severity === 'unknown' ? 'warning' : severity,
+  }));
 }
