@@ -3,8 +3,8 @@ import { request } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { connect, createSecureContext, rootCertificates, type SecureContext, type TLSSocket } from 'node:tls';
-import { readTextIfPresent } from '../../host/files.ts';
+import { connect, type SecureContext, type TLSSocket } from 'node:tls';
+import { trustedAuthorities } from '../../host/net/trusted-authorities.ts';
 
 export interface TlsServer {
   readonly server: string;
@@ -17,8 +17,6 @@ export interface TlsServer {
 
 const connectTimeoutMs = 10_000;
 const keepAliveDelayMs = 120_000;
-/** Written by update-ca-certificates. The official builds of Node.js ignore it. */
-const systemBundle = '/etc/ssl/certs/ca-certificates.crt';
 
 /** The certificate is neither trusted nor has the configured fingerprint. Retrying does not help. */
 export class CertificateError extends Error {}
@@ -77,13 +75,6 @@ export class TlsAgent extends Agent {
     // Keep-alive probes detect a lost server during a request that has no timeout.
     return socket.setNoDelay(true).setKeepAlive(true, keepAliveDelayMs);
   }
-}
-
-/** An explicit list replaces the defaults of Node.js, so it repeats them. */
-function trustedAuthorities(): SecureContext {
-  const files = [systemBundle, process.env.NODE_EXTRA_CA_CERTS, process.env.SSL_CERT_FILE];
-  const added = files.flatMap((path) => (path && readTextIfPresent(path)) || []);
-  return createSecureContext({ ca: [...rootCertificates, ...added] });
 }
 
 const timeoutError = () => new Error(`no answer within ${connectTimeoutMs / 1000} s`);

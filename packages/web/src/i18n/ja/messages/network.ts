@@ -1,5 +1,13 @@
 /** Japanese messages about bridges, VLANs and guest network devices on the node. */
 export const network = {
+  'network.proxyFailed': 'HTTP プロキシを使用できません: {0}',
+  'network.proxyStatus': 'HTTP プロキシがステータス {0} を返しました',
+  'network.requestClosed': 'サーバが接続を閉じました',
+  'network.requestInvalidUrl': 'アドレスが有効な HTTP または HTTPS の URL ではありません',
+  'network.requestRefused': 'サーバが接続を拒否しました',
+  'network.requestTimeout': 'サーバが {0} 秒以内に応答しませんでした',
+  'network.requestUnknownHost': 'サーバの名前を解決できません',
+  'network.requestUntrusted': 'サーバの証明書を検証できません ({0})',
   'network.vmidTooLong':
     'VMID {0} は長すぎるため、ネットワークデバイス net{1} を作成できません。「{2}」は 15 文字を超えています。',
   'network.portFailed': 'ネットワークデバイス {0} をブリッジ「{1}」に作成できませんでした: {2}',

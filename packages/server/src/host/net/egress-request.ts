@@ -1,0 +1,192 @@
+/**
+ * Sends one HTTP request to an address that a user configured, such as a webhook or a metric server. The
+ * request follows the egress policy (egress-policy.ts), has a time limit, and does not follow redirects.
+ */
+import { type ClientRequest, type IncomingMessage, request as requestHttp } from 'node:http';
+import { request as requestHttps } from 'node:https';
+import { isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { networkMatcher, parseIp } from '@ryokan/api/ip-address.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../files.ts';
+import { assertEgressAllowed, type EgressPolicy, egressConnectOptions } from './egress-policy.ts';
+import { trustedAuthorities } from './trusted-authorities.ts';
+
+export interface EgressRequest {
+  readonly method: 'GET' | 'POST' | 'PUT';
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Buffer | undefined;
+  /** The policy of the user who entered the address (`urlReach`). Store it together with the address. */
+  readonly reach: EgressPolicy;
+  /** URL of an HTTP proxy: the datacenter option `http_proxy`. Requests to the node itself bypass it. */
+  readonly proxy?: string | undefined;
+  /** Limit for the whole exchange. Defaults to 10 s. */
+  readonly timeoutMs?: number | undefined;
+  /** Defaults to true. */
+  readonly verifyCertificates?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface EgressResponse {
+  readonly status: number;
+  readonly statusText: string;
+  readonly headers: IncomingMessage['headers'];
+  /** The first 4 KiB of the body. */
+  readonly body: string;
+}
+
+const maxBodyBytes = 4096;
+
+/**
+ * Resolves for every HTTP status. Rejects with RyokanError 'forbidden' if the policy blocks the address, and
+ * with 'failed' otherwise. The error states only the reason, because the URL may contain a secret.
+ */
+export async function egressRequest(address: string, request: EgressRequest): Promise<EgressResponse> {
+  const { timeoutMs = 10_000 } = request;
+  const url = URL.canParse(address) ? new URL(address) : undefined;
+  if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
+    throw new RyokanError(
+      'failed',
+      msg('network.requestInvalidUrl')`the address is not a valid HTTP or HTTPS URL`,
+    );
+  }
+  const controller = new AbortController();
+  const abort = () => controller.abort();
+  const timer = setTimeout(abort, timeoutMs);
+  request.signal?.addEventListener('abort', abort);
+  try {
+    request.signal?.throwIfAborted();
+    return await exchange(await open(url, request, controller.signal), request.body);
+  } catch (cause) {
+    if (request.signal?.aborted) throw cause;
+    if (controller.signal.aborted) {
+      throw new RyokanError(
+        'failed',
+        msg('network.requestTimeout')`the server did not respond within ${timeoutMs / 1000} s`,
+      );
+    }
+    throw cause instanceof RyokanError ? cause : new RyokanError('failed', explain(cause), { cause });
+  } finally {
+    clearTimeout(timer);
+    request.signal?.removeEventListener('abort', abort);
+  }
+}
+
+async function open(url: URL, request: EgressRequest, signal: AbortSignal): Promise<ClientRequest> {
+  const { method, body = '', reach, verifyCertificates = true } = request;
+  const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
+  const isTls = url.protocol === 'https:';
+  const given = Object.entries(request.headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]);
+  const headers: Record<string, string> = {
+    'user-agent': 'Ryokan',
+    host: url.host,
+    ...basicAuthorization('authorization', url),
+    ...Object.fromEntries(given),
+    ...(method === 'GET' && body.length === 0 ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
+  };
+  const tls = isTls ? { secureContext: trustedAuthorities(), rejectUnauthorized: verifyCertificates } : {};
+  if (request.proxy === undefined || isLoopback(host)) {
+    const options = { method, headers, signal, agent: false, ...tls, ...egressConnectOptions(host, reach) };
+    return clientFor(url)(url, options);
+  }
+  // The proxy resolves the name itself, so the policy can be checked only beforehand.
+  await assertEgressAllowed(host, reach);
+  if (!URL.canParse(request.proxy)) throw proxyError('invalid URL');
+  const proxy = new URL(request.proxy);
+  if (!isTls)
+    return proxyRequest(proxy, method, `${url.origin}${url.pathname}${url.search}`, headers, signal);
+  const socket = await openTunnel(proxy, `${url.hostname}:${url.port || 443}`, signal);
+  const createConnection = () =>
+    connectTls({ socket, host, ...(isIP(host) ? {} : { servername: host }), ...tls });
+  return requestHttps(url, { method, headers, signal, createConnection });
+}
+
+function proxyRequest(
+  proxy: URL,
+  method: string,
+  path: string,
+  headers: Readonly<Record<string, string>>,
+  signal: AbortSignal,
+): ClientRequest {
+  const isTls = proxy.protocol === 'https:';
+  // Without `servername`, Node.js would check the certificate of the proxy against the Host header.
+  const servername = isIP(proxy.hostname.replace(/^\[(.*)\]$/, '$1')) ? '' : proxy.hostname;
+  return clientFor(proxy)(proxy.origin, {
+    method,
+    path,
+    headers: { ...headers, ...basicAuthorization('proxy-authorization', proxy) },
+    signal,
+    agent: false,
+    ...(isTls ? { secureContext: trustedAuthorities(), servername } : {}),
+  });
+}
+
+function openTunnel(proxy: URL, authority: string, signal: AbortSignal): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    proxyRequest(proxy, 'CONNECT', authority, { host: authority }, signal)
+      .on('connect', ({ statusCode = 0 }, socket) => {
+        if (statusCode === 200) return resolve(socket);
+        socket.destroy();
+        const text = msg('network.proxyStatus')`the HTTP proxy responded with status ${statusCode}`;
+        reject(new RyokanError('failed', text));
+      })
+      .on('error', (error) => reject(proxyError(explain(error))))
+      .end();
+  });
+}
+
+function exchange(outgoing: ClientRequest, body: EgressRequest['body']): Promise<EgressResponse> {
+  return new Promise<EgressResponse>((resolve, reject) => {
+    outgoing.on('error', reject);
+    outgoing.on('response', (response) => {
+      // The status is the server's answer, even if the rest of the body never arrives.
+      outgoing.off('error', reject).on('error', () => {});
+      const { statusCode: status = 0, statusMessage: statusText = '', headers } = response;
+      let received = Buffer.alloc(0);
+      response.on('data', (chunk: Buffer) => {
+        received = Buffer.concat([received, chunk]).subarray(0, maxBodyBytes);
+        if (received.length === maxBodyBytes) response.destroy();
+      });
+      response.on('error', () => {});
+      response.on('close', () => resolve({ status, statusText, headers, body: received.toString() }));
+    });
+    // Node.js reports a switch of protocols as neither a response nor an error.
+    outgoing.on('upgrade', ({ headers }, socket) => {
+      socket.destroy();
+      resolve({ status: 101, statusText: 'Switching Protocols', headers, body: '' });
+    });
+    // With a string, Node.js would encode the headers as UTF-8 too.
+    outgoing.end(typeof body === 'string' ? Buffer.from(body) : body);
+  }).finally(() => outgoing.destroy());
+}
+
+const clientFor = (url: URL) => (url.protocol === 'https:' ? requestHttps : requestHttp);
+
+const isLoopbackAddress = networkMatcher('127.0.0.0/8', '::1/128');
+
+function isLoopback(host: string): boolean {
+  const ip = parseIp(host);
+  return ip === undefined ? host === 'localhost' : isLoopbackAddress(ip);
+}
+
+function basicAuthorization(header: string, { username, password }: URL): Record<string, string> {
+  if (username === '' && password === '') return {};
+  const pair = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
+  return { [header]: `Basic ${Buffer.from(pair).toString('base64')}` };
+}
+
+const proxyError = (reason: AnyText) =>
+  new RyokanError('failed', msg('network.proxyFailed')`cannot use the HTTP proxy: ${reason}`);
+
+function explain(error: unknown): AnyText {
+  const code = errorCode(error);
+  if (code === 'ECONNREFUSED') return msg('network.requestRefused')`the server refused the connection`;
+  if (code === 'ECONNRESET' || code === 'EPIPE')
+    return msg('network.requestClosed')`the server closed the connection`;
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
+    return msg('network.requestUnknownHost')`the name of the server cannot be resolved`;
+  if (/CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/.test(code))
+    return msg('network.requestUntrusted')`the certificate of the server could not be verified (${code})`;
+  return messageOf(error) || code;
+}
