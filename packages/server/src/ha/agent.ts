@@ -175,17 +175,19 @@ export class Agent {
     }
     if (outcome !== 'running') order.deadline = undefined;
     if (outcome === 'running' && status.state !== 'request_stop') return;
-    if (this.mode() === 'shutdown') return this.stop(sid, status, order, outcome);
+    // The operation may belong to the previous order. A start that has ended is no completed move.
+    const outcomeOf = (kind: Work['kind']) => (order.kind === kind ? outcome : undefined);
+    if (this.mode() === 'shutdown') return this.stop(sid, status, order, outcomeOf('stop'));
     switch (status.state) {
       case 'started':
-        return this.start(sid, status, order, outcome);
+        return this.start(sid, status, order, outcomeOf('start'));
       case 'request_stop':
       case 'stopped':
-        return this.stop(sid, status, order, outcome);
+        return this.stop(sid, status, order, outcomeOf('stop'));
       case 'migrate':
       case 'relocate':
       case 'request_start_balance':
-        return this.move(sid, status, order, outcome);
+        return this.move(sid, status, order, outcomeOf('migrate'));
       default:
     }
   }

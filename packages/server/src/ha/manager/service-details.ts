@@ -20,13 +20,16 @@ export function resumedState(
   return running ? 'started' : 'request_start';
 }
 
+/** Excludes `request_start_balance`, whose guest has not started and may be on a node that a rule forbids. */
+const runningStates: ReadonlySet<ServiceState> = new Set(['started', 'migrate', 'relocate']);
+
 /**
  * Like `persistentDetails`, but also records whether the service was running, so that it resumes on the same
  * node.
  */
 export const inPlaceDetails = (status: ServiceStatus): ServiceDetails => ({
   ...persistentDetails(status),
-  running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
+  running: runningStates.has(status.state) ? 1 : status.running,
 });
 
 /** Returns the status fields that a recovery needs if the service's epoch is newer than the fence. */

@@ -34,6 +34,8 @@ export class ServiceOrders {
         }
         this.log('info', `service '${opponent}' makes room for '${sid}'`);
         this.order(opponent, target, this.defaultMoveKind(opponent));
+        // Otherwise the rest of its group would pull it back.
+        this.sendGroupAfter(opponent, target);
         return true;
       }
     }
@@ -43,6 +45,12 @@ export class ServiceOrders {
   order(sid: string, target: string, kind: 'migrate' | 'relocate', details: ServiceDetails = {}): void {
     this.log('info', `${kind} service '${sid}' to node '${target}'`);
     this.change(sid, kind, { target, ...details });
+  }
+
+  /** Makes the services that must stay together with `sid` follow it to `target`. */
+  sendGroupAfter(sid: string, target: string): void {
+    for (const other of this.view.placement.groupOf(sid))
+      if (other !== sid) this.view.services.note(other, { cmd: ['migrate', target] });
   }
 
   /** Returns the default kind of move. Containers cannot be migrated live. */

@@ -161,7 +161,7 @@ export class ServiceSteps {
 
   /** Handles a start that failed after the agent used up its retries. */
   private startFailed(sid: string, status: ServiceStatus, config: ServiceConfig): void {
-    const { placement, services } = this.view;
+    const { placement } = this.view;
     const failed = [...(status.failed_nodes ?? []), status.node];
     if (failed.length > config.maxRelocate) {
       this.orders.log(
@@ -184,8 +184,7 @@ export class ServiceSteps {
       `starting service ${sid} on node '${status.node}' failed, relocating service.`,
     );
     this.orders.change(sid, 'relocate', { ...persistentDetails(status), target, failed_nodes: failed });
-    for (const other of placement.groupOf(sid))
-      if (other !== sid) services.note(other, { cmd: ['migrate', target] });
+    this.orders.sendGroupAfter(sid, target);
   }
 
   /** Moves a running service if there is a better node for it. */

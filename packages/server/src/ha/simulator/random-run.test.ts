@@ -16,3 +16,9 @@ it.each(seeds)(
   },
   60_000,
 );
+
+it.each([
+  [1248, 'places a guest again whose node restarts before the guest has left it for its first start'],
+  [4032, 'does not take the end of a start for the end of the move that was ordered meanwhile'],
+  [6207, 'moves the whole group of a guest that has to make room'],
+])('seed %i: %s', (seed) => randomRun(seed));
