@@ -2,10 +2,13 @@ import { afterEach, expect, test, vi } from 'vitest';
 import * as members from '../cluster/members-document.ts';
 import * as nodeCalls from '../cluster/rpc/node-calls.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { registerGuest } from '../guests/core/guest-store.ts';
+import * as guests from '../guests/guest.ts';
 import { changeReplicationState } from './job-state.ts';
 import { replicationState, requireReplicationJob } from './jobs.ts';
 import { runReplication, syncReplica } from './run.ts';
 import * as send from './source/send.ts';
+import * as promote from './target/promote.ts';
 
 // Not vi.mock: unit test files share their modules, so another file may have loaded run.ts already.
 afterEach(() => vi.restoreAllMocks());
@@ -46,3 +49,35 @@ test.each([
   expect(state.lacksFinalRun).toBe(expected.lacksFinalRun);
   expect(state.lastTry === 0).toBe(expected.lacksFinalRun === true);
 });
+
+test.each([
+  { failoverOnly: false, copiedTo: ['pve2'] },
+  { failoverOnly: true, copiedTo: [] },
+])(
+  'reverses the job of a guest that has failed over, and copies it back on request: %j',
+  async (expected) => {
+    const store = new MemoryStore();
+    await registerGuest(store, 'qemu', 'pve1', 100, '', 'test');
+    await store.commit(
+      [],
+      [{ path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve1\n\tsource pve2\n' }],
+    );
+    const properties = { meta: 'uid=0f8fad5b-d9cb-469f-a165-70867728950e' };
+    const guest = { vmid: 100, config: { properties }, driver: { type: 'qemu' }, isRunning: () => false };
+    vi.spyOn(guests, 'withLockedGuest').mockImplementation((_services, _vmid, _task, work) =>
+      work(guest as never),
+    );
+    vi.spyOn(promote, 'promoteReplica').mockResolvedValue(undefined as never);
+    const sendReplica = vi.spyOn(send, 'sendReplica').mockResolvedValue({} as never);
+    const locks = { with: (_name: string, work: () => Promise<void>) => work() };
+    const task = { log() {}, signal: new AbortController().signal };
+    await runReplication(
+      { store, locks, settings: { node: 'pve1' } } as never,
+      '100-0',
+      task as never,
+      expected,
+    );
+    expect(requireReplicationJob(store, '100-0').target).toBe('pve2');
+    expect(sendReplica.mock.calls.map(([, , job]) => job.target)).toEqual(expected.copiedTo);
+  },
+);

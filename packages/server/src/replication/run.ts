@@ -27,16 +27,31 @@ import { promoteReplica } from './target/promote.ts';
 export const runLock = (vmid: number): string => `replication-${vmid}`;
 const runLockTimeoutMs = 24 * 3600_000;
 
-export async function runReplication(services: GuestServices, id: string, task: TaskContext): Promise<void> {
+export interface RunOptions {
+  /** Only completes a failover. The scheduler sets it, so that the next failover does not wait for a copy. */
+  readonly failoverOnly?: boolean | undefined;
+}
+
+export async function runReplication(
+  services: GuestServices,
+  id: string,
+  task: TaskContext,
+  options: RunOptions = {},
+): Promise<void> {
   const job = requireReplicationJob(services.store, id);
   if (job.removal) return removeCopy(services, job, task);
-  await services.locks.with(runLock(job.vmid), () => runJob(services, id, task), {
+  await services.locks.with(runLock(job.vmid), () => runJob(services, id, task, options), {
     timeout: runLockTimeoutMs,
     signal: task.signal,
   });
 }
 
-async function runJob(services: GuestServices, id: string, task: TaskContext): Promise<void> {
+async function runJob(
+  services: GuestServices,
+  id: string,
+  task: TaskContext,
+  options: RunOptions,
+): Promise<void> {
   const { store, settings } = services;
   const job = requireReplicationJob(store, id);
   if (job.removal) return removeCopy(services, job, task);
@@ -49,7 +64,13 @@ async function runJob(services: GuestServices, id: string, task: TaskContext): P
       )`Guest ${job.vmid} of replication job '${id}' is not on node '${settings.node}'`,
     );
   await setJobSource(store, job.vmid, settings.node);
-  if (job.target === settings.node) return completeFailover(services, job, task);
+  if (job.target === settings.node) {
+    await completeFailover(services, job, task);
+    // The job keeps its target if the guest's former node is unknown.
+    const isReversed = requireReplicationJob(store, id).target !== settings.node;
+    return isReversed ? runJob(services, id, task, options) : undefined;
+  }
+  if (options.failoverOnly) return;
   const begin = Date.now();
   try {
     await withLockedGuest(services, job.vmid, task, (guest) => prepareGuest(services, guest, task));

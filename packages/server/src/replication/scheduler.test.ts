@@ -52,7 +52,7 @@ test('postpones a job until the backup of its guest has finished', async () => {
   expect(run).not.toHaveBeenCalled();
   await updateGuestConfigFile({ store, settings }, 100, 'test', withoutConfigLock);
   await vi.advanceTimersByTimeAsync(6000);
-  expect(run).toHaveBeenCalledWith('100-0');
+  expect(run).toHaveBeenCalledWith('100-0', { failoverOnly: false });
 });
 
 test.each([
@@ -138,5 +138,8 @@ test('completes a failover while the run of another guest is in progress', async
   const text = `${store.get('replication.cfg')?.text}\nlocal: 200-0\n\ttarget pve1\n\tsource pve3\n`;
   await store.commit([], [{ path: 'replication.cfg', text }]);
   await vi.advanceTimersByTimeAsync(5000);
-  expect(run.mock.calls).toEqual([['100-0'], ['200-0']]);
+  expect(run.mock.calls).toEqual([
+    ['100-0', { failoverOnly: false }],
+    ['200-0', { failoverOnly: true }],
+  ]);
 });

@@ -12,7 +12,7 @@ import {
   replicationJobs,
   replicationState,
 } from './jobs.ts';
-import { runLock } from './run.ts';
+import { type RunOptions, runLock } from './run.ts';
 import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
 import { endReplica } from './target/removal.ts';
 import { reportLostVolumes } from './target/report.ts';
@@ -22,7 +22,7 @@ export interface ReplicationSchedulerParts {
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
   /** Runs a job and resolves when it ends, whether it succeeded or failed. */
-  readonly run: (id: string) => Promise<void>;
+  readonly run: (id: string, options?: RunOptions) => Promise<void>;
 }
 
 /** Interval between checks for due jobs. */
@@ -70,7 +70,9 @@ export class ReplicationScheduler {
     const due = () => this.due().filter(({ target }) => (target === node ? 'failovers' : 'runs') === queue);
     try {
       // Check each job again before its turn, because the earlier runs may have taken a long time.
-      for (const { id } of due()) if (due().some((job) => job.id === id)) await this.parts.run(id);
+      for (const { id } of due())
+        if (due().some((job) => job.id === id))
+          await this.parts.run(id, { failoverOnly: queue === 'failovers' });
     } catch (error) {
       this.parts.services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
     } finally {

@@ -205,7 +205,15 @@ export const nodeReplicationRun = defineMethod({
   verb: 'POST',
   path: `${jobPath}/schedule_now`,
   description: 'Runs a replication job now.',
-  params: nodeJobParams,
+  params: Type.Object({
+    ...nodeJobParams.properties,
+    'failover-only': Optional(
+      Type.Boolean({
+        description: 'Only reverse the job of a guest that has failed over to its copy, and copy nothing.',
+        extension: true,
+      }),
+    ),
+  }),
   returns: Type.String(),
   ...nodeMethodOptions,
   task: { type: 'replicate', id: 'id' },

@@ -61,7 +61,8 @@ export function replicationTaskHandlers(table: HandlerTable, services: Services)
       authorizeReplication(call, id);
       requireReplicationJob(services.store, id);
     },
-    run: ({ id }, task) => runReplication(services, id, task),
+    run: ({ id, 'failover-only': failoverOnly }, task) =>
+      runReplication(services, id, task, { failoverOnly }),
   });
   table.onTask(replicaPrepareTarget, {
     // An abandoned run may still be listening. The source must wait for the endpoint of the new run.
@@ -75,9 +76,10 @@ export const replicationParts = (services: DaemonServices): ReplicationScheduler
   services,
   isOnline: (node) => services.peers.isOnline(node),
   hasQuorum: () => services.quorum.hadQuorum,
-  async run(id) {
+  async run(id, { failoverOnly = false } = {}) {
     const { tasks, settings } = services;
-    await tasks.wait(await tasks.start(nodeReplicationRun, { node: settings.node, id }, 'root@pam'));
+    const params = { node: settings.node, id, 'failover-only': failoverOnly };
+    await tasks.wait(await tasks.start(nodeReplicationRun, params, 'root@pam'));
   },
 });
 
