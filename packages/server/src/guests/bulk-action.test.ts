@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import * as localCall from '../cluster/rpc/local-call.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
-import { shutdownAction } from './bulk-action.ts';
+import { actOnGuests, shutdownAction } from './bulk-action.ts';
 import { registerGuest } from './core/guest-store.ts';
 import { stopInOrder } from './startup-order.ts';
 
@@ -19,4 +20,30 @@ test('stopall warns of an HA guest that is between restarts', async () => {
   const options = { only: undefined, timeout: 1, forceStop: true, keptByHa: new Set([100]) };
   await stopInOrder(services as never, options, task as never);
   expect(warnings).toEqual([expect.stringContaining('100 was not shut down')]);
+});
+
+test.each([
+  ['OK', []],
+  ['WARNINGS: 1', ['Guest 100: done with warnings. See task UPID:1']],
+])("passes on the outcome '%s' of a guest's task", async (exitstatus, expected) => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'qemu', 'pve1', 100, '', 'test');
+  const call = vi
+    .spyOn(localCall, 'callOwnNode')
+    .mockResolvedValueOnce({ status: 'running' })
+    .mockResolvedValueOnce('UPID:1')
+    .mockResolvedValueOnce({ status: 'stopped', exitstatus });
+  onTestFinished(() => call.mockRestore());
+  const warnings: string[] = [];
+  const warn = (text: unknown) => warnings.push(String(text));
+  const task = { signal: new AbortController().signal, warn, log() {}, progress() {} };
+  const services = { store, settings: { node: 'pve1' } };
+  await actOnGuests(
+    services as never,
+    [100],
+    shutdownAction({}, 1, () => false),
+    task as never,
+    async () => {},
+  );
+  expect(warnings).toEqual(expected);
 });

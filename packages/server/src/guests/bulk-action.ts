@@ -133,7 +133,8 @@ async function actOn(
   if (status !== 'OK' && !status.startsWith('WARNINGS'))
     return task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
   await followUp(vmid, upid, apiRequest.params);
-  task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
+  if (status === 'OK') task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
+  else task.warn(msg('guest.bulkWarned')`Guest ${vmid}: done with warnings. See task ${upid}`);
 }
 
 /** Queries and controls a guest through the API of the node that owns it. */

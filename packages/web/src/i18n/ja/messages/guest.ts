@@ -8,6 +8,7 @@ export const guest = {
     '{0}: 「{1}」はゲスト {2} のものです。ベースイメージ、cloud-init ドライブ、暗号化されたディスクは、ほかのゲストに接続できません。クローンするか、割り当て直してください。',
   'guest.alreadyTemplate': '{0} はすでにテンプレートです。',
   'guest.baseMade': '「{0}」をベースイメージ「{1}」に変換しました',
+  'guest.bulkWarned': 'ゲスト {0}: 完了しましたが、警告があります。タスク {1} を確認してください',
   'guest.bulkDone': 'ゲスト {0}: 完了しました',
   'guest.bulkFailed': 'ゲスト {0}: {1}',
   'guest.bulkGone': 'ゲスト {0} はすでに存在しません',
