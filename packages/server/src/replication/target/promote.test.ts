@@ -1,11 +1,12 @@
 /** @module-tag safety */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { recordModificationTimes } from './ownership.ts';
 import { promoteReplica } from './promote.ts';
 import { writeReplica } from './replica.ts';
 
@@ -52,3 +53,25 @@ test.each([
   expect(readGuest(store, 'qemu', 'pve1', 100).file.properties.scsi0).toBe(`${volid},size=1M`);
   expect(warnings.filter((line) => line.includes('was enlarged'))).toHaveLength(warningCount);
 });
+
+test.each([false, true])(
+  'a failover warns of a replica that something has modified: %s',
+  async (isModified) => {
+    const bed = await Testbed.make();
+    onTestFinished(() => bed.cleanup());
+    const { store, storage, paths } = bed.services;
+    await store.commit(
+      [],
+      [{ path: 'storage.cfg', text: `dir: own\n\tpath ${paths.storage}\n\tcontent images\n` }],
+    );
+    const volid = await storage.allocate('own', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+    await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [volid] });
+    await recordModificationTimes(bed.services, '100-0', 'qemu');
+    if (isModified) await utimes(await storage.path(volid), 1, 1);
+    await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${volid},size=1M\n`, 'test');
+    const warnings: string[] = [];
+    const warn = (line: unknown) => warnings.push(String(line));
+    await promoteReplica(bed.services, 100, { signal: new AbortController().signal, undo() {}, warn });
+    expect(warnings).toEqual(isModified ? [expect.stringContaining('was modified on this node')] : []);
+  },
+);

@@ -17,7 +17,7 @@ import { guestDriver } from '../../guests/drivers.ts';
 import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { areDifferentGuests, maxClockDifferenceMs } from '../jobs.ts';
 import { preserveNewerData } from './newer-data.ts';
-import { orphanReason, setReplicaAside, warnSetAside } from './ownership.ts';
+import { modifiedVolumes, orphanReason, setReplicaAside, warnSetAside } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
 import {
   isReplicaVolumeComplete,
@@ -55,6 +55,7 @@ async function promote(
   task: Pick<ChangeContext, 'signal' | 'undo' | 'warn'>,
 ): Promise<void> {
   const { paths, store } = services;
+  await warnOfForeignWrites(services, job, task);
   await mergeIncrement(services, job, task);
   const replica = readReplica(paths, job);
   // A migration that is still in progress adapts the config itself.
@@ -77,6 +78,22 @@ async function promote(
       await new SetAsideRecords(store, services.settings.node, services.storage.config(storage)).drop(name);
   }
   await removeReplicaMetadata(paths, job);
+}
+
+/** A modified replica is still used, because it is the only copy that the guest can reach. */
+async function warnOfForeignWrites(
+  services: GuestServices,
+  job: string,
+  task: Pick<ChangeContext, 'warn'>,
+): Promise<void> {
+  const replica = readReplica(services.paths, job);
+  if (!replica) return;
+  for (const volid of (await modifiedVolumes(services, replica)).filter(usesVolume(services, replica.vmid)))
+    task.warn(
+      msg(
+        'replication.copyModified',
+      )`Volume '${volid}' was modified on this node after its last replication. Check the guest's data`,
+    );
 }
 
 async function syncConfigWithReplica(
