@@ -5,9 +5,11 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { DataKey, formatKeyFile } from '../storage/datastore/data-key.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
+import { digestsIn } from '../storage/datastore/index-file.ts';
 import { StreamWriter } from '../storage/datastore/stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { copyBackups } from './copy-backups.ts';
+import { BackupInventory } from './retention/backup-inventory.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
 vi.setConfig({ testTimeout: 60_000 });
@@ -67,6 +69,46 @@ test('copies a backup once more if its copy has failed verification', async () =
   expect([await copy(), await copy()]).toEqual([[], []]);
   const copies = await bed.services.storage.list('far', { content: 'backup' });
   expect(copies.map(({ verified }) => verified)).toEqual(['failed', undefined]);
+});
+
+/** Creates a backup on 'near' whose only chunk is the same every time. */
+async function backUpFiles(time: number): Promise<string> {
+  const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time });
+  await backup.addBlob('pct.conf', Buffer.from('hostname: web\n'));
+  const index = await backup.beginIndex('root.pxar');
+  const stream = new StreamWriter(index);
+  await stream.write(Buffer.from('files'));
+  await stream.finish();
+  await index.finish(stream.index);
+  await backup.finish();
+  return backup.name;
+}
+
+/** Does what a verification does when it finds the chunks of a backup damaged. */
+async function failVerification(storage: string, name: string): Promise<void> {
+  const backup = await (await datastoreOf(storage)).open(name);
+  for (const digest of digestsIn(await backup.index('root.pxar.didx')))
+    await backup.condemn?.(digest.toString('hex'));
+  await backup.noteVerification?.('failed', 'UPID:test');
+}
+
+test('repairs the latest copy if it shares a damaged chunk with an earlier one', async () => {
+  const [first, second] = [await backUpFiles(1000), await backUpFiles(2000)];
+  await copy();
+  await failVerification('far', first);
+  expect([await copy(), await copy()]).toEqual([[], []]);
+  expect(await (await (await datastoreOf('far')).open(second)).hasLostChunk?.()).toBe(false);
+  expect(await bed.services.storage.list('far', { content: 'backup' })).toHaveLength(3);
+});
+
+test('a backup that shares a damaged chunk covers its guest only once the chunk is stored again', async () => {
+  const stateOf = async () =>
+    (await new BackupInventory(bed.services).statesOf([100], new AbortController().signal)).get(100);
+  await backUpFiles(1000);
+  await failVerification('near', await backUpFiles(2000));
+  expect(await stateOf()).toEqual({ lack: 'backup-unreadable' });
+  await backUpFiles(3000);
+  expect(await (await datastoreOf('near')).mayLackChunks?.()).toBe(false);
 });
 
 test.each([

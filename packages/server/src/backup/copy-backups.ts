@@ -22,6 +22,7 @@ import { liveRestoreArchives } from './guest-state.ts';
 import { retentionOf } from './options.ts';
 import { guestTypeOf } from './restore/source.ts';
 import { identityIn, readBackupIdentity } from './retention/backup-identity.ts';
+import { latestWithLostChunks } from './retention/lost-chunks.ts';
 import { pruneBackups } from './retention/prune.ts';
 import { otherNodeOf, sendBackups } from './send-backups.ts';
 import { snapshotUndo } from './write-backup.ts';
@@ -138,9 +139,16 @@ async function copyFrom(
   const missing = offered
     .filter((backup) => backup.time === 0 || backup.time > (newest.get(guestOf(backup))?.time ?? 0))
     .sort((a, b) => a.time - b.time);
+  const latest = [...newest.values()].map(({ volid, vmid, time }) => ({ volid, vmid, ctime: time }));
+  const damaged = await latestWithLostChunks(storages, to, latest);
   for (const [guest, backup] of newestPerGuest(offered)) {
     const later = newest.get(guest);
     if (!later || missing.includes(backup)) continue;
+    // Copying the backup again stores the lost chunks, which also repairs the earlier copies that share them.
+    if (damaged.has(later.volid) && hasTimeOf(backup, later)) {
+      missing.push(backup);
+      continue;
+    }
     // The time does not identify a copy, because another cluster may back up the same VMID on the same schedule.
     const candidates = copies.filter(
       (copy) =>

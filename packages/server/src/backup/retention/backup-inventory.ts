@@ -8,11 +8,13 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { usedVmids } from '../../guests/core/guest-store.ts';
 import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
+import type { Volume } from '../../storage/manager.ts';
 import { readStorageConfig } from '../../storage/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 import { type BackupState, backupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
+import { latestWithLostChunks } from './lost-chunks.ts';
 
 export interface CheckedBackupState extends BackupState {
   /** Why there is no `backup` although the guest has had one or may have one. */
@@ -127,11 +129,15 @@ export class BackupInventory {
 
   private async list(node: string, storage: string): Promise<ListedBackup[]> {
     const { services } = this;
-    if (node === services.settings.node)
-      return (await services.storage.list(storage, { content: 'backup' })).map((volume) => ({
+    if (node === services.settings.node) {
+      const volumes = await services.storage.list(storage, { content: 'backup' });
+      const isCandidate = (volume: Volume) => isUsable(volume, volume.verified);
+      const damaged = await latestWithLostChunks(services.storage, storage, volumes.filter(isCandidate));
+      return volumes.map((volume) => ({
         ...volume,
-        isUsable: isUsable(volume, volume.verified),
+        isUsable: isCandidate(volume) && !damaged.has(volume.volid),
       }));
+    }
     const path = `/nodes/${node}/storage/${storage}/content?content=backup`;
     const rows = await callNode<ResultOf<typeof volumeList>>(services, node, { method: 'GET', path });
     return rows.map((row) => ({

@@ -25,6 +25,8 @@ export interface Datastore {
   begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup>;
   /** Opens a backup for reading. Rejects with 'not-found' if it does not exist. */
   open(name: string): Promise<StoredBackup>;
+  /** Returns true if a condemned chunk has not been stored again. Otherwise no backup has a lost chunk. */
+  mayLackChunks?(): Promise<boolean>;
   /** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
   dropUnfinished(name: string): Promise<void>;
   /** Adds the log to a finished backup. */

@@ -30,7 +30,7 @@ import {
   readBlob,
   requireValidIndex,
 } from './manifest.ts';
-import { assertNoChunkLost, hasLostChunk } from './quarantine.ts';
+import { assertNoChunkLost, hasLostChunk, mayLackChunks } from './quarantine.ts';
 import {
   changeManifest,
   dropUnfinished,
@@ -89,6 +89,10 @@ export class FolderDatastore implements Datastore {
     const blob = await readFile(join(this.place, name, manifestFile));
     const { manifest, key } = await openManifest(blob, this.keys);
     return new FolderBackup(new ChunkStore(this.place, key), name, manifest.files);
+  }
+
+  mayLackChunks(): Promise<boolean> {
+    return mayLackChunks(new ChunkStore(this.place));
   }
 
   dropUnfinished(name: string): Promise<void> {

@@ -30,6 +30,12 @@ export async function findLostChunk(
   return undefined;
 }
 
+/** Implements `Datastore.mayLackChunks`. */
+export async function mayLackChunks(store: QuarantineRecords): Promise<boolean> {
+  for (const digest of await store.quarantined()) if (!(await store.hasChunk(digest))) return true;
+  return false;
+}
+
 /** Implements `StoredBackup.hasLostChunk`. Reads no index unless a chunk was ever quarantined. */
 export async function hasLostChunk(
   store: QuarantineRecords,

@@ -29,7 +29,7 @@ import {
   readBlob,
   requireValidIndex,
 } from '../manifest.ts';
-import { hasLostChunk } from '../quarantine.ts';
+import { hasLostChunk, mayLackChunks } from '../quarantine.ts';
 import {
   infoFromBlob,
   parseSnapshotName,
@@ -292,6 +292,10 @@ export class BucketDatastore implements Datastore {
   /** Returns false for a chunk that is missing or too short to have any content. */
   hasChunk(digest: string): Promise<boolean> {
     return this.client.has(this.options.prefix + chunkKey(digest), minBlobBytes + 1);
+  }
+
+  mayLackChunks(): Promise<boolean> {
+    return mayLackChunks(this);
   }
 
   async quarantined(): Promise<string[]> {
