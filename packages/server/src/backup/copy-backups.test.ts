@@ -3,12 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { registerGuest } from '../guests/core/guest-store.ts';
 import { DataKey, formatKeyFile } from '../storage/datastore/data-key.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
 import { digestsIn } from '../storage/datastore/index-file.ts';
 import { StreamWriter } from '../storage/datastore/stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { copyBackups } from './copy-backups.ts';
+import { updateBackupState } from './guest-state.ts';
 import { BackupInventory } from './retention/backup-inventory.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
@@ -109,6 +111,25 @@ test('a backup that shares a damaged chunk covers its guest only once the chunk 
   expect(await stateOf()).toEqual({ lack: 'backup-unreadable' });
   await backUpFiles(3000);
   expect(await (await datastoreOf('near')).mayLackChunks?.()).toBe(false);
+});
+
+test('the listing tells other nodes which backups share a damaged chunk', async () => {
+  await backUpFiles(1000);
+  await failVerification('near', await backUpFiles(2000));
+  const { data } = await bed.call('GET', '/nodes/pve1/storage/near/content');
+  expect(data).toContainEqual(expect.objectContaining({ ctime: 1000, damaged: 1 }));
+});
+
+test('refuses to remove the backup of an unfinished live restore until it is found damaged', async () => {
+  const name = await backUpFiles(1000);
+  const [{ volid = '' } = {}] = await bed.services.storage.list('near', { content: 'backup' });
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, '', 'test');
+  await updateBackupState(bed.services.store, 100, { liveRestore: { archive: volid } as never });
+  const remove = () => bed.call('DELETE', `/nodes/pve1/storage/near/content/${encodeURIComponent(volid)}`);
+  expect((await remove()).reason).toContain('unfinished live restore');
+  await failVerification('near', name);
+  expect((await remove()).status).toBe(200);
+  await bed.tasks.at(-1)?.ended;
 });
 
 test.each([

@@ -250,6 +250,11 @@ export const volumeList = defineMethod({
           description: 'Why the backup cannot be read. Its size and attributes are then unknown (extension).',
         }),
       ),
+      damaged: Optional(
+        Bit(
+          "The backup needs a chunk that a verification found damaged. Only a guest's latest backups are checked (extension).",
+        ),
+      ),
       verification: Optional(
         Type.Object(
           { state: Enum(['ok', 'failed']) },

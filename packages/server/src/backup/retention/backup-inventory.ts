@@ -142,7 +142,7 @@ export class BackupInventory {
     const rows = await callNode<ResultOf<typeof volumeList>>(services, node, { method: 'GET', path });
     return rows.map((row) => ({
       ...row,
-      isUsable: isUsable(row, row.verification?.state),
+      isUsable: isUsable(row, row.verification?.state) && !row.damaged,
       remote: { node, readIdentity: () => this.readIdentityOn(node, row.volid) },
     }));
   }

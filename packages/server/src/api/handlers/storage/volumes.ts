@@ -17,6 +17,8 @@ import {
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { liveRestoreArchives } from '../../../backup/guest-state.ts';
+import { latestWithLostChunks } from '../../../backup/retention/lost-chunks.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
@@ -78,9 +80,15 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     };
     const isOrphan = createOrphanFilter(services, storage);
     const visible = seesAll ? volumes : await filterOwnBackups(services, call, volumes.filter(isVisible));
+    const damaged = await latestWithLostChunks(
+      manager,
+      storage,
+      visible.filter(({ verified }) => verified !== 'failed'),
+    );
     return visible.map((volume) => {
       const shown = { ...showVolume(volume), vtype: volumeType(volume) };
       if (isOrphan(volume)) shown.orphaned = 1;
+      if (damaged.has(volume.volid)) shown.damaged = 1;
       return shown;
     });
   });
@@ -186,6 +194,16 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       throw new RyokanError(
         'state',
         msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
+      );
+    }
+    // A damaged backup may have to make room for its copy.
+    const isIntact = volume.verified !== 'failed' && volume.unreadable === undefined;
+    if (volume.content === 'backup' && isIntact && liveRestoreArchives(services.store).includes(volid)) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'backup.neededByLiveRestore',
+        )`Backup '${volid}' cannot be removed, because the disks of an unfinished live restore depend on it. Complete the restore or remove its VM first`,
       );
     }
     assertVolumeUnused(services, volume);

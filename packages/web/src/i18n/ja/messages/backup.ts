@@ -172,6 +172,8 @@ export const backup = {
   'backup.unclosedQuote': '引用符が閉じられていません',
   'backup.noFile': 'バックアップ「{0}」は存在しません。',
   'backup.noFiles': 'ストレージ「{0}」にはバックアップファイルを保存できません。',
+  'backup.neededByLiveRestore':
+    '未完了のライブリストアのディスクが依存しているため、バックアップ「{0}」は削除できません。先にリストアを完了するか、その仮想マシンを削除してください',
   'backup.noGuests': 'ゲストが選択されていません。ID、プール、タグ、または all を指定してください。',
   'backup.noGuestsHere': 'このノードには対象のゲストがありません',
   'backup.noOtherDisk':
