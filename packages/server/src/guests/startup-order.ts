@@ -7,7 +7,7 @@ import { datacenterOption } from '../config-store/documents/datacenter-options.t
 import type { TaskContext } from '../tasks/task.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { type GuestType, guestOwner, guestPrefix, parseGuestPath } from './core/guest-store.ts';
+import { type GuestType, guestOwner, guestPrefix, parseGuestPath, salvageGuest } from './core/guest-store.ts';
 import { haGuests, isFrozenByDisarm } from './core/ha-start.ts';
 import { guestDrivers } from './drivers.ts';
 import { withLockedGuest } from './guest.ts';
@@ -38,6 +38,14 @@ export function parseStartup(text: string | undefined): {
     up: values.get('up') ?? 0,
     down: values.get('down'),
   };
+}
+
+/** Returns the seconds that the guest's option `startup` allows for its shutdown. */
+export function ownShutdownTimeout(store: GuestServices['store'], vmid: number): number | undefined {
+  const owner = guestOwner(store, vmid);
+  return (
+    owner && parseStartup(salvageGuest(store, owner.type, owner.node, vmid).file.properties.startup).down
+  );
 }
 
 export interface BulkStart {

@@ -5,10 +5,12 @@
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { guestDriver, isGuestRunning } from '../../guests/drivers.ts';
 import { powerMethods } from '../../guests/power-methods.ts';
+import { ownShutdownTimeout } from '../../guests/startup-order.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { startMigration } from '../../migration/migrate.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
@@ -20,9 +22,13 @@ import type { HaRuntimeServices } from './services.ts';
 const author = 'root@pam';
 /** Maximum number of outcomes to keep. */
 const maxOutcomes = 1000;
+/** How long a stop waits for another task of the guest. A failed stop puts the service into the state error. */
+const lockTimeoutMs = 30 * 60_000;
 
 export class GuestActions {
   private readonly outcomes = new Map<string, Outcome>();
+  /** The newest stop of each guest, by VMID. */
+  private readonly stops = new Map<number, AbortController>();
 
   constructor(
     private readonly services: HaRuntimeServices,
@@ -75,13 +81,25 @@ export class GuestActions {
   }
 
   private async stop(vmid: number, timeout: number | undefined): Promise<Outcome> {
-    const { tasks, settings } = this.services;
-    const { stop, shutdown } = this.methodsOf(vmid);
+    const { tasks, settings, store } = this.services;
+    const { type } = guestDriver(this.services, vmid);
+    const { stop, shutdown, reboot } = powerMethods[type];
+    // An earlier stop that still waits for the lock would compete with this one.
+    this.stops.get(vmid)?.abort();
+    const own = new AbortController();
+    this.stops.set(vmid, own);
+    // These tasks hold the guest lock while they wait for the guest. `tasks.start` skips the check that overrules them.
+    if (timeout === 0)
+      for (const typefilter of [shutdown, reboot].flatMap(({ task }) => task?.type ?? []))
+        for (const { upid } of tasks.list({ source: 'active', vmid, typefilter }).rows)
+          await tasks.stop(upid);
+    await guestLock(this.services, type, vmid, { signal: own.signal, lockTimeoutMs }, async () => {});
+    const seconds = timeout ?? ownShutdownTimeout(store, vmid);
     const target = { node: settings.node, vmid };
-    const timeoutOption = timeout === undefined ? {} : { timeout };
+    const timeoutOption = seconds === undefined ? {} : { timeout: seconds };
     return this.waitForTask(
       timeout === 0
-        ? await tasks.start(stop, { ...target, 'overrule-shutdown': true }, author)
+        ? await tasks.start(stop, target, author)
         : await tasks.start(shutdown, { ...target, ...timeoutOption, forceStop: true }, author),
     );
   }
