@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import * as localCall from '../cluster/rpc/local-call.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
-import { actOnGuests, shutdownAction } from './bulk-action.ts';
+import { actOnGuests, shutdownAction, startAction } from './bulk-action.ts';
 import { registerGuest } from './core/guest-store.ts';
 import { stopInOrder } from './startup-order.ts';
 
@@ -46,4 +46,38 @@ test.each([
     async () => {},
   );
   expect(warnings).toEqual(expected);
+});
+
+const shutdown = shutdownAction({ timeout: 180 }, 1, () => false);
+
+test.each([
+  ['start resumes a paused VM', startAction(5, 1), 'paused', '', ['resume', {}]],
+  ['start skips a running VM', startAction(5, 1), 'running', '', []],
+  ['shutdown uses its own timeout by default', shutdown, 'running', '', ['shutdown', { timeout: 180 }]],
+  [
+    "shutdown prefers the guest's timeout",
+    shutdown,
+    'running',
+    'startup: down=600\n',
+    ['shutdown', { timeout: 600 }],
+  ],
+])('a bulk %s', async (_name, action, qmpstatus, config, expected) => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'qemu', 'pve1', 100, config, 'test');
+  const call = vi
+    .spyOn(localCall, 'callOwnNode')
+    .mockResolvedValueOnce({ status: 'running', qmpstatus })
+    .mockResolvedValueOnce('UPID:1')
+    .mockResolvedValueOnce({ status: 'stopped', exitstatus: 'OK' });
+  onTestFinished(() => call.mockRestore());
+  const task = { signal: new AbortController().signal, warn() {}, log() {}, progress() {} };
+  await actOnGuests(
+    { store, settings: { node: 'pve1' } } as never,
+    [100],
+    action,
+    task as never,
+    async () => {},
+  );
+  const request = call.mock.calls[1]?.[1];
+  expect(request ? [request.path.split('/').at(-1), request.params] : []).toEqual(expected);
 });

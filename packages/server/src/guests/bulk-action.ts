@@ -10,6 +10,7 @@ import { callNode, type NodeCall } from '../cluster/rpc/node-calls.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
+import { ownShutdownTimeout } from './startup-order.ts';
 
 interface BulkGuest {
   readonly vmid: number;
@@ -17,13 +18,21 @@ interface BulkGuest {
   readonly node: string;
 }
 
+interface GuestState {
+  /** Also true for a paused guest. */
+  readonly isRunning: boolean;
+  readonly isPaused: boolean;
+  /** The guest's own shutdown timeout in seconds. */
+  readonly down: number | undefined;
+}
+
 export interface BulkAction {
   /** Maximum number of guests to process concurrently. */
   readonly workers: number;
   /** Returns whether the action applies to a guest in this run state. */
-  readonly appliesTo: (isRunning: boolean, vmid: number) => boolean;
+  readonly appliesTo: (isRunning: boolean, vmid: number, isPaused?: boolean) => boolean;
   /** Builds the API request for each guest type that supports the action. */
-  readonly requests: Partial<Record<GuestType, (isRunning: boolean) => Request>>;
+  readonly requests: Partial<Record<GuestType, (state: GuestState) => Request>>;
 }
 
 interface Request {
@@ -32,12 +41,15 @@ interface Request {
   readonly params: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** `timeout` is the time in seconds that QEMU gets to respond. Containers have no such parameter. */
+/** Also resumes paused VMs. `timeout` is the time in seconds that QEMU gets to respond. Containers have no such parameter. */
 export const startAction = (timeout: number | undefined, workers: number): BulkAction => ({
   workers,
-  appliesTo: (isRunning) => !isRunning,
+  appliesTo: (isRunning, _vmid, isPaused = false) => !isRunning || isPaused,
   requests: {
-    qemu: () => ({ path: 'status/start', params: { ...(timeout === undefined ? {} : { timeout }) } }),
+    qemu: ({ isPaused }): Request =>
+      isPaused
+        ? { path: 'status/resume', params: {} }
+        : { path: 'status/start', params: timeout === undefined ? {} : { timeout } },
     lxc: () => ({ path: 'status/start', params: {} }),
   },
 });
@@ -48,7 +60,10 @@ export function shutdownAction(
   workers: number,
   isKeptByHa: (vmid: number) => boolean,
 ): BulkAction {
-  const request = () => ({ path: 'status/shutdown', params });
+  const request = ({ down }: GuestState) => ({
+    path: 'status/shutdown',
+    params: down === undefined ? params : { ...params, timeout: down },
+  });
   return {
     workers,
     appliesTo: (isRunning, vmid) => isRunning || isKeptByHa(vmid),
@@ -73,11 +88,11 @@ export const migrateAction = (
   workers,
   appliesTo: () => true,
   requests: {
-    qemu: (isRunning) => ({
+    qemu: ({ isRunning }) => ({
       path: 'migrate',
       params: { target, online: isRunning && online, 'with-local-disks': withLocalDisks },
     }),
-    lxc: (isRunning) => ({ path: 'migrate', params: { target, restart: isRunning && online } }),
+    lxc: ({ isRunning }) => ({ path: 'migrate', params: { target, restart: isRunning && online } }),
   },
 });
 
@@ -125,9 +140,12 @@ async function actOn(
   if (!owner) return task.warn(msg('guest.bulkGone')`Guest ${vmid} no longer exists`);
   const guest = { vmid, ...owner };
   const client = guestClientFor(services, guest, task);
-  const isRunning = await client.isRunning();
-  if (!appliesTo(isRunning, vmid)) return;
-  const apiRequest = requests[guest.type]?.(isRunning);
+  const current = await client.status();
+  const isRunning = current.status === 'running';
+  const isPaused = current.qmpstatus === 'paused';
+  if (!appliesTo(isRunning, vmid, isPaused)) return;
+  const down = ownShutdownTimeout(services.store, vmid);
+  const apiRequest = requests[guest.type]?.({ isRunning, isPaused, down });
   if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
   const { upid, status } = await client.run(apiRequest);
   if (status !== 'OK' && !status.startsWith('WARNINGS'))
@@ -139,7 +157,7 @@ async function actOn(
 
 /** Queries and controls a guest through the API of the node that owns it. */
 interface GuestClient {
-  isRunning(): Promise<boolean>;
+  status(): Promise<{ readonly status: string; readonly qmpstatus?: string }>;
   /** Resolves to the ID and the exit status of the guest's task. */
   run(request: Request): Promise<{ readonly upid: string; readonly status: string }>;
 }
@@ -156,7 +174,7 @@ function guestClientFor(
       : callNode<T>(services, node, request, task.signal);
   const get = <T>(path: string) => call<T>({ method: 'GET', path });
   return {
-    isRunning: async () => (await get<{ status: string }>(`${base}/status/current`)).status === 'running',
+    status: () => get(`${base}/status/current`),
     async run({ path, params }) {
       const upid = await call<string>({ method: 'POST', path: `${base}/${path}`, params, user: task.user });
       const state = `/nodes/${node}/tasks/${encodeURIComponent(upid)}/status`;

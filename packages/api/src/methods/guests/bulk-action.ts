@@ -47,7 +47,7 @@ export const bulkStart = defineMethod({
   id: 'bulk.start',
   verb: 'POST',
   path: '/cluster/bulk-action/guest/start',
-  description: 'Starts guests on all nodes.',
+  description: 'Starts guests on all nodes, and resumes paused virtual machines.',
   params: Type.Object({
     vms,
     ...workers(4),
@@ -68,7 +68,12 @@ export const bulkShutdown = defineMethod({
   params: Type.Object({
     vms,
     ...workers(4),
-    timeout: Optional(Type.Integer({ default: 180, description: 'Seconds for each guest.' })),
+    timeout: Optional(
+      Type.Integer({
+        default: 180,
+        description: "Seconds for each guest without a 'down' value in its option 'startup'.",
+      }),
+    ),
     'force-stop': Optional(
       Type.Boolean({ default: true, description: 'Stop guests that do not shut down within the timeout.' }),
     ),
