@@ -18,6 +18,7 @@ import {
   ticksPerSecond,
 } from '../host/process/procfs.ts';
 import type { MetricsArchive } from './archive.ts';
+import { type TrafficByGuest, totalTraffic, trafficByGuest } from './guest-traffic.ts';
 import { RootUsage } from './root-usage.ts';
 import { Series } from './series.ts';
 
@@ -121,7 +122,7 @@ export class Sampler {
   measureNew(vmid: number): void {
     const guest = this.monitor.get(vmid);
     if (!guest || this.last.get(vmid)?.pid === guest.process.pid) return;
-    this.sampleGuest(guest, Date.now(), networkTraffic());
+    this.sampleGuest(guest, Date.now(), trafficByGuest(networkTraffic()));
   }
 
   /** Returns a guest's latest sample, or zeros before the first one. */
@@ -162,7 +163,8 @@ export class Sampler {
     const time = Math.floor(now / 1000);
     const traffic = networkTraffic();
     this.sampleNode(time, seconds, traffic);
-    for (const guest of this.monitor.all()) this.sampleGuest(guest, now, traffic);
+    const guestTraffic = trafficByGuest(traffic);
+    for (const guest of this.monitor.all()) this.sampleGuest(guest, now, guestTraffic);
     for (const vmid of this.guests.keys()) {
       if (this.monitor.get(vmid)) continue;
       this.guests.delete(vmid);
@@ -203,7 +205,7 @@ export class Sampler {
     this.lastTraffic = sum;
   }
 
-  private sampleGuest(guest: RunningGuest, time: number, traffic: ReturnType<typeof networkTraffic>): void {
+  private sampleGuest(guest: RunningGuest, time: number, traffic: TrafficByGuest): void {
     const { vmid } = guest;
     const { pid } = guest.process;
     const reading = guest.reading ? guest.reading() : processReading(pid);
@@ -213,7 +215,6 @@ export class Sampler {
     // Counters restart from zero in a new process.
     const before = previous?.pid === pid ? previous : undefined;
     const seconds = before ? Math.max(0.001, (time - before.time) / 1000) : sampleSeconds;
-    const network = guestTraffic(vmid, traffic);
     // The kernel averages pressure over ten seconds, so reading it with every sample would add nothing.
     const isPressureCurrent = before && Math.floor(before.time / 10_000) === Math.floor(time / 10_000);
     const sample: GuestSample = {
@@ -221,8 +222,7 @@ export class Sampler {
       cpus: before ? Math.max(0, ticks - before.ticks) / ticksPerSecond / seconds : 0,
       memory: reading.memory,
       ...(reading.swap === undefined ? {} : { swap: reading.swap }),
-      netin: network.in,
-      netout: network.out,
+      ...totalTraffic(traffic, vmid),
       diskread: reading.read,
       diskwrite: reading.written,
     };
@@ -260,17 +260,6 @@ function processReading(pid: number): GuestReading | undefined {
   if (!stat) return undefined;
   const io = processIo(pid);
   return { ticks: stat.utime + stat.stime, memory: stat.rss, read: io?.read ?? 0, written: io?.written ?? 0 };
-}
-
-/** Sums a guest's traffic. Directions are swapped, because a tap device receives what the guest sends. */
-function guestTraffic(vmid: number, traffic: ReturnType<typeof networkTraffic>): { in: number; out: number } {
-  const sum = { in: 0, out: 0 };
-  for (let index = 0; ; index++) {
-    const tap = traffic.get(`tap${vmid}i${index}`) ?? traffic.get(`veth${vmid}i${index}`);
-    if (!tap) return sum;
-    sum.in += tap.sent;
-    sum.out += tap.received;
-  }
 }
 
 function rootSpace(): NodeSample['root'] {
