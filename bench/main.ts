@@ -26,6 +26,7 @@ import { migration } from './migration.ts';
 import { mirror } from './mirror.ts';
 import { network } from './network.ts';
 import { scale } from './scale.ts';
+import { scrape } from './scrape.ts';
 import { snapshot } from './snapshot.ts';
 import { startUp } from './start-up.ts';
 import { storage } from './storage.ts';
@@ -48,6 +49,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'first-paint': firstPaint,
   cluster,
   scale,
+  scrape,
 };
 
 /** Roles for helper processes. See lib/children.ts. */

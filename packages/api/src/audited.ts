@@ -57,6 +57,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'type',
     'user',
   ],
+  ...['api-path-prefix', 'bucket', 'organization', 'otel-path', 'otel-resource-attributes'],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
   ...['unmet-options', 'unused-options'],

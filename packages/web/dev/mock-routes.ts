@@ -8,6 +8,7 @@ import type { MockData } from './mock-data.ts';
 import { deviceRoutes } from './mock-devices.ts';
 import { guestRoutes } from './mock-guests.ts';
 import { haRoutes } from './mock-ha.ts';
+import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
 import { fail, ok, type Params, type Reply } from './mock-reply.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
@@ -17,6 +18,7 @@ const routes = [
   ...accessRoutes,
   ...nodeRoutes,
   ...backupRoutes,
+  ...metricRoutes,
   ...clusterRoutes,
   ...haRoutes,
   ...storageRoutes,

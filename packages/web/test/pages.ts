@@ -187,6 +187,16 @@ export const pages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  { name: 'datacenter-metrics', path: '/datacenter/metrics' },
+  { name: 'datacenter-metrics-prometheus', path: '/datacenter/metrics?part=prometheus' },
+  {
+    name: 'datacenter-metrics-add',
+    path: '/datacenter/metrics',
+    act: async (page) => {
+      await page.locator('.ry-toolbar-actions button').first().click();
+      await settle(page);
+    },
+  },
   { name: 'guest-backups', path: '/qemu/100/backups' },
   { name: 'datacenter-backups', path: '/datacenter/backups' },
   {

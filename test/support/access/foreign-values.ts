@@ -187,6 +187,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'text on the console of a guest that the caller may restore': 'marker screen-marker',
   'administrators of notifications':
     'mailto-user author from-address match-severity match-field match-calendar',
+  'administrators of metric servers':
+    'api-path-prefix organization token otel-headers otel-path otel-resource-attributes',
   'root@pam enters whole documents': 'config',
   'root@pam sends volumes as streams': 'snapshot base host',
   'a device that administrators of mappings lend': 'map',

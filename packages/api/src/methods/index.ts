@@ -13,6 +13,7 @@ export * from './cluster/cluster-config.ts';
 export * from './cluster/cluster-health.ts';
 export * from './cluster/cluster-jobs.ts';
 export * from './cluster/cluster-mapping.ts';
+export * from './cluster/metric-servers.ts';
 export * from './qemu/cluster-qemu.ts';
 export * from './storage/disks.ts';
 export * from './backup/file-restore.ts';

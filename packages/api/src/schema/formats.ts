@@ -163,6 +163,12 @@ const formats = new Map<string, Check>([
     }),
   ],
   ['address', predicateCheck(msg('format.address')`address`, (text) => isIp(text) || dnsName.test(text))],
+  [
+    'graphite-path',
+    predicateCheck(msg('format.graphitePath')`Graphite path`, (text) =>
+      text.split('.').every((part) => /^(?!-)[a-zA-Z0-9-]+(?<!-)$/.test(part)),
+    ),
+  ],
   ['CIDR', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text))],
   ['CIDRv4', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 4))],
   ['CIDRv6', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 6))],

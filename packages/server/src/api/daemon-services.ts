@@ -11,6 +11,7 @@ import type { GuestIndex } from '../guests/guest-index.ts';
 import type { HighAvailability } from '../ha/service.ts';
 import type { AcceleratorResult, AcceleratorSetting } from '../host/hardware/accelerator.ts';
 import type { HealthCheck } from '../host/health-check.ts';
+import type { MetricSender } from '../metrics/exporters/sender.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { HealthMonitor } from '../node/health/monitor.ts';
 import type { Services } from '../node/services.ts';
@@ -35,6 +36,7 @@ export interface DaemonServices extends Services {
   readonly ha: HighAvailability;
   readonly sampler: Sampler;
   readonly metricExport: MetricExport;
+  readonly metricSender: MetricSender;
   readonly consoles: ConsoleSessions;
   /** Rolls back a change made inside the daemon. See tasks/undo.ts. */
   readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;

@@ -45,8 +45,9 @@ export class RelayReply {
 /** A text file that is sent as a download instead of JSON. */
 export class TextReply {
   readonly text: string;
-  readonly fileName: string;
-  constructor(text: string, fileName: string) {
+  /** If set, browsers save the text as a file. */
+  readonly fileName: string | undefined;
+  constructor(text: string, fileName?: string) {
     this.text = text;
     this.fileName = fileName;
   }

@@ -201,4 +201,4 @@ function shownChanges(
 
 /** Masks the value of options that hold a secret or its hash. */
 const withoutSecret = (line: string): string =>
-  line.replace(/^([+-]\t?(?:cipassword|password):? ).*$/, '$1**********');
+  line.replace(/^([+-]\t?(?:cipassword|password|otel-headers):? ).*$/, '$1**********');

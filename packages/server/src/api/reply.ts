@@ -23,7 +23,7 @@ export interface HttpReply extends ReplyHeaders {
   readonly relay?: string;
   /** Tells the gateway to forward the request to another node. */
   readonly forward?: Destination;
-  readonly fileName?: string;
+  readonly fileName?: string | undefined;
   /** Warning about the content of a download, in printable ASCII. It is sent as a header. */
   readonly warning?: string | undefined;
   /** Name of a spool file to send instead of the body. The file is deleted after it is sent. */

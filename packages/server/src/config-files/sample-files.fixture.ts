@@ -24,6 +24,9 @@ export const sampleFiles: Readonly<Record<string, string>> = {
   'notifications.cfg':
     'smtp: office\n\tfrom-address pve@example.com\n\tmailto a@example.com\n\tmailto b@example.com\n\tmode starttls\n\tserver mail.example.com\n\n' +
     'matcher: default-matcher\n\tinvert-match 0\n\tmatch-calendar mon..fri 9-17\n\tmatch-field exact:type=vzdump\n\tmatch-severity warning,error\n\torigin modified-builtin\n\ttarget office\n',
+  'status.cfg':
+    'influxdb: flux\n\tport 8086\n\tserver influx.example.com\n\tbucket pve\n\tinfluxdbproto https\n\tverify-certificate 0\n\n' +
+    'graphite: carbon\n\tport 2003\n\tserver 192.0.2.9\n\tdisable 1\n\tpath proxmox.office\n\tproto tcp\n',
   'mapping/pci.cfg':
     'gpu\n\tmap id=10de:2204,iommugroup=12,node=pve1,path=0000:01:00,subsystem-id=1462:3881\n\tmdev 0\n\nnic\n\tmap id=8086:1533,node=pve1,path=0000:02:00.0\n',
   'mapping/usb.cfg': 'stick\n\tmap id=1a86:7523,node=pve1\n\nreader\n\tmap id=1a86:7524,node=pve1,path=1-2\n',

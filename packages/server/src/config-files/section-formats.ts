@@ -2,6 +2,7 @@
 import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { realmSyncJobCreate } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster/cluster-mapping.ts';
+import { metricServerFields } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import { matchers, sendmailTargets, smtpTargets } from '@ryokan/api/methods/cluster/notifications.ts';
 import { haGroupCreate, haResourceCreate, haRuleCreate } from '@ryokan/api/methods/ha/ha.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
@@ -20,6 +21,7 @@ import { replicationCfg } from '../config-store/documents/replication-config.ts'
 import type { SectionSyntax } from '../config-store/documents/section-document.ts';
 import { mappingPath } from '../guests/core/mappings.ts';
 import { haPaths } from '../ha/configuration.ts';
+import { reachKey, statusCfg } from '../metrics/exporters/config.ts';
 import { notificationsCfg } from '../notifications/config.ts';
 import { parseFieldRule, parseTimes, severities } from '../notifications/match.ts';
 import { storageConfigPath, storageSyntax } from '../storage/storage-config.ts';
@@ -136,6 +138,17 @@ export const sectionFormats: ReadonlyMap<string, SectionFormat> = new Map<string
           },
         },
       },
+    },
+  ],
+  [
+    statusCfg,
+    {
+      types: Object.fromEntries(
+        Object.entries(metricServerFields).map(([type, fields]) => [
+          type,
+          { fields: { ...fields, [reachKey]: text }, required: ['server'] },
+        ]),
+      ),
     },
   ],
   [mappingPath.pci, mapping(pciMappings.create)],

@@ -101,6 +101,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     containers: live.containers,
     sampler: live.sampler,
     metricExport: live.metricExport,
+    metricSender: live.metricSender,
     resources: live.resources,
     etcdMaintenance,
     peers,

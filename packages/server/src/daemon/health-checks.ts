@@ -10,6 +10,7 @@ import type { HighAvailability } from '../ha/service.ts';
 import { diskSpaceCheck, unexpectedErrorsCheck } from '../host/health.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import type { SpaceWatch } from '../host/space-reserve.ts';
+import { metricServersCheck } from '../metrics/health.ts';
 import type { FirewallWatch } from '../network/firewall/watch.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
@@ -43,6 +44,7 @@ export function healthChecksOf(
     storageUsageCheck(storage, (name, timeframe) => live.sampler.storage(name).read(timeframe)),
     etcdMemberCheck(() => etcdMaintenance.current.find(({ name }) => name === settings.node)),
     haProtectionCheck(ha),
+    metricServersCheck(live.metricSender),
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),
     nodeDefaultsCheck,

@@ -17,11 +17,14 @@ import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import { guestPressure } from '../host/process/pressure.ts';
 import { memoryInfo } from '../host/process/procfs.ts';
 import { MetricsArchive } from '../metrics/archive.ts';
+import { MetricSender } from '../metrics/exporters/sender.ts';
 import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import { MetricExport } from '../status/metric-export.ts';
 import { ResourceTable } from '../status/resources.ts';
+import type { StorageSummary } from '../storage/manager.ts';
+import { collectSnapshot } from './metric-snapshot.ts';
 
 /** Work that queries guests or runs commands is done only every ten seconds. */
 const samplesPerRound = 10 / sampleSeconds;
@@ -32,6 +35,7 @@ export interface LiveState {
   readonly containers: LxcMonitor;
   readonly sampler: Sampler;
   readonly metricExport: MetricExport;
+  readonly metricSender: MetricSender;
   readonly resources: ResourceTable;
   readonly balancer: Balancer;
   /** Discovers running guests and starts collecting metrics. */
@@ -105,7 +109,13 @@ export function createLiveState(services: Services, events: EventHub): LiveState
   const metricExport = new MetricExport();
   const recordExport = () =>
     metricExport.record(Math.floor(Date.now() / 1000), resources.own(), sampler.node());
-  const refreshStorages = storageRefresher(services, resources, sampler);
+  let storages: readonly StorageSummary[] = [];
+  const refreshStorages = storageRefresher(services, sampler, (summaries) => {
+    storages = summaries;
+    resources.setStorages(summaries);
+  });
+  const collect = () =>
+    collectSnapshot(services, { guests, monitor, containers, sampler, resources, balancer, storages });
   const refreshPools = () => resources.setPools(readUserConfig(store).pools);
   const stopPools = store.watch(userCfg, refreshPools);
   return {
@@ -114,6 +124,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     containers,
     sampler,
     metricExport,
+    metricSender: new MetricSender({ store, log, collect }),
     resources,
     balancer,
     async open() {
@@ -168,8 +179,8 @@ function agentInterfaces(
 
 function storageRefresher(
   services: Services,
-  resources: ResourceTable,
   sampler: Sampler,
+  onMeasured: (summaries: readonly StorageSummary[]) => void,
 ): () => Promise<void> {
   let running = false;
   return async () => {
@@ -183,7 +194,7 @@ function storageRefresher(
         names.map((name) => services.storage.summary(name).catch(() => undefined)),
       );
       const summaries = found.filter((summary) => summary !== undefined);
-      resources.setStorages(summaries);
+      onMeasured(summaries);
       const time = Math.floor(Date.now() / 1000);
       for (const { config, active, total, used, metadata } of summaries)
         if (active)

@@ -144,6 +144,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
     fromComponent('notifications', new Outbox(store, paths.root, log)),
+    fromComponent('metric servers', services.metricSender),
     fromComponent('HA', services.ha),
     // The schedulers stop before HA, so that no job starts while the shutdown waits for an HA round to end.
     fromComponent('replication scheduler', new ReplicationScheduler(replicationParts(services))),

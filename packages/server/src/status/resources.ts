@@ -124,6 +124,12 @@ export class ResourceTable {
     return filter ? rows.filter((row) => filters[filter].includes(row.type)) : rows;
   }
 
+  /** Returns the rows as the caller may see them. */
+  listFor(caller: Caller, filter?: ResourceFilter): ResourceRow[] {
+    const rows = this.list(filter);
+    return seesAll(caller) ? rows : rows.flatMap((row) => rowVisibleTo(caller, row) ?? []);
+  }
+
   get(id: string): ResourceRow | undefined {
     return this.rows.get(id);
   }
@@ -133,10 +139,7 @@ export class ResourceTable {
    * buffer until something changes.
    */
   serializeFor(caller: Caller, filter?: ResourceFilter): SerializedRows {
-    if (!seesAll(caller)) {
-      const shown = this.list(filter).map((row) => rowVisibleTo(caller, row));
-      return { body: this.envelope(shown.filter((row) => row !== undefined)) };
-    }
+    if (!seesAll(caller)) return { body: this.envelope(this.listFor(caller, filter)) };
     const key = filter ?? '';
     const cached = this.cachedResponses.get(key);
     if (cached) return cached;

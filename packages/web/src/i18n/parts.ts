@@ -8,6 +8,7 @@ import type { apiDocs } from './en/api-docs.ts';
 import type { cluster } from './en/cluster.ts';
 import type { haRules } from './en/ha-rules.ts';
 import type { hostNetwork } from './en/host-network.ts';
+import type { metrics } from './en/metrics.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
 import type { storages } from './en/storages.ts';
@@ -19,6 +20,7 @@ export type Dictionary = typeof en &
   typeof apiDocs &
   typeof rights &
   typeof realms &
+  typeof metrics &
   typeof account &
   typeof cluster &
   typeof storages &
@@ -30,6 +32,7 @@ export const allParts = [
   'apiDocs',
   'rights',
   'realms',
+  'metrics',
   'account',
   'cluster',
   'storages',
@@ -46,6 +49,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     apiDocs: async () => (await import('./en/api-docs.ts')).apiDocs,
     rights: async () => (await import('./en/rights.ts')).rights,
     realms: async () => (await import('./en/realms.ts')).realms,
+    metrics: async () => (await import('./en/metrics.ts')).metrics,
     account: async () => (await import('./en/account.ts')).account,
     cluster: async () => ({
       ...(await import('./en/cluster.ts')).cluster,
@@ -60,6 +64,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     apiDocs: async () => (await import('./ja/api-docs.ts')).apiDocs,
     rights: async () => (await import('./ja/rights.ts')).rights,
     realms: async () => (await import('./ja/realms.ts')).realms,
+    metrics: async () => (await import('./ja/metrics.ts')).metrics,
     account: async () => (await import('./ja/account.ts')).account,
     cluster: async () => ({
       ...(await import('./ja/cluster.ts')).cluster,

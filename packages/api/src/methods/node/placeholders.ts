@@ -6,7 +6,6 @@ import { defineMethod } from '../../method.ts';
 import { Node, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const auditRoot = { perm: '/', privs: ['Sys.Audit'] } as const;
 const anyUser = { user: 'all' } as const;
 const noParams = Type.Object({});
 
@@ -54,12 +53,11 @@ const clusterList = <const K extends string>(path: string, key: K, description: 
     description: `${description} There are none yet.`,
     params: noParams,
     returns: emptyList(key),
-    permission: path.startsWith('sdn') ? anyUser : auditRoot,
+    permission: anyUser,
   });
 
 /** Cluster-wide list methods that always return an empty list. */
 export const emptyClusterLists = [
-  clusterList('metrics/server', 'id', 'Servers that receive metrics.'),
   clusterList('sdn/zones', 'zone', 'Zones of software-defined networks.'),
   clusterList('sdn/vnets', 'vnet', 'Software-defined networks.'),
 ];

@@ -15,7 +15,9 @@ import { clusterConfigHandlers } from './cluster/cluster-config.ts';
 import { clusterHealthHandlers } from './cluster/cluster-health.ts';
 import { jobHandlers } from './cluster/cluster-jobs.ts';
 import { mappingHandlers } from './cluster/cluster-mapping.ts';
+import { metricServerHandlers } from './cluster/metric-servers.ts';
 import { notificationHandlers } from './cluster/notifications.ts';
+import { prometheusHandler } from './cluster/prometheus.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { bulkIndexHandlers } from './guests/bulk-action.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
@@ -63,6 +65,8 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   auditHandlers(table, services);
   nodeHandlers(table, services);
   metricsHandlers(table, services);
+  metricServerHandlers(table, services);
+  prometheusHandler(table, services);
   monitoringHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);

@@ -90,6 +90,7 @@ function isIndentedHeader(key: string, earlierTypes: ReadonlySet<string | undefi
 const mixedTypes: readonly string[] = [
   ...['vm', 'ct', 'node-affinity', 'resource-affinity', 'vzdump', 'realm-sync'],
   ...['pam', 'pve', 'ldap', 'ad', 'openid', 'sendmail', 'smtp', 'gotify', 'webhook', 'matcher'],
+  ...['graphite', 'influxdb', 'opentelemetry'],
 ];
 
 /** Keys that are booleans in every document that has them. config-files/section-formats.test.ts checks the list. */
@@ -105,6 +106,7 @@ const booleanKeys: ReadonlySet<string> = new Set([
     'mdev',
     'live-migration-capable',
   ],
+  ...['verify-certificate', 'otel-verify-ssl'],
   ...['failback', 'auto-rebalance', 'strict', 'restricted', 'nofailback', 'skip-freeze-fs'],
 ]);
 

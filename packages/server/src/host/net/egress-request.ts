@@ -66,7 +66,9 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
         msg('network.requestTimeout')`the server did not respond within ${timeoutMs / 1000} s`,
       );
     }
-    throw cause instanceof RyokanError ? cause : new RyokanError('failed', explain(cause), { cause });
+    throw cause instanceof RyokanError
+      ? cause
+      : new RyokanError('failed', explainConnectionError(cause), { cause });
   } finally {
     clearTimeout(timer);
     request.signal?.removeEventListener('abort', abort);
@@ -131,7 +133,7 @@ function openTunnel(proxy: URL, authority: string, signal: AbortSignal): Promise
         const text = msg('network.proxyStatus')`the HTTP proxy responded with status ${statusCode}`;
         reject(new RyokanError('failed', text));
       })
-      .on('error', (error) => reject(proxyError(explain(error))))
+      .on('error', (error) => reject(proxyError(explainConnectionError(error))))
       .end();
   });
 }
@@ -179,7 +181,7 @@ function basicAuthorization(header: string, { username, password }: URL): Record
 const proxyError = (reason: AnyText) =>
   new RyokanError('failed', msg('network.proxyFailed')`cannot use the HTTP proxy: ${reason}`);
 
-function explain(error: unknown): AnyText {
+export function explainConnectionError(error: unknown): AnyText {
   const code = errorCode(error);
   if (code === 'ECONNREFUSED') return msg('network.requestRefused')`the server refused the connection`;
   if (code === 'ECONNRESET' || code === 'EPIPE')

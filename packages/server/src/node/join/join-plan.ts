@@ -10,6 +10,7 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
+import { metricServers } from '../../metrics/exporters/config.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
@@ -91,6 +92,8 @@ export function planJoin(parts: PlanParts): JoinPlan {
       );
   if (own.get('firewall/cluster.fw'))
     notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
+  if (!isRejoin(parts) && metricServers(own as ConfigStore).length > 0)
+    notes.push(msg('join.metricServers')`The metric servers of the cluster replace those of this node`);
   if (!isRejoin(parts) && parseSections(own.get('ha/resources.cfg')?.text ?? '').length > 0)
     notes.push(
       msg(

@@ -59,6 +59,7 @@ export const frame = {
   'tab.options': 'Options',
   'tab.permissions': 'Permissions',
   'tab.mappings': 'Mappings',
+  'tab.metrics': 'Metrics',
   'tab.pools': 'Pools',
   'tab.replication': 'Replication',
   'tab.realms': 'Realms',

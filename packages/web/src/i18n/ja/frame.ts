@@ -59,6 +59,7 @@ export const frame = {
   'tab.options': 'オプション',
   'tab.permissions': 'アクセス権',
   'tab.mappings': 'マッピング',
+  'tab.metrics': 'メトリクス',
   'tab.pools': 'プール',
   'tab.replication': 'レプリケーション',
   'tab.realms': 'レルム',

@@ -15,6 +15,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   backups: lazyPage('guests', () => import('./backup/backups-page.tsx')),
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),
   notifications: lazyPage('guests', () => import('./notifications/notifications.tsx')),
+  metrics: lazyPage('metrics', () => import('./metrics/metrics-page.tsx')),
   users: lazyPage('rights', () => import('./access/users.tsx')),
   realms: lazyPage('realms', () => import('./realms/realms.tsx')),
   permissions: lazyPage('rights', () => import('./access/permissions.tsx')),

@@ -24,6 +24,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
     ...(audits || hasAnyAreaPrivilege('mapping')
       ? [{ key: 'notifications', title: t('tab.notifications') }]
       : []),
+    ...(audits ? [{ key: 'metrics', title: t('tab.metrics') }] : []),
     ...(access
       ? [
           { key: 'users', title: t('tab.users') },

@@ -88,6 +88,7 @@ export const cluster = {
     'このノードとクラスタの設定が競合しています。設定は変更していません。{0}。このとおりに変更して参加するには、--resolve 1 を追加してください。',
   'join.replicationJobs':
     'レプリケーションジョブは引き継がれません: {0}。参加後に「pvesr list」を確認し、足りないジョブを「pvesr create-local-job」で作成してください。',
+  'join.metricServers': 'このノードのメトリクスサーバは、クラスタの設定に置き換えられます',
   'join.haResources':
     "HA リソースは引き継がれません。参加後に 'ha-manager add' でゲストを追加し直してください",
   'join.firewall': 'このノードのデータセンターのファイアウォールは、クラスタのものに置き換わります。',

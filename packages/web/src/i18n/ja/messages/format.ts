@@ -18,6 +18,7 @@ export const format = {
   'format.emailAddress': 'メールアドレス',
   'format.groupName': 'グループ名',
   'format.invalid': '正しい形式で入力してください: {0}',
+  'format.graphitePath': 'Graphite のパス',
   'format.ipAddress': 'IP アドレス',
   'format.ipCidrOrAlias': 'IP アドレス、CIDR 形式のネットワーク、またはエイリアス',
   'format.ipOrCidr': 'IP アドレスまたは CIDR 形式のネットワーク',

@@ -1,0 +1,27 @@
+/** Reports the metric servers that this node's metrics do not reach. */
+import { msg } from '@ryokan/api/text.ts';
+import { finding, type HealthCheck } from '../host/health-check.ts';
+import type { MetricSender } from './exporters/sender.ts';
+
+/** A restart of the server is over by then, and the buffer bridges it. */
+const toleratedSeconds = 300;
+
+export const metricServersCheck = (sender: Pick<MetricSender, 'deliveries'>): HealthCheck => ({
+  id: 'metric-servers',
+  run: () =>
+    sender.deliveries().flatMap(([id, { failure }]) =>
+      failure && Date.now() / 1000 - failure.since >= toleratedSeconds
+        ? finding(
+            `metric-server-${id}`,
+            'warning',
+            msg('metrics.undelivered')`Metrics do not reach the metric server '${id}'.`,
+            {
+              evidence: failure.reason,
+              remedy: msg(
+                'metrics.undeliveredRemedy',
+              )`Check the server, or correct or disable it under Datacenter, Metrics.`,
+            },
+          )
+        : [],
+    ),
+});

@@ -1,0 +1,112 @@
+/** The form of a metric server: which options it shows, and how its text becomes API parameters. */
+import type { MetricServerType, metricServerOptions } from '@ryokan/api/methods/cluster/metric-servers.ts';
+import type { PlainKey } from '../../../i18n/index.ts';
+
+export type Option = keyof typeof metricServerOptions.properties;
+/** The text of each field. Booleans are `0` or `1`, and an empty field selects the default. */
+export type Draft = Readonly<Partial<Record<Option, string>>>;
+export type OptionField = readonly [option: Option, label: PlainKey, placeholder?: string];
+
+export const typeNames: Readonly<Record<MetricServerType, string>> = {
+  influxdb: 'InfluxDB',
+  graphite: 'Graphite',
+  opentelemetry: 'OpenTelemetry',
+};
+
+export const newDrafts: Readonly<Record<MetricServerType, Draft>> = {
+  influxdb: { port: '8086', influxdbproto: 'https' },
+  graphite: { port: '2003', proto: 'tcp' },
+  opentelemetry: { port: '4318' },
+};
+
+/** The API takes these options as JSON in base64. */
+export const isJsonOption = (option: string): boolean =>
+  option === 'otel-headers' || option === 'otel-resource-attributes';
+
+const mtu: OptionField = ['mtu', 'metrics.mtu', '1500'];
+const timeout: OptionField = ['timeout', 'metrics.timeout', '1'];
+
+/** Returns the fields that have an effect with the selected protocol. */
+export function fieldsOf(
+  type: MetricServerType,
+  draft: Draft,
+): { basic: OptionField[]; advanced: OptionField[] } {
+  if (type === 'graphite')
+    return {
+      basic: [
+        ['proto', 'metrics.protocol'],
+        ['path', 'metrics.path', 'proxmox'],
+      ],
+      advanced: [draft.proto === 'tcp' ? timeout : mtu],
+    };
+  if (type === 'opentelemetry')
+    return {
+      basic: [
+        ['otel-protocol', 'metrics.protocol'],
+        ['otel-path', 'metrics.path', '/v1/metrics'],
+        ['otel-headers', 'metrics.headers', '{"Authorization": "Bearer …"}'],
+        ...(draft['otel-protocol'] === 'http' ? [] : [['otel-verify-ssl', 'metrics.verify'] as const]),
+      ],
+      advanced: [
+        ['otel-resource-attributes', 'metrics.attributes', '{"site": "tokyo"}'],
+        ['otel-compression', 'metrics.compression'],
+        ['otel-max-body-size', 'metrics.maxBodySize', '10000000'],
+        ['otel-timeout', 'metrics.timeout', '5'],
+      ],
+    };
+  const protocol: OptionField = ['influxdbproto', 'metrics.protocol'];
+  if ((draft.influxdbproto ?? 'udp') === 'udp') return { basic: [protocol], advanced: [mtu] };
+  return {
+    basic: [
+      protocol,
+      ['organization', 'metrics.organization', 'proxmox'],
+      ['bucket', 'metrics.bucket', 'proxmox'],
+      ['token', 'metrics.token'],
+      ...(draft.influxdbproto === 'http' ? [] : [['verify-certificate', 'metrics.verify'] as const]),
+    ],
+    advanced: [
+      ['api-path-prefix', 'metrics.pathPrefix'],
+      ['max-body-size', 'metrics.maxBodySize', '25000000'],
+      timeout,
+    ],
+  };
+}
+
+const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+
+function fromBase64(base64: string): string {
+  try {
+    return new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+  } catch {
+    return base64;
+  }
+}
+
+export function draftOf({
+  type: _type,
+  digest: _digest,
+  ...options
+}: Readonly<Record<string, unknown>>): Draft {
+  return Object.fromEntries(
+    Object.entries(options).map(([key, value]) => [
+      key,
+      isJsonOption(key) ? fromBase64(String(value)) : String(value),
+    ]),
+  );
+}
+
+/** Returns the options that differ from `stored`, and those whose field was emptied. */
+export function changesOf(
+  draft: Draft,
+  stored: Draft,
+): { values: Record<string, string>; removed: string[] } {
+  const changed = Object.entries(draft).filter(([key, text]) => text !== (stored[key as Option] ?? ''));
+  return {
+    values: Object.fromEntries(
+      changed
+        .filter(([, text]) => text !== '')
+        .map(([key, text]) => [key, isJsonOption(key) ? toBase64(text) : text]),
+    ),
+    removed: changed.filter(([, text]) => text === '').map(([key]) => key),
+  };
+}

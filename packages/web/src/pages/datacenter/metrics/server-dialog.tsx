@@ -1,0 +1,155 @@
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  type MetricServerType,
+  metricServerCreate,
+  metricServerGet,
+  metricServerList,
+  metricServerOptions,
+  metricServerStatus,
+  metricServerUpdate,
+} from '@ryokan/api/methods/cluster/metric-servers.ts';
+import type { TSchema } from '@ryokan/api/schema/types.ts';
+import { useState } from 'react';
+import { invalidate } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import {
+  changesOf,
+  type Draft,
+  draftOf,
+  fieldsOf,
+  isJsonOption,
+  newDrafts,
+  type OptionField,
+  typeNames,
+} from './draft.ts';
+
+export interface StoredServer {
+  readonly id: string;
+  readonly config: ResultOf<typeof metricServerGet>;
+  readonly hasCredentials: boolean;
+}
+
+/** Adds a metric server, or edits `server`. */
+export function ServerDialog({
+  server,
+  onClose,
+}: {
+  server?: StoredServer | undefined;
+  onClose: () => void;
+}) {
+  const t = useT();
+  const stored = server ? draftOf(server.config) : {};
+  const [id, setId] = useState(server?.id ?? '');
+  const [type, setType] = useState((server?.config.type ?? 'influxdb') as MetricServerType);
+  const [draft, setDraft] = useState<Draft>(server ? stored : newDrafts[type]);
+  const [showsAdvanced, setShowsAdvanced] = useState(false);
+  const [removesCredentials, setRemovesCredentials] = useState(false);
+  const { basic, advanced } = fieldsOf(type, draft);
+  const input = (field: OptionField, required = false) => (
+    <OptionInput
+      key={field[0]}
+      field={field}
+      required={required}
+      hasCredentials={server?.hasCredentials === true && !removesCredentials}
+      value={draft[field[0]] ?? ''}
+      onChange={(text) => setDraft({ ...draft, [field[0]]: text })}
+    />
+  );
+  const save = async () => {
+    const { values, removed } = changesOf(draft, stored);
+    const credential = type === 'influxdb' ? 'token' : 'otel-headers';
+    if (removesCredentials && !(credential in values)) removed.push(credential);
+    if (server) {
+      const reset = removed.length > 0 ? { delete: removed.join(',') } : {};
+      await api.call(metricServerUpdate, { ...values, ...reset, id, digest: server.config.digest });
+    } else await api.call(metricServerCreate, { ...values, id, type } as ParamsOf<typeof metricServerCreate>);
+    await invalidate(metricServerList, metricServerGet, metricServerStatus);
+  };
+  return (
+    <FormDialog
+      title={server ? t('metrics.editTitle', { name: id }) : t('metrics.add')}
+      submit={t(server ? 'action.save' : 'metrics.submit')}
+      ready={id !== '' && Boolean(draft.server) && Boolean(draft.port)}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      {server ? null : (
+        <div className="ry-form-grid">
+          <TextField id="id" label={t('column.name')} required value={id} onChange={setId} />
+          <SelectField
+            id="type"
+            label={t('metrics.type')}
+            value={type}
+            choices={Object.entries(typeNames).map(([value, label]) => ({ value, label }))}
+            onChange={(value) => {
+              setType(value as MetricServerType);
+              setDraft({ ...newDrafts[value as MetricServerType], server: draft.server ?? '' });
+            }}
+          />
+        </div>
+      )}
+      <div className="ry-form-grid">
+        {input(['server', 'metrics.server'], true)}
+        {input(['port', 'metrics.port'], true)}
+      </div>
+      {basic.map((field) => input(field))}
+      {server?.hasCredentials ? (
+        <CheckField
+          id="remove-credentials"
+          label={t('metrics.removeCredential')}
+          value={removesCredentials}
+          onChange={setRemovesCredentials}
+        />
+      ) : null}
+      <CheckField
+        id="enabled"
+        label={t('metrics.enabled')}
+        help={t('metrics.enabledHelp')}
+        value={draft.disable !== '1'}
+        onChange={(isOn) => setDraft({ ...draft, disable: isOn ? '' : '1' })}
+      />
+      <CheckField
+        id="advanced"
+        label={t('metrics.advanced')}
+        value={showsAdvanced}
+        onChange={setShowsAdvanced}
+      />
+      {showsAdvanced ? advanced.map((field) => input(field)) : null}
+    </FormDialog>
+  );
+}
+
+/** Selects the control from the schema of the option. */
+function OptionInput(props: {
+  field: OptionField;
+  required: boolean;
+  hasCredentials: boolean;
+  value: string;
+  onChange: (text: string) => void;
+}) {
+  const t = useT();
+  const { field, required, hasCredentials, value, onChange } = props;
+  const [id, label, placeholder = ''] = field;
+  const schema: TSchema = metricServerOptions.properties[id];
+  const common = { id, label: t(label), required, value, onChange };
+  if (schema.type === 'boolean')
+    return <CheckField {...common} value={value !== '0'} onChange={(isOn) => onChange(isOn ? '' : '0')} />;
+  if (schema.type === 'integer')
+    return <NumberField {...common} placeholder={placeholder} min={schema.minimum} max={schema.maximum} />;
+  if (schema.enum) {
+    const choices = (schema.enum as string[]).map((choice) => ({ value: choice, label: choice }));
+    return <SelectField {...common} value={value || (schema.default ?? schema.enum[0])} choices={choices} />;
+  }
+  return (
+    <TextField
+      {...common}
+      mono
+      placeholder={placeholder}
+      type={schema.secret && !isJsonOption(id) ? 'password' : 'text'}
+      {...(schema.secret && hasCredentials ? { help: t('metrics.keepCredential') } : {})}
+    />
+  );
+}
