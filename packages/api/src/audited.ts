@@ -58,6 +58,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'user',
   ],
   ...['api-path-prefix', 'bucket', 'organization', 'otel-path', 'otel-resource-attributes'],
+  ...['tos_url'],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
   ...['unmet-options', 'unused-options'],

@@ -21,3 +21,13 @@ export function joinHostPort({ address, port }: HostPort): string {
 
 /** Formats a host for use in a URL, adding brackets around IPv6 addresses. */
 export const urlHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);
+
+/**
+ * TLS server name (SNI) for connections between nodes. For this name, a gateway presents the node's identity instead
+ * of its custom certificate. It requests a client certificate only for this name, because browsers that have one
+ * would prompt the user.
+ */
+export const nodeServerName = 'node.ryokan.internal';
+
+/** Like `nodeServerName`, but the gateway presents the certificate that browsers see. */
+export const nodeWebServerName = `web.${nodeServerName}`;

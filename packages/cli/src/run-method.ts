@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
+import { certificateParams } from './commands/certificate-params.ts';
 import { printHaAdvice } from './commands/ha-advice.ts';
 import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
@@ -65,6 +66,7 @@ export async function readParams(
   const params: ParamValues = { ...parsed.params };
   for (const name of parsed.prompts) params[name] = await session.system.askSecret(`${name}: `);
   if (spec.words === 'pvecm add') Object.assign(params, await promptForJoin(session.system, params));
+  Object.assign(params, await certificateParams(session, spec.words, params));
   if (spec.words === 'vzdump')
     for (const name of ['dumpdir', 'tmpdir', 'script']) {
       const value = params[name];

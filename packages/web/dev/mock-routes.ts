@@ -2,6 +2,7 @@
 import { accessRoutes } from './mock-access.ts';
 import { agentRoutes } from './mock-agent.ts';
 import { backupRoutes } from './mock-backups.ts';
+import { certificateRoutes } from './mock-certificates.ts';
 import { clusterRoutes } from './mock-cluster.ts';
 import { containerRoutes } from './mock-containers.ts';
 import type { MockData } from './mock-data.ts';
@@ -19,6 +20,7 @@ const routes = [
   ...nodeRoutes,
   ...backupRoutes,
   ...metricRoutes,
+  ...certificateRoutes,
   ...clusterRoutes,
   ...haRoutes,
   ...storageRoutes,

@@ -284,6 +284,24 @@ export const pages: readonly PageScenario[] = [
   { name: 'node-summary', path: '/node/pve1/summary' },
   { name: 'node-guests', path: '/node/pve1/guests' },
   { name: 'node-network', path: '/node/pve1/network' },
+  { name: 'node-certificates', path: '/node/pve1/certificates' },
+  ...['upload', 'acme'].map((dialog, place) => ({
+    name: `node-certificates-${dialog}`,
+    path: '/node/pve1/certificates',
+    act: async (page: Page) => {
+      await page.locator('.ry-certificates .ry-panel-actions').nth(place).locator('button').first().click();
+      await settle(page);
+    },
+  })),
+  { name: 'datacenter-acme', path: '/datacenter/acme' },
+  {
+    name: 'datacenter-acme-plugin-add',
+    path: '/datacenter/acme?part=plugins',
+    act: async (page) => {
+      await page.locator('.ry-toolbar-actions button').first().click();
+      await settle(page);
+    },
+  },
   { name: 'node-disks', path: '/node/pve1/disks' },
   {
     name: 'node-disks-create',

@@ -55,6 +55,7 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   },
   'access.sessionRenew': { status: 200, reason: 'whoever is logged in may stay so' },
   'backup.extractConfig': { status: 403, reason: checkedInHandler },
+  'cluster.acme.tos': { status: 400, reason: 'test nodes have no default ACME directory' },
   'lxc.index': { status: 500, reason: 'the sample is no container; what exists is no secret, as with VMs' },
   'lxc.status.index': {
     status: 500,

@@ -30,6 +30,8 @@ export function fuzzedMethods(methods: readonly Method[]): Method[] {
   return methods.filter(
     (method) =>
       (method.transport === undefined || method.transport === 'websocket') &&
+      // These methods would connect to the generated URLs.
+      !(method.path.startsWith('/cluster/acme') && 'directory' in method.params.properties) &&
       !(method.verb !== 'GET' && hostPathPattern.test(method.path)),
   );
 }

@@ -206,6 +206,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'namespace datastore bucket endpoint region prefix proxy encryption-key master-pubkey immutable-days monhost keyring blocksize mountpoint on-volume-remove',
   'administrators of the node: its disks, and never one in use':
     'uuid device devices volume-group draid-config',
+  'certificates of a node that the caller administers, and ACME settings of the datacenter':
+    'certificates acme acmedomain api contact directory tos_url eab-kid eab-hmac-key',
   'administrators of realms: realms.test.ts':
     'acr-values audiences base_dn bind_dn capath cert certkey client-id client-key domain filter group_classes group_dn ' +
     'group_filter group_name_attr groups-claim issuer-url prompt realm scopes server sync-defaults-options sync_attributes ' +

@@ -157,7 +157,8 @@ export class TestNode {
       ...args,
     ];
     // Redirect changes to host files (host names, name servers, interfaces) into a private directory.
-    const own = { RYOKAN_ETC: join(dataDir, 'etc') };
+    // Without a default ACME directory, no test can contact Let's Encrypt.
+    const own = { RYOKAN_ETC: join(dataDir, 'etc'), RYOKAN_ACME_DIRECTORY: '' };
     return run(program, rest, {
       timeout: startTimeoutSeconds * 1000,
       env: { ...process.env, ...own, ...env },

@@ -2,7 +2,7 @@
  * Interactive prompts of `pvecm add`: the root password of the existing node, and confirmation of its
  * certificate fingerprint.
  */
-import { splitHostPort } from '@ryokan/api/host-port.ts';
+import { nodeServerName, splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ParamValues } from '../arguments.ts';
 import { LocalError } from '../errors.ts';
 import { printable } from '../output/width.ts';
@@ -20,15 +20,28 @@ const handshakeTimeoutMs = 5000;
 
 /**
  * Fetches the API certificate of a host. Returns undefined if the host is unreachable, and leaves it to the
- * join request to report the error.
+ * join request to report the error. Unless its custom certificate is trusted, the result is the node's identity, whose
+ * fingerprint `pvecm token` prints.
  */
 export async function hostCertificate(hostname: string): Promise<HostCertificate | undefined> {
+  const presented = await fetchCertificate(hostname);
+  if (!presented || presented.isTrusted) return presented;
+  const identity = await fetchCertificate(hostname, nodeServerName);
+  return { fingerprint: (identity ?? presented).fingerprint, isTrusted: false };
+}
+
+async function fetchCertificate(hostname: string, servername?: string): Promise<HostCertificate | undefined> {
   const { connect } = await import('node:tls');
   const { address, port } = splitHostPort(hostname);
   return new Promise((resolve) => {
     // Skipping verification is safe here because this connection only reads the certificate and sends no
     // data.
-    const socket = connect({ host: address, port, rejectUnauthorized: false });
+    const socket = connect({
+      host: address,
+      port,
+      ...(servername ? { servername } : {}),
+      rejectUnauthorized: false,
+    });
     const end = (found?: HostCertificate) => {
       clearTimeout(timer);
       socket.destroy();

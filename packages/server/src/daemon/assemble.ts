@@ -23,6 +23,7 @@ import { workerFlags } from '../host/process/heap-tuning.ts';
 import { SpaceWatch } from '../host/space-reserve.ts';
 import { FirewallWatch } from '../network/firewall/watch.ts';
 import { NodeAccelerator } from '../node/accelerator.ts';
+import { WebCertificateService } from '../node/certificates/service.ts';
 import { HealthMonitor } from '../node/health/monitor.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
@@ -42,6 +43,7 @@ export interface Daemon {
   readonly space: SpaceWatch;
   readonly firewall: FirewallWatch;
   readonly certificate: ServedCertificate;
+  readonly webCertificate: WebCertificateService;
   readonly forwardingTokens: ForwardingTokens;
 }
 
@@ -58,9 +60,13 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const space = new SpaceWatch(paths.root, paths.reserve, warningsChanged);
   const live = createLiveState(core.services, events);
   const firewall = new FirewallWatch(core.services, log, warningsChanged);
+  const webCertificate = new WebCertificateService(core.services);
+  await webCertificate.load();
   const certificate = await ServedCertificate.open(paths.pki, settings.node, {
     isMember: readMembers(store) !== undefined,
   });
+  // In the data of an earlier release, a user's certificate can be adopted only after the identity was published.
+  await webCertificate.load();
   const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
   const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
   const etcdMaintenance = new EtcdMaintenance({
@@ -119,7 +125,17 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     certificate,
   };
   daemonHandlers(core.table, services);
-  return { core, services, live, accelerator, space, firewall, certificate, forwardingTokens };
+  return {
+    core,
+    services,
+    live,
+    accelerator,
+    space,
+    firewall,
+    certificate,
+    webCertificate,
+    forwardingTokens,
+  };
 }
 
 async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core; tasks: TaskManager }> {

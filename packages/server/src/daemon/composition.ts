@@ -11,6 +11,7 @@ import { sessionHandlers } from '../api/handlers/access/access-sessions.ts';
 import { secondFactorHandlers } from '../api/handlers/access/access-tfa.ts';
 import { accessUserHandlers } from '../api/handlers/access/access-users.ts';
 import { backupHandlers } from '../api/handlers/backup/backup.ts';
+import { acmeHandlers } from '../api/handlers/cluster/acme.ts';
 import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
@@ -25,6 +26,7 @@ import { lxcTaskHandlers } from '../api/handlers/lxc/lxc-tasks.ts';
 import { lxcVolumeHandlers } from '../api/handlers/lxc/lxc-volumes.ts';
 import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-migration.ts';
 import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
+import { certificateHandlers } from '../api/handlers/node/certificates.ts';
 import { nodeTaskHandlers } from '../api/handlers/node/node-tasks.ts';
 import { backupDiskHandlers } from '../api/handlers/qemu/backup-disks.ts';
 import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
@@ -54,6 +56,7 @@ import { useReserve } from '../host/space-reserve.ts';
 import { reportUnexpected } from '../host/unexpected-errors.ts';
 import { migrationUndos } from '../migration/undos.ts';
 import { networkUndos } from '../network/nat-bridge.ts';
+import { acmeUndos } from '../node/certificates/acme/dns-challenge.ts';
 import { joinUndos } from '../node/join/join-task.ts';
 import type { Services } from '../node/services.ts';
 import { markRolledBack } from '../replication/job-state.ts';
@@ -165,6 +168,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   };
   guestUndos(undos, services);
   joinUndos(undos, services);
+  acmeUndos(undos, services);
   migrationUndos(undos, services);
   networkUndos(undos, services);
   registerStorageUndos(undos, paths.spool);
@@ -181,6 +185,8 @@ export async function createCore(options: CoreOptions): Promise<Core> {
  */
 export function sharedHandlers(table: HandlerTable, services: Services): void {
   clusterTaskHandlers(table, services);
+  acmeHandlers(table, services);
+  certificateHandlers(table, services);
   accessHandlers(table, services);
   accessRealmHandlers(table, services);
   accessUserHandlers(table, services);

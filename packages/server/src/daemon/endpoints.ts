@@ -62,7 +62,7 @@ export function socketServices(
 }
 
 /** Starts the gateway process and keeps its settings and its certificate current. */
-export async function runGateway({ core, services, certificate }: Daemon): Promise<Stop> {
+export async function runGateway({ core, services, certificate, webCertificate }: Daemon): Promise<Stop> {
   const { settings, paths, store, log } = services;
   const gateway = await startGateway({
     settings,
@@ -71,7 +71,9 @@ export async function runGateway({ core, services, certificate }: Daemon): Promi
     dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
       const { cert, key } = certificate;
-      return { cert, key, ...(hsts === undefined ? {} : { hsts: Number(hsts) }) };
+      const custom = webCertificate.current;
+      const web = custom && { cert: custom.cert, key: custom.key };
+      return { cert, key, web, ...(hsts === undefined ? {} : { hsts: Number(hsts) }) };
     },
     cleanUp: () => sweepSpool(core, paths.spool),
     log,
@@ -84,7 +86,9 @@ export async function runGateway({ core, services, certificate }: Daemon): Promi
     reload: () => gateway.update(),
     announce: () => services.membership.announce(),
   });
+  const stopWebUpdates = webCertificate.watch(() => gateway.update());
   return () => {
+    stopWebUpdates();
     stopRenewals();
     stopUpdates();
     return gateway.stop();

@@ -14,6 +14,7 @@ import { metricServersCheck } from '../metrics/health.ts';
 import type { FirewallWatch } from '../network/firewall/watch.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
+import { certificateCheck } from '../node/certificates/health.ts';
 import type { Services } from '../node/services.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
@@ -37,6 +38,7 @@ export function healthChecksOf(
     initialPasswordCheck(store, paths),
     acceleratorCheck(accelerator),
     bridgeCheck,
+    certificateCheck(services),
     guestConfigCheck(live.guests),
     configFilesCheck(store, settings.node),
     pendingReviewsCheck(services),

@@ -5,7 +5,7 @@ import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { nodeServerName } from '../host/net/peer-https-agent.ts';
+import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
 import { consoleUpgrades } from './console.ts';
 import { DaemonLink } from './daemon-link.ts';
@@ -55,8 +55,6 @@ export async function runGatewayServer(): Promise<void> {
   };
   const tlsOptions: ServerOptions = {
     ...limits,
-    cert: settings.cert,
-    key: settings.key,
     ...tlsRules,
     ALPNProtocols: ['http/1.1'],
     handshakeTimeout: headerTimeoutMs,
@@ -66,10 +64,12 @@ export async function runGatewayServer(): Promise<void> {
     if (hsts !== undefined) response.setHeader('Strict-Transport-Security', `max-age=${hsts}`);
     handleRequest(context, request, response);
   };
-  const tls = createTlsServer(tlsOptions, serve);
+  const tls = createTlsServer({ ...tlsOptions, ...webPair(settings) }, serve);
   // The daemon identifies the owner of the certificate by its fingerprint.
-  const nodes = createTlsServer({ ...tlsOptions, requestCert: true, rejectUnauthorized: false }, serve);
-  for (const server of [tls, nodes]) {
+  const nodeOptions = { ...tlsOptions, requestCert: true, rejectUnauthorized: false };
+  const nodes = createTlsServer({ ...nodeOptions, ...identityPair(settings) }, serve);
+  const nodesWeb = createTlsServer({ ...nodeOptions, ...webPair(settings) }, serve);
+  for (const server of [tls, nodes, nodesWeb]) {
     server.maxHeadersCount = 64;
     server.on('upgrade', consoleUpgrades({ link, relaySocket: settings.relaySocket, nodes: relay }));
     server.on('tlsClientError', (_error, socket) => socket.destroy());
@@ -80,22 +80,33 @@ export async function runGatewayServer(): Promise<void> {
     const status = request.method === 'GET' || request.method === 'HEAD' ? 301 : 308;
     response.writeHead(status, { Location: `https://${host}${request.url}`, Connection: 'close' }).end();
   });
-  plain.on('connect', spiceProxy({ link, ...settings }));
+  plain.on(
+    'connect',
+    spiceProxy({ link, relaySocket: settings.relaySocket, identity: () => dynamicSettings }),
+  );
   plain.on('clientError', refuseMalformed);
-  listen(settings, { tls, nodes, plain });
+  listen(settings, { tls, nodes, nodesWeb, plain });
   for await (const line of { [Symbol.asyncIterator]: () => lines }) {
     const previous = dynamicSettings;
     dynamicSettings = JSON.parse(line) as GatewayDynamicSettings;
-    const { cert, key } = dynamicSettings;
-    if (cert === previous.cert) continue;
-    for (const server of [tls, nodes]) server.setSecureContext({ cert, key, ...tlsRules });
-    relay.useIdentity({ cert, key });
+    const web = webPair(dynamicSettings);
+    if (web.cert !== webPair(previous).cert)
+      for (const server of [tls, nodesWeb]) server.setSecureContext({ ...web, ...tlsRules });
+    const identity = identityPair(dynamicSettings);
+    if (identity.cert === previous.cert) continue;
+    nodes.setSecureContext({ ...identity, ...tlsRules });
+    relay.useIdentity(identity);
   }
 }
+
+const identityPair = ({ cert, key }: GatewayDynamicSettings) => ({ cert, key });
+const webPair = (settings: GatewayDynamicSettings) => settings.web ?? identityPair(settings);
 
 interface Servers {
   readonly tls: EventEmitter;
   readonly nodes: EventEmitter;
+  /** For nodes that have pinned the custom certificate. */
+  readonly nodesWeb: EventEmitter;
   readonly plain: EventEmitter;
 }
 
@@ -104,7 +115,7 @@ interface Servers {
  * contains `nodeServerName`, the client is another node. Any other connection is plain HTTP. A plain CONNECT
  * request from a SPICE viewer opens a TLS tunnel, and other plain requests are redirected to HTTPS.
  */
-function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
+function listen(settings: GatewaySettings, { tls, nodes, nodesWeb, plain }: Servers): void {
   const front = createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy());
     recordConnectionStart(socket);
@@ -116,7 +127,8 @@ function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void
       const first: Buffer | null = socket.read();
       if (!first) return;
       socket.unshift(first);
-      const server = first[0] !== 22 ? plain : first.includes(nodeServerName) ? nodes : tls;
+      const nodeServer = first.includes(nodeWebServerName) ? nodesWeb : nodes;
+      const server = first[0] !== 22 ? plain : first.includes(nodeServerName) ? nodeServer : tls;
       server.emit('connection', socket);
     });
   });
@@ -127,7 +139,7 @@ function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void
   front.listen({ port: settings.port, host: settings.listen }, () => {
     // Node.js enforces headersTimeout only after the 'listening' event. These servers never listen
     // themselves, so emit the event manually.
-    for (const server of [tls, nodes, plain]) server.emit('listening');
+    for (const server of [tls, nodes, nodesWeb, plain]) server.emit('listening');
     sendToDaemon({ listening: true });
   });
 }

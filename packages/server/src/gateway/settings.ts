@@ -14,8 +14,11 @@ export interface GatewaySettings extends GatewayDynamicSettings {
 
 /** Settings that can change while the gateway runs. Each further line on stdin is an update. */
 export interface GatewayDynamicSettings {
+  /** The node's identity, for other nodes and SPICE viewers. */
   readonly cert: string;
   readonly key: string;
+  /** The custom certificate for all other clients. Without it, they get the identity too. */
+  readonly web?: { readonly cert: string; readonly key: string } | undefined;
   /**
    * HSTS max-age in seconds (RFC 6797). 0 makes browsers drop the policy. If undefined, no header is sent.
    */

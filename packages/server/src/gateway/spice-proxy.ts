@@ -14,8 +14,8 @@ import { requestHeadOf } from './request-head.ts';
 export interface SpiceProxyContext {
   readonly link: DaemonLink;
   readonly relaySocket: string;
-  readonly cert: string;
-  readonly key: string;
+  /** Returns the node's current identity, which changes when it is renewed. */
+  readonly identity: () => { readonly cert: string; readonly key: string };
 }
 
 /** Idle time in ms before TCP keep-alive starts probing for a dead viewer. */
@@ -26,8 +26,6 @@ const handshakeTimeoutMs = 10_000;
 export function spiceProxy(
   context: SpiceProxyContext,
 ): (request: IncomingMessage, socket: Duplex, head: Buffer) => void {
-  const { cert, key } = context;
-  const secureContext = createSecureContext({ cert, key, minVersion: 'TLSv1.2' });
   return (request, socket, head) => {
     socket.on('error', () => socket.destroy());
     const openTunnel = ({ head: reply }: { readonly head: ReplyHead }): void => {
@@ -41,6 +39,8 @@ export function spiceProxy(
       (socket as Socket).setKeepAlive(true, keepAliveDelayMs);
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
       if (head.length > 0) socket.unshift(head);
+      const { cert, key } = context.identity();
+      const secureContext = createSecureContext({ cert, key, minVersion: 'TLSv1.2' });
       const viewer = new TLSSocket(socket as Socket, { isServer: true, secureContext });
       const timer = setTimeout(() => viewer.destroy(), handshakeTimeoutMs);
       viewer.once('secure', () => clearTimeout(timer));

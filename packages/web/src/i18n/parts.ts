@@ -5,6 +5,7 @@
 import type { Language } from '../util/preferences.ts';
 import type { account } from './en/account.ts';
 import type { apiDocs } from './en/api-docs.ts';
+import type { certificates } from './en/certificates.ts';
 import type { cluster } from './en/cluster.ts';
 import type { haRules } from './en/ha-rules.ts';
 import type { hostNetwork } from './en/host-network.ts';
@@ -21,6 +22,7 @@ export type Dictionary = typeof en &
   typeof rights &
   typeof realms &
   typeof metrics &
+  typeof certificates &
   typeof account &
   typeof cluster &
   typeof storages &
@@ -33,6 +35,7 @@ export const allParts = [
   'rights',
   'realms',
   'metrics',
+  'certificates',
   'account',
   'cluster',
   'storages',
@@ -50,6 +53,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./en/rights.ts')).rights,
     realms: async () => (await import('./en/realms.ts')).realms,
     metrics: async () => (await import('./en/metrics.ts')).metrics,
+    certificates: async () => (await import('./en/certificates.ts')).certificates,
     account: async () => (await import('./en/account.ts')).account,
     cluster: async () => ({
       ...(await import('./en/cluster.ts')).cluster,
@@ -65,6 +69,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./ja/rights.ts')).rights,
     realms: async () => (await import('./ja/realms.ts')).realms,
     metrics: async () => (await import('./ja/metrics.ts')).metrics,
+    certificates: async () => (await import('./ja/certificates.ts')).certificates,
     account: async () => (await import('./ja/account.ts')).account,
     cluster: async () => ({
       ...(await import('./ja/cluster.ts')).cluster,

@@ -1,10 +1,12 @@
 /** API methods for node options. */
 import { defineMethod } from '../../method.ts';
+import { acmeDomainKeys, acmeNodeOptions } from '../../schema/acme.ts';
 import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
 const fields = {
+  ...acmeNodeOptions,
   'ballooning-target': Optional(
     Type.Integer({
       minimum: 0,
@@ -34,7 +36,7 @@ export const nodeConfigGet = defineMethod({
   params: Type.Object({
     node: Node(),
     property: Optional(
-      Enum(['all', 'ballooning-target', 'description', 'startall-onboot-delay'], {
+      Enum(['all', 'acme', ...acmeDomainKeys, 'ballooning-target', 'description', 'startall-onboot-delay'], {
         default: 'all',
         description: 'Return only this option.',
       }),

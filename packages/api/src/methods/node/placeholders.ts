@@ -23,28 +23,6 @@ export const nodeSubscription = defineMethod({
   proxyTo: 'node',
 });
 
-export const nodeCertificates = defineMethod({
-  id: 'nodes.certificates.info',
-  verb: 'GET',
-  path: '/nodes/{node}/certificates/info',
-  description: 'The certificate of the node, and the certificate authority that issued it.',
-  params: Type.Object({ node: Node() }),
-  returns: Type.Array(
-    Type.Object({
-      filename: Type.String(),
-      fingerprint: Type.String(),
-      subject: Type.String(),
-      issuer: Type.String(),
-      notbefore: Type.Integer({ renderer: 'timestamp' }),
-      notafter: Type.Integer({ renderer: 'timestamp' }),
-      san: Type.Array(Type.String()),
-      pem: Type.String(),
-    }),
-  ),
-  permission: anyUser,
-  proxyTo: 'node',
-});
-
 const clusterList = <const K extends string>(path: string, key: K, description: string) =>
   defineMethod({
     id: `cluster.${path.replaceAll('/', '.')}.list`,

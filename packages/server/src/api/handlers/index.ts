@@ -101,5 +101,5 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   lxcHandlers(table, services);
   lxcConsoleHandlers(table, services);
   lxcTemplateHandler(table, services);
-  placeholderHandlers(table, services);
+  placeholderHandlers(table);
 }

@@ -6,7 +6,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { ensureDir, writeFileAtomic } from '../../host/files.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { ownAddresses } from './cluster-certificates.ts';
 import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 
@@ -18,6 +18,7 @@ export interface NodeCertificate {
   readonly fingerprint: string;
 }
 
+const caName = 'Ryokan node authority';
 const caDays = 3650;
 /** Browsers reject server certificates with a longer lifetime (CA/Browser Forum Baseline Requirements). */
 const serverDays = 397;
@@ -27,30 +28,51 @@ const renewBeforeMs = 30 * 24 * 3600 * 1000;
 /** Creates or renews the certificate where necessary. Only the daemon may call this; see served-certificate.ts. */
 export async function loadCertificate(folder: string, node: string): Promise<NodeCertificate> {
   await ensureDir(folder, { mode: 0o700 });
-  const files = filesIn(folder);
+  const files = certificateFiles(folder);
   if (!isPair(files.ca, files.caKey)) await makeAuthority(folder, files);
-  if (!isPair(files.cert, files.key) || isDueForRenewal(folder)) await makeServer(folder, files, node);
+  if (!isPair(files.cert, files.key) || isDueForRenewal(folder)) {
+    await keepUserFiles(folder, files);
+    await issueIdentity(folder, node);
+  }
   return readCertificateFiles(folder);
 }
 
 /** Returns the certificate on disk, or undefined if it does not match its key, as while a user replaces both. */
 export function readStoredCertificate(folder: string): NodeCertificate | undefined {
-  const files = filesIn(folder);
+  const files = certificateFiles(folder);
   return isPair(files.cert, files.key) ? readCertificateFiles(folder) : undefined;
 }
 
 /** A certificate that the user has installed is never due, because the node cannot renew it. */
 export const isDueForRenewal = (folder: string): boolean =>
   isIssuedByNode(folder) &&
-  expiresWithin(new X509Certificate(readFileSync(filesIn(folder).cert)), renewBeforeMs);
+  expiresWithin(new X509Certificate(readFileSync(certificateFiles(folder).cert)), renewBeforeMs);
 
 export function isIssuedByNode(folder: string): boolean {
-  const { cert, ca } = filesIn(folder);
+  const { cert, ca } = certificateFiles(folder);
   return new X509Certificate(readFileSync(cert)).verify(new X509Certificate(readFileSync(ca)).publicKey);
 }
 
+/** Returns whether the PEM text starts with a certificate that no node's CA has issued. */
+export function isUserCertificate(folder: string, text: string): boolean {
+  try {
+    const cert = new X509Certificate(text);
+    if (cert.issuer.includes(`CN=${caName}`)) return false;
+    return !cert.verify(new X509Certificate(readFileSync(certificateFiles(folder).ca)).publicKey);
+  } catch {
+    return false;
+  }
+}
+
+/** Keeps a copy of a user's certificate that does not match its key, because both files are about to be replaced. */
+async function keepUserFiles(folder: string, { cert, key }: Files): Promise<void> {
+  if (!isUserCertificate(folder, readTextIfPresent(cert) ?? '')) return;
+  for (const path of [cert, key])
+    await writeFileAtomic(`${path}.unmatched`, readTextIfPresent(path) ?? '', { mode: 0o600 });
+}
+
 export function readCertificateFiles(folder: string): NodeCertificate {
-  const files = filesIn(folder);
+  const files = certificateFiles(folder);
   const leaf = readFileSync(files.cert, 'utf8');
   return {
     cert: leaf + readFileSync(files.ca, 'utf8'),
@@ -59,7 +81,7 @@ export function readCertificateFiles(folder: string): NodeCertificate {
   };
 }
 
-const filesIn = (folder: string): Files => ({
+export const certificateFiles = (folder: string): Files => ({
   ca: join(folder, 'ca.pem'),
   caKey: join(folder, 'ca.key'),
   cert: join(folder, 'node.pem'),
@@ -86,12 +108,14 @@ function isPair(cert: string, key: string): boolean {
 }
 
 async function makeAuthority(folder: string, files: Files): Promise<void> {
-  const { cert, key } = await createAuthority(folder, { commonName: 'Ryokan node authority', days: caDays });
+  const { cert, key } = await createAuthority(folder, { commonName: caName, days: caDays });
   await writeFileAtomic(files.caKey, key, { mode: 0o600 });
   await writeFileAtomic(files.ca, cert, { mode: 0o644 });
 }
 
-async function makeServer(folder: string, files: Files, node: string): Promise<void> {
+/** Replaces `node.pem` and `node.key` with a new certificate from the node's CA. */
+export async function issueIdentity(folder: string, node: string): Promise<void> {
+  const files = certificateFiles(folder);
   const authority = { cert: readFileSync(files.ca, 'utf8'), key: readFileSync(files.caKey, 'utf8') };
   const key = createKey();
   const cert = await issueCertificate(folder, authority, {

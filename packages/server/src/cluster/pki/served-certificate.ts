@@ -1,16 +1,20 @@
 /**
- * The API certificate that this node currently presents. The other nodes pin its fingerprint, so the gateway, the
+ * The identity that this node currently presents on its API port. The other nodes pin its fingerprint, so the gateway, the
  * workers and cluster.json must agree on it. The daemon is therefore its only owner: it renews the files, reloads
  * the gateway, and only then publishes the certificate in `served.pem`, which all other code reads.
  */
 import { X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { expiresWithin } from './issuing.ts';
 import {
+  certificateFiles,
   isDueForRenewal,
   isIssuedByNode,
+  issueIdentity,
+  isUserCertificate,
   loadCertificate,
   type NodeCertificate,
   readCertificateFiles,
@@ -31,6 +35,20 @@ export function readServedCertificate(folder: string): NodeCertificate {
   const start = text.indexOf('-----BEGIN CERTIFICATE-----');
   const cert = text.slice(start);
   return { cert, key: text.slice(0, start), fingerprint: new X509Certificate(cert).fingerprint256 };
+}
+
+export const hasServedCertificate = (folder: string): boolean => existsSync(servedFile(folder));
+
+/**
+ * Puts the node's identity back into the files that a user has overwritten. If the served certificate is the user's
+ * too, as after an upgrade, a new identity is issued, and `reconcile` switches to it at a good time.
+ */
+export async function restoreIdentity(folder: string, node: string): Promise<void> {
+  const { cert, key } = readServedCertificate(folder);
+  if (isUserCertificate(folder, cert)) return issueIdentity(folder, node);
+  const files = certificateFiles(folder);
+  await writeFileAtomic(files.key, key, { mode: 0o600 });
+  await writeFileAtomic(files.cert, new X509Certificate(cert).toString(), { mode: 0o644 });
 }
 
 export interface CertificateUsers {
@@ -95,7 +113,8 @@ export class ServedCertificate implements NodeCertificate {
   /** Renews the certificate if it is due, and switches to the files on disk if they have changed. */
   async reconcile(users: CertificateUsers): Promise<void> {
     const stored = readStoredCertificate(this.folder);
-    if (!stored) return;
+    // A user's certificate is for browsers only. See node/certificates/adoption.ts.
+    if (!stored || isUserCertificate(this.folder, stored.cert)) return;
     const isDue = isDueForRenewal(this.folder);
     if (isDue || stored.cert !== this.cert) {
       const isGoodTime = users.canChange() && (!isIssuedByNode(this.folder) || users.areAllNodesOnline());

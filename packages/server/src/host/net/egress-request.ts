@@ -14,7 +14,7 @@ import { assertEgressAllowed, type EgressPolicy, egressConnectOptions } from './
 import { trustedAuthorities } from './trusted-authorities.ts';
 
 export interface EgressRequest {
-  readonly method: 'GET' | 'POST' | 'PUT';
+  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT';
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Buffer | undefined;
   /** The policy of the user who entered the address (`urlReach`). Store it together with the address. */
@@ -23,6 +23,8 @@ export interface EgressRequest {
   readonly proxy?: string | undefined;
   /** Limit for the whole exchange. Defaults to 10 s. */
   readonly timeoutMs?: number | undefined;
+  /** The rest of a longer response body is dropped. Defaults to 4 KiB. */
+  readonly maxBodyBytes?: number | undefined;
   /** Defaults to true. */
   readonly verifyCertificates?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -32,11 +34,9 @@ export interface EgressResponse {
   readonly status: number;
   readonly statusText: string;
   readonly headers: IncomingMessage['headers'];
-  /** The first 4 KiB of the body. */
+  /** The first `maxBodyBytes` of the body. */
   readonly body: string;
 }
-
-const maxBodyBytes = 4096;
 
 /**
  * Resolves for every HTTP status. Rejects with RyokanError 'forbidden' if the policy blocks the address, and
@@ -57,7 +57,7 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
   request.signal?.addEventListener('abort', abort);
   try {
     request.signal?.throwIfAborted();
-    return await exchange(await open(url, request, controller.signal), request.body);
+    return await exchange(await open(url, request, controller.signal), request);
   } catch (cause) {
     if (request.signal?.aborted) throw cause;
     if (controller.signal.aborted) {
@@ -138,7 +138,10 @@ function openTunnel(proxy: URL, authority: string, signal: AbortSignal): Promise
   });
 }
 
-function exchange(outgoing: ClientRequest, body: EgressRequest['body']): Promise<EgressResponse> {
+function exchange(
+  outgoing: ClientRequest,
+  { body, maxBodyBytes = 4096 }: EgressRequest,
+): Promise<EgressResponse> {
   return new Promise<EgressResponse>((resolve, reject) => {
     outgoing.on('error', reject);
     outgoing.on('response', (response) => {

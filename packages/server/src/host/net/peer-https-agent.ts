@@ -7,6 +7,7 @@ import { Agent } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
 import { textOf } from '@ryokan/api/errors.ts';
+import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 export interface NodeAddress {
@@ -15,7 +16,7 @@ export interface NodeAddress {
   readonly address1?: string | undefined;
   /** API port. */
   readonly port: number;
-  /** SHA-256 fingerprint of the API certificate. */
+  /** SHA-256 fingerprint of the node's identity, or of the custom certificate that browsers see. */
   readonly fingerprint: string;
 }
 
@@ -37,12 +38,6 @@ export interface NodeIdentity {
   readonly cert: string;
   readonly key: string;
 }
-
-/**
- * TLS server name (SNI) for connections between nodes. A gateway requests a client certificate only for this
- * name, because browsers that have one would prompt the user.
- */
-export const nodeServerName = 'node.ryokan.internal';
 
 /**
  * Thrown if no connection could be established because the node is down, unreachable or presents the wrong
@@ -98,13 +93,21 @@ export class PeerHttpsAgent extends Agent {
     this.open(address, settle);
   }
 
-  private open(host: string, done: (error: Error | null, socket: Duplex) => void): void {
+  /**
+   * A fingerprint that a user has copied from a browser belongs to the custom certificate, so a mismatch is followed by
+   * a second attempt for that certificate. `identityFingerprint` is what the first attempt found.
+   */
+  private open(
+    host: string,
+    done: (error: Error | null, socket: Duplex) => void,
+    identityFingerprint?: string,
+  ): void {
     const { port, fingerprint } = this.node;
     const { identity, connectTimeout } = this.settings;
     const socket = connect({
       host,
       port,
-      servername: nodeServerName,
+      servername: identityFingerprint === undefined ? nodeServerName : nodeWebServerName,
       cert: identity?.cert,
       key: identity?.key,
       // The certificate is verified by fingerprint below.
@@ -122,11 +125,17 @@ export class PeerHttpsAgent extends Agent {
     socket.once('error', fail);
     socket.once('secureConnect', () => {
       const found = socket.getPeerCertificate().fingerprint256;
-      if (found?.toUpperCase() !== fingerprint.toUpperCase())
+      const isExpected = found?.toUpperCase() === fingerprint.toUpperCase();
+      if (!isExpected && identityFingerprint !== undefined)
         return void socket.destroy(
-          new Error(`its certificate has the fingerprint ${found}, expected ${fingerprint}`),
+          new Error(`its certificate has the fingerprint ${identityFingerprint}, expected ${fingerprint}`),
         );
       clearTimeout(timer);
+      if (!isExpected) {
+        socket.off('error', fail).on('error', () => {});
+        socket.destroy();
+        return this.open(host, done, String(found));
+      }
       socket.off('error', fail);
       socket.setNoDelay(true);
       done(null, socket);

@@ -15,6 +15,7 @@ import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
 import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
+import { acmeJoinNotes } from '../certificates/acme/join.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 import { renameStorageInOption, retentionConflict } from './joined-backups.ts';
 
@@ -90,6 +91,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
           'join.broadAccess',
         )`Permissions on '${path}' are not transferred, because they would apply to the whole cluster`,
       );
+  notes.push(...acmeJoinNotes(parts));
   if (own.get('firewall/cluster.fw'))
     notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
   if (!isRejoin(parts) && metricServers(own as ConfigStore).length > 0)

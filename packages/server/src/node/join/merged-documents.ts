@@ -18,6 +18,7 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import type { Write } from '../../config-store/store.ts';
 import { formatStorageConfig } from '../../storage/storage-config.ts';
+import { joinedAcmeDocuments, withAcmeRenames } from '../certificates/acme/join.ts';
 import {
   type Documents,
   isRejoin,
@@ -50,6 +51,7 @@ export function sharedDocuments(parts: Parts, renames: Renames): Batch {
     ]),
     [approvalsPath, mergeApprovals(own, cluster, renames)],
     ...mergeAccess(parts, renames),
+    ...joinedAcmeDocuments(parts),
     ...rejoinedHaDocuments(parts, renames),
   ];
   return merged.flatMap(([path, text]) =>
@@ -58,7 +60,8 @@ export function sharedDocuments(parts: Parts, renames: Renames): Batch {
 }
 
 /** Returns one batch with the node's own documents, followed by one batch per guest. */
-export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
+export function ownDocuments(parts: Parts, renames: Renames): Batch[] {
+  const { node, own } = parts;
   const claims = own
     .list('vmlist/')
     .filter(({ path }) => !renames.omitted.has(Number(path.slice('vmlist/'.length))));
@@ -79,7 +82,7 @@ export function ownDocuments({ node, own }: Parts, renames: Renames): Batch[] {
   });
   const isGuest = (path: string) => /^nodes\/[^/]+\/(qemu-server|lxc)\/\d+\.conf$/.test(path);
   const rest = own.list(`nodes/${node}/`).filter(({ path }) => !isGuest(path));
-  return [rest.map(({ path, text }) => ({ path, text })), ...guests];
+  return [rest.map((doc) => withAcmeRenames(parts, doc)), ...guests];
 }
 
 /**

@@ -21,6 +21,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   permissions: lazyPage('rights', () => import('./access/permissions.tsx')),
   pools: lazyPage('rights', () => import('../permissions/pools.tsx')),
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
+  acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
   audit: lazyPage('account', () => import('./access/audit.tsx')),

@@ -34,6 +34,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       : []),
     { key: 'pools', title: t('tab.pools') },
     ...(audits || hasAnyAreaPrivilege('mapping') ? [{ key: 'mappings', title: t('tab.mappings') }] : []),
+    ...(audits ? [{ key: 'acme', title: t('tab.acme') }] : []),
     ...(audits ? [{ key: 'firewall', title: t('tab.firewall') }] : []),
     { key: 'tasks', title: t('tab.tasks') },
     ...(audits ? [{ key: 'audit', title: t('tab.audit') }] : []),

@@ -18,6 +18,7 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
   guests: lazy(() => import('./guests.tsx')),
   shell: lazy(() => import('./shell.tsx')),
   network: lazyPage('hostNetwork', () => import('./network/network.tsx')),
+  certificates: lazyPage('certificates', () => import('./certificates/certificates-page.tsx')),
   disks: lazyPage('storages', () => import('./disks/disks-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),

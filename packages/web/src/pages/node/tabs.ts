@@ -13,6 +13,7 @@ export function nodeTabs(t: Translate): PageTab[] {
       ? [
           { key: 'network', title: t('tab.network') },
           { key: 'firewall', title: t('tab.firewall') },
+          { key: 'certificates', title: t('tab.certificates') },
           { key: 'disks', title: t('tab.disks') },
         ]
       : []),

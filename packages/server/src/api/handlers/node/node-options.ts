@@ -2,6 +2,7 @@
 import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import { nodeOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import { changeOptions, readOptions } from '../../../config-store/documents/options-document.ts';
+import { assertValidAcmeChange } from '../../../node/certificates/acme/node-config.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
@@ -18,6 +19,7 @@ export function nodeOptionHandlers(table: HandlerTable, { settings, store }: Dae
     return { ...Object.fromEntries(wanted), digest };
   });
   table.on(nodeConfigSet, async ({ node: _, delete: removed, digest, ...set }, call) => {
+    assertValidAcmeChange(store, settings.node, { set, delete: removed });
     await changeOptions(store, path, { set, delete: removed, digest }, call.user);
     return null;
   });

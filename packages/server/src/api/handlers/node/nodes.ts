@@ -22,6 +22,7 @@ import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { isBridge } from '../../../network/bridge.ts';
 import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
+import { webFingerprintOf } from '../../../node/certificates/web-certificate.ts';
 import { runHealthChecks } from '../../../node/health/run-checks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
@@ -41,8 +42,8 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
     return resources.list('node').map((row) => {
       const { id, node = settings.node, level = '', uptime: up, ...measured } = row;
       const isOwn = node === settings.node;
-      const fingerprint = (isOwn ? services.certificate : services.membership.members?.nodes[node])
-        ?.fingerprint;
+      const identity = isOwn ? services.certificate : services.membership.members?.nodes[node];
+      const fingerprint = webFingerprintOf(services.store, node) ?? identity?.fingerprint;
       const base = {
         id,
         node,

@@ -1,0 +1,97 @@
+/** Handlers for the certificates of this node. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  certificateAcmeIndex,
+  certificateIndex,
+  certificateOrder,
+  certificateRemove,
+  certificateRenew,
+  certificateRevoke,
+  certificateUpload,
+  nodeCertificates,
+} from '@ryokan/api/methods/node/certificates.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import {
+  assertRenewable,
+  orderCertificate,
+  requireOrderPlan,
+  requireWebCertificate,
+  revokeCertificate,
+} from '../../../node/certificates/acme/certificate-tasks.ts';
+import { identityRows, webCertificateRow } from '../../../node/certificates/certificate-info.ts';
+import {
+  assertReplaceable,
+  parseWebCertificate,
+  readUsableWebCertificate,
+  replaceWebCertificate,
+  type WebCertificate,
+  webCertificateLock,
+} from '../../../node/certificates/web-certificate.ts';
+import type { Services } from '../../../node/services.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+export function certificateHandlers(table: HandlerTable, services: Services): void {
+  const { paths, locks } = services;
+  for (const index of [certificateIndex, certificateAcmeIndex])
+    table.on(index, () => childrenOf(index, 'name'));
+  table.on(nodeCertificates, () => {
+    const web = readUsableWebCertificate(paths.pki);
+    return [...identityRows(readServedCertificate(paths.pki).cert), ...(web ? [webCertificateRow(web)] : [])];
+  });
+  table.on(
+    certificateUpload,
+    (params) =>
+      locks.with(webCertificateLock, async () => {
+        const uploaded = parseUpload(paths.pki, params);
+        await replaceWebCertificate(paths.pki, uploaded);
+        return webCertificateRow(uploaded);
+      }),
+    {
+      plan(params) {
+        parseUpload(paths.pki, params);
+        skipInDryRun('install the custom certificate');
+      },
+    },
+  );
+  table.on(
+    certificateRemove,
+    async () => {
+      await locks.with(webCertificateLock, () => replaceWebCertificate(paths.pki, undefined));
+      return null;
+    },
+    { plan: () => void skipInDryRun('remove the custom certificate') },
+  );
+  for (const [method, assertAllowed] of [
+    [certificateOrder, assertReplaceable],
+    [certificateRenew, assertRenewable],
+  ] as const)
+    table.onTask(method, {
+      check({ force }) {
+        assertAllowed(paths.pki, force);
+        requireOrderPlan(services);
+      },
+      run: ({ force }, task) => orderCertificate(services, task, () => assertAllowed(paths.pki, force)),
+    });
+  table.onTask(certificateRevoke, {
+    check: () => void requireWebCertificate(paths.pki),
+    run: (_params, task) => revokeCertificate(services, task),
+  });
+}
+
+function parseUpload(
+  pki: string,
+  { certificates, key, force }: ParamsOf<typeof certificateUpload>,
+): WebCertificate {
+  assertReplaceable(pki, force);
+  const keyText =
+    key || (certificates.includes('PRIVATE KEY-----') ? certificates : readUsableWebCertificate(pki)?.key);
+  if (keyText === undefined)
+    throw new ParameterError({
+      key: msg('certificate.keyRequired')`a key is required, because the node has no custom certificate yet`,
+    });
+  return parseWebCertificate(certificates, keyText, 'upload');
+}

@@ -1,0 +1,94 @@
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { isIssuedByNode, loadCertificate } from '../../cluster/pki/node-certificate.ts';
+import { ServedCertificate } from '../../cluster/pki/served-certificate.ts';
+import { adoptInstalledCertificate } from './adoption.ts';
+import { userCertificate } from './certificates.fixture.ts';
+import { readWebCertificate, replaceWebCertificate } from './web-certificate.ts';
+
+let pki: string;
+beforeEach(() => {
+  pki = mkdtempSync(join(tmpdir(), 'ryokan-pki-'));
+});
+afterEach(() => rmSync(pki, { recursive: true }));
+
+const read = (name: string) => readFileSync(join(pki, name), 'utf8');
+const write = (name: string, text: string) => writeFileSync(join(pki, name), text);
+const adopt = () => adoptInstalledCertificate(pki, 'pve1', readWebCertificate(pki));
+const webFingerprint = () => readWebCertificate(pki)?.leaf.fingerprint256;
+const cluster = (areAllOnline: boolean) => ({
+  canChange: () => true,
+  areAllNodesOnline: () => areAllOnline,
+  reload() {},
+  async announce() {},
+});
+
+test('an upgraded member keeps its pinned certificate until all nodes can learn the new identity', async () => {
+  await loadCertificate(pki, 'pve1');
+  const own = await userCertificate(pki, { days: 20 });
+  write('node.pem', own.cert);
+  write('node.key', own.key);
+  const served = await ServedCertificate.open(pki, 'pve1', { isMember: true });
+  await adopt();
+  await served.reconcile(cluster(false));
+  expect([served.fingerprint, webFingerprint()]).toEqual([own.fingerprint, own.fingerprint]);
+  await served.reconcile(cluster(true));
+  expect(served.fingerprint).not.toBe(own.fingerprint);
+  expect(isIssuedByNode(pki)).toBe(true);
+  expect(readWebCertificate(pki)).toMatchObject({ cert: own.cert, source: 'upload' });
+});
+
+test('a deploy hook changes the web certificate and leaves the identity as it was', async () => {
+  const served = await ServedCertificate.open(pki, 'pve1');
+  const identity = [served.fingerprint, read('node.pem'), read('node.key')];
+  const own = await userCertificate(pki);
+  write('node.pem', own.cert);
+  expect(await adopt()).toBe(false);
+  write('node.key', own.key);
+  await served.reconcile(cluster(true));
+  expect(await adopt()).toBe(true);
+  expect(webFingerprint()).toBe(own.fingerprint);
+
+  // The hook reuses its key, and the check runs between its two writes.
+  const renewed = await userCertificate(pki, { key: own.key });
+  write('node.pem', renewed.cert);
+  await adopt();
+  write('node.key', own.key);
+  await adopt();
+  await served.reconcile(cluster(true));
+  expect(webFingerprint()).toBe(renewed.fingerprint);
+  expect([served.fingerprint, read('node.pem'), read('node.key')]).toEqual(identity);
+});
+
+test('follows the targets of symbolic links until the certificate is removed', async () => {
+  await ServedCertificate.open(pki, 'pve1');
+  const deploy = async () => {
+    const own = await userCertificate(pki);
+    write('live.pem', own.cert);
+    write('live.key', own.key);
+    return own;
+  };
+  const first = await deploy();
+  for (const type of ['pem', 'key']) {
+    rmSync(join(pki, `node.${type}`));
+    symlinkSync(`live.${type}`, join(pki, `node.${type}`));
+  }
+  await adopt();
+  expect([webFingerprint(), read('live.key')]).toEqual([first.fingerprint, first.key]);
+  const second = await deploy();
+  await adopt();
+  expect(webFingerprint()).toBe(second.fingerprint);
+  await replaceWebCertificate(pki, undefined);
+  await adopt();
+  expect([webFingerprint(), read('live.key')]).toEqual([undefined, second.key]);
+});
+
+test("keeps a copy of a user's certificate whose key is missing at a start", async () => {
+  await ServedCertificate.open(pki, 'pve1');
+  const own = await userCertificate(pki);
+  write('node.pem', own.cert);
+  await ServedCertificate.open(pki, 'pve1');
+  expect(read('node.pem.unmatched')).toBe(own.cert);
+});

@@ -1,0 +1,97 @@
+/** Reports certificates of the API port that expire, and ACME renewals that fail or cannot succeed. */
+import { X509Certificate } from 'node:crypto';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readServedCertificate } from '../../cluster/pki/served-certificate.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import { planOrder } from './acme/node-config.ts';
+import { type RenewalParts, readRenewalState } from './renewal.ts';
+import { readWebCertificate, type WebCertificate } from './web-certificate.ts';
+
+type Parts = Pick<RenewalParts, 'paths' | 'settings'> & { readonly store: ConfigStore };
+const dayMs = 86_400_000;
+const expiryOf = ({ validTo }: X509Certificate): string => new Date(validTo).toISOString();
+
+export const certificateCheck = (parts: Parts, now = Date.now): HealthCheck => ({
+  id: 'certificates',
+  run: () => [...webFindings(parts, now()), ...identityFindings(parts, now())],
+});
+
+function webFindings(parts: Parts, now: number): Finding[] {
+  let web: WebCertificate | undefined;
+  try {
+    web = readWebCertificate(parts.paths.pki);
+  } catch (error) {
+    if (!(error instanceof RyokanError)) throw error;
+    return [finding('certificate-damaged', 'danger', textOf(error))];
+  }
+  if (!web) return [];
+  return [...expiryFindings(web, now), ...(web.source === 'acme' ? renewalFindings(parts, web) : [])];
+}
+
+/** The limits are shorter for short-lived certificates, and start after the usual time for a renewal. */
+function expiryFindings({ leaf, source }: WebCertificate, now: number): Finding[] {
+  const remainingMs = Date.parse(leaf.validTo) - now;
+  const lifetimeMs = Date.parse(leaf.validTo) - Date.parse(leaf.validFrom);
+  if (remainingMs > Math.min(30 * dayMs, lifetimeMs / 4)) return [];
+  const days = Math.floor(remainingMs / dayMs);
+  return [
+    finding(
+      'certificate-expiry',
+      remainingMs < Math.min(7 * dayMs, lifetimeMs / 10) ? 'danger' : 'warning',
+      remainingMs <= 0
+        ? msg('certificate.expired')`The custom certificate of this node has expired, so browsers reject it.`
+        : msg('certificate.expires')`The custom certificate of this node expires in ${days} days.`,
+      {
+        evidence: msg('certificate.validUntil')`Valid until ${expiryOf(leaf)}`,
+        remedy:
+          source === 'acme'
+            ? renewRemedy
+            : msg('certificate.uploadRemedy')`Upload a new certificate, or order one through ACME.`,
+      },
+    ),
+  ];
+}
+
+const renewRemedy = msg(
+  'certificate.renewRemedy',
+)`Correct the cause, then run 'pvenode acme cert renew' on the node.`;
+
+function renewalFindings({ store, paths, settings }: Parts, { leaf }: WebCertificate): Finding[] {
+  const state = readRenewalState(paths.pki);
+  if (state?.fingerprint === leaf.fingerprint256 && state.failures > 0) {
+    const text = msg(
+      'certificate.renewalFailed',
+    )`The automatic renewal of this node's certificate has failed.`;
+    return [finding('certificate-renewal', 'warning', text, { evidence: state.error, remedy: renewRemedy })];
+  }
+  try {
+    planOrder(store, settings.node);
+    return [];
+  } catch (error) {
+    if (!(error instanceof RyokanError)) throw error;
+    const text = msg(
+      'certificate.cannotRenew',
+    )`The certificate of this node cannot be renewed with the current ACME settings.`;
+    const remedy = msg(
+      'certificate.settingsRemedy',
+    )`Correct the ACME account, domains and plugins of the node.`;
+    return [finding('certificate-renewal', 'warning', text, { evidence: textOf(error), remedy })];
+  }
+}
+
+/** The node renews its identity 30 days before the expiry, unless the cluster prevents that. */
+function identityFindings({ paths }: Parts, now: number): Finding[] {
+  const identity = new X509Certificate(readServedCertificate(paths.pki).cert);
+  if (Date.parse(identity.validTo) - now > 14 * dayMs) return [];
+  const text = msg('certificate.identityExpires')`The node's own certificate is overdue for renewal.`;
+  return [
+    finding('node-certificate-expiry', 'warning', text, {
+      evidence: msg('certificate.validUntil')`Valid until ${expiryOf(identity)}`,
+      remedy: msg(
+        'certificate.identityRemedy',
+      )`Bring all nodes online, or remove those that are gone. The node then renews the certificate.`,
+    }),
+  ];
+}

@@ -1,0 +1,119 @@
+/** Keeps the gateway's web certificate current: adopts installed files, reloads the gateway and starts renewals. */
+import { type FSWatcher, watch } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { hasServedCertificate } from '../../cluster/pki/served-certificate.ts';
+import { ConflictError, update } from '../../config-store/store.ts';
+import { recordUnexpected } from '../../host/unexpected-errors.ts';
+import { notify } from '../../notifications/outbox.ts';
+import type { Services } from '../services.ts';
+import { adoptInstalledCertificate } from './adoption.ts';
+import { renewIfDue } from './renewal.ts';
+import {
+  readUsableWebCertificate,
+  readWebCertificateText,
+  type WebCertificate,
+  webCertificateName,
+  webFingerprintOf,
+  webFingerprintPath,
+} from './web-certificate.ts';
+
+const checkIntervalMs = 10_000;
+
+export class WebCertificateService {
+  private text: string | undefined;
+  private certificate: WebCertificate | undefined;
+
+  constructor(private readonly parts: Pick<Services, 'store' | 'paths' | 'settings' | 'tasks' | 'log'>) {}
+
+  /** Undefined if the node has none, or if it is damaged. The gateway then presents the node's identity. */
+  get current(): WebCertificate | undefined {
+    return this.certificate;
+  }
+
+  /** Reads the certificate, after adopting one that was installed as `node.pem`. Never rejects. */
+  async load(): Promise<void> {
+    const { paths, settings, log } = this.parts;
+    try {
+      this.read();
+      if (!hasServedCertificate(paths.pki)) return;
+      if (!(await adoptInstalledCertificate(paths.pki, settings.node, this.certificate))) return;
+      log.info('the certificate that was installed as node.pem is now the custom certificate, web.pem');
+      this.read();
+    } catch (error) {
+      recordUnexpected(error, 'the custom certificate');
+    }
+  }
+
+  /** Calls `reload` after each change of the certificate, until the returned function is called. */
+  watch(reload: () => void): () => void {
+    let served = this.certificate;
+    const serve = () => {
+      if (served === this.certificate) return;
+      served = this.certificate;
+      reload();
+    };
+    let isChecking = false;
+    const check = async () => {
+      if (isChecking) return;
+      isChecking = true;
+      try {
+        await this.load();
+        serve();
+        if (this.certificate)
+          await renewIfDue({ ...this.parts, notify: (event) => notify(this.parts, event) }, this.certificate);
+        await this.publishFingerprint();
+      } catch (error) {
+        recordUnexpected(error, 'the custom certificate');
+      }
+      isChecking = false;
+    };
+    const timer = setInterval(check, checkIntervalMs).unref();
+    const watcher = this.watchFile(() => {
+      // The reload must not wait for a check that is blocked by a cluster without quorum.
+      this.read();
+      serve();
+      void check();
+    });
+    return () => {
+      clearInterval(timer);
+      watcher?.close();
+    };
+  }
+
+  private read(): void {
+    const { pki } = this.parts.paths;
+    const text = readWebCertificateText(pki);
+    if (text === this.text) return;
+    this.certificate = readUsableWebCertificate(pki);
+    this.text = text;
+  }
+
+  /** The watch only shortens the delay. If it fails, the periodic check finds the change or reports the error. */
+  private watchFile(onChange: () => void): FSWatcher | undefined {
+    const ignore = (err: unknown) => void this.parts.log.warn({ err }, 'cannot watch the custom certificate');
+    try {
+      return watch(this.parts.paths.pki, { persistent: false }, (_event, name) => {
+        try {
+          if (name === webCertificateName) onChange();
+        } catch (error) {
+          ignore(error);
+        }
+      }).on('error', ignore);
+    } catch (error) {
+      return ignore(error);
+    }
+  }
+
+  private async publishFingerprint(): Promise<void> {
+    const { store, settings } = this.parts;
+    const fingerprint = this.certificate?.leaf.fingerprint256;
+    if (webFingerprintOf(store, settings.node) === fingerprint) return;
+    const text = fingerprint === undefined ? null : `${fingerprint}\n`;
+    try {
+      await update(store, webFingerprintPath(settings.node), () => text, { author: settings.node });
+    } catch (error) {
+      // The store refuses writes without quorum and during a join. The next check tries again.
+      if (!(error instanceof RyokanError || error instanceof ConflictError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * Stores the certificate that the node presents to browsers. The key and the chain share one file, so that they
+ * are replaced atomically.
+ */
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
+import { messageOf, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { readTextIfPresent, syncFolder, writeFileAtomic } from '../../host/files.ts';
+
+export interface WebCertificate {
+  /** PEM chain, starting with the node's certificate. */
+  readonly cert: string;
+  readonly key: string;
+  readonly leaf: X509Certificate;
+  /** Only a certificate from `acme` is ever renewed automatically. */
+  readonly source: 'upload' | 'acme';
+}
+
+export const webCertificateName = 'web.pem';
+/** Name of the node lock for changing the file. */
+export const webCertificateLock = 'web-certificate';
+const acmeHeader = 'source: acme\n';
+
+/** Symbolic links to files that another ACME client keeps current. See adoption.ts. */
+export const linkedFiles = (pki: string) => ({ cert: join(pki, 'linked.pem'), key: join(pki, 'linked.key') });
+
+export const pemCertificates = (text: string): string[] =>
+  (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((pem) => `${pem}\n`);
+
+/** Throws a ParameterError unless the gateway can serve this pair. Errors never contain the input. */
+export function parseWebCertificate(
+  certificates: string,
+  keyText: string,
+  source: WebCertificate['source'],
+): WebCertificate {
+  const chain = parseChain(certificates);
+  const key = parseKey(keyText);
+  const leaf = chain.find((candidate) => candidate.checkPrivateKey(key));
+  if (!leaf)
+    throw new ParameterError({
+      key: msg('certificate.keyMismatch')`the key does not belong to the certificate`,
+    });
+  const pair = {
+    cert: [leaf, ...chain.filter((other) => other !== leaf)].join(''),
+    key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+  };
+  try {
+    createSecureContext(pair);
+  } catch (error) {
+    throw new ParameterError({
+      certificates: msg('certificate.unusable')`the certificate cannot be used for TLS: ${messageOf(error)}`,
+    });
+  }
+  return { ...pair, leaf, source };
+}
+
+function parseChain(text: string): X509Certificate[] {
+  const invalid = () =>
+    new ParameterError({ certificates: msg('certificate.notPem')`not a certificate chain in PEM format` });
+  const blocks = pemCertificates(text);
+  // A chain that was cut off in the middle would otherwise lose its intermediate certificate unnoticed.
+  if (blocks.length === 0 || blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1)
+    throw invalid();
+  try {
+    return blocks.map((pem) => new X509Certificate(pem));
+  } catch {
+    throw invalid();
+  }
+}
+
+function parseKey(text: string): KeyObject {
+  try {
+    // The empty passphrase keeps OpenSSL from prompting for one.
+    return createPrivateKey({ key: text, passphrase: '' });
+  } catch {
+    throw new ParameterError({
+      key: msg('certificate.notKey')`not an unencrypted private key in PEM format`,
+    });
+  }
+}
+
+export const readWebCertificateText = (pki: string): string | undefined =>
+  readTextIfPresent(join(pki, webCertificateName));
+
+/** Returns undefined if the node has no web certificate. Throws if the file is damaged. */
+export function readWebCertificate(pki: string): WebCertificate | undefined {
+  const text = readWebCertificateText(pki);
+  if (text === undefined) return undefined;
+  try {
+    return parseWebCertificate(text, text, text.startsWith(acmeHeader) ? 'acme' : 'upload');
+  } catch (cause) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'certificate.damaged',
+      )`The custom certificate in ${join(pki, webCertificateName)} is damaged. Upload or order it again with the force option, or remove it`,
+      { cause },
+    );
+  }
+}
+
+/** Like `readWebCertificate`, for callers that treat a damaged certificate like a missing one. */
+export function readUsableWebCertificate(pki: string): WebCertificate | undefined {
+  try {
+    return readWebCertificate(pki);
+  } catch (error) {
+    if (error instanceof RyokanError) return undefined;
+    throw error;
+  }
+}
+
+export const writeWebCertificate = (pki: string, { cert, key, source }: WebCertificate): Promise<void> =>
+  writeFileAtomic(join(pki, webCertificateName), `${source === 'acme' ? acmeHeader : ''}${key}${cert}`, {
+    mode: 0o600,
+  });
+
+/** Installs a certificate on request, or removes the current one if `certificate` is undefined. */
+export async function replaceWebCertificate(
+  pki: string,
+  certificate: WebCertificate | undefined,
+): Promise<void> {
+  for (const link of Object.values(linkedFiles(pki))) await rm(link, { force: true });
+  if (certificate) return writeWebCertificate(pki, certificate);
+  await rm(join(pki, webCertificateName), { force: true });
+  await syncFolder(pki);
+}
+
+/** Throws 'exists' if the node has a web certificate and `force` is not set. */
+export function assertReplaceable(pki: string, force: boolean | undefined): void {
+  if (force || readWebCertificateText(pki) === undefined) return;
+  throw new RyokanError(
+    'exists',
+    msg('certificate.exists')`The node already has a custom certificate. Use the force option to replace it`,
+  );
+}
+
+/** Returns the time in ms at which two thirds of the lifetime have passed, as Let's Encrypt recommends. */
+export const renewalTime = ({ validFrom, validTo }: X509Certificate): number =>
+  Math.floor((Date.parse(validFrom) + 2 * Date.parse(validTo)) / 3);
+
+/** The document through which the other nodes know the fingerprint of a node's web certificate. */
+export const webFingerprintPath = (node: string): string => `nodes/${node}/web-fingerprint`;
+
+export const webFingerprintOf = (store: Pick<ConfigStore, 'get'>, node: string): string | undefined =>
+  store.get(webFingerprintPath(node))?.text.trim();

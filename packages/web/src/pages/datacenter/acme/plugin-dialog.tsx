@@ -1,0 +1,99 @@
+import type { ResultOf } from '@ryokan/api/method.ts';
+import {
+  acmeChallengeSchema,
+  acmePluginCreate,
+  type acmePluginGet,
+  acmePluginList,
+  acmePluginUpdate,
+} from '@ryokan/api/methods/cluster/acme.ts';
+import { useState } from 'react';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+
+export type PluginRow = ResultOf<typeof acmePluginGet>;
+
+const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+
+export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onClose: () => void }) {
+  const t = useT();
+  const providers = useCall(acmeChallengeSchema, {}).data?.filter(({ type }) => type === 'dns');
+  const [id, setId] = useState(row?.plugin ?? '');
+  const [provider, setProvider] = useState(row?.api ?? '');
+  const [data, setData] = useState('');
+  const [delay, setDelay] = useState(String(row?.['validation-delay'] ?? 30));
+  const [enabled, setEnabled] = useState(!row?.disable);
+  const selected = providers?.find((candidate) => candidate.id === provider);
+  const fields = Object.entries(selected?.schema.fields ?? {});
+  const storedKeys = row?.['data-keys'] ?? [];
+  const save = async () => {
+    const values = {
+      id: id.trim(),
+      api: provider,
+      'validation-delay': Number(delay),
+      disable: !enabled,
+      ...(data.trim() === '' ? {} : { data: toBase64(data) }),
+    };
+    if (row) await api.call(acmePluginUpdate, { ...values, digest: row.digest });
+    else await api.call(acmePluginCreate, { ...values, type: 'dns' });
+    await invalidate(acmePluginList);
+  };
+  return (
+    <FormDialog
+      title={row ? t('certs.editOf', { name: row.plugin }) : t('certs.addPlugin')}
+      submit={t(row ? 'action.save' : 'certs.addPlugin')}
+      ready={id.trim() !== '' && provider !== '' && /^\d+$/.test(delay)}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      {row ? null : (
+        <TextField id="plugin-id" label={t('column.name')} required mono value={id} onChange={setId} />
+      )}
+      <SelectField
+        id="plugin-provider"
+        label={t('certs.provider')}
+        required
+        problem={providers?.length === 0 ? t('certs.noProviders') : undefined}
+        value={provider}
+        onChange={setProvider}
+        choices={[
+          ...(selected ? [] : [{ value: provider, label: provider || t('certs.chooseProvider') }]),
+          ...(providers ?? []).map(({ id: value, name }) => ({ value, label: `${name} (${value})` })),
+        ]}
+      />
+      <AreaField
+        id="plugin-data"
+        label={t('certs.credentials')}
+        help={
+          <>
+            {storedKeys.length > 0
+              ? t('certs.credentialsKeep', { keys: storedKeys.join(', ') })
+              : t('certs.credentialsHelp')}
+            {fields.map(([name, { description }]) => (
+              <div key={name}>
+                <span className="ry-id">{name}</span> {description}
+              </div>
+            ))}
+          </>
+        }
+        placeholder={fields.map(([name]) => `${name}=`).join('\n')}
+        mono
+        rows={4}
+        value={data}
+        onChange={setData}
+      />
+      <NumberField
+        id="plugin-delay"
+        label={t('certs.delay')}
+        help={t('certs.delayHelp')}
+        min={0}
+        max={172_800}
+        value={delay}
+        onChange={setDelay}
+      />
+      <CheckField id="plugin-enabled" label={t('certs.enabled')} value={enabled} onChange={setEnabled} />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,121 @@
+import type { ResultOf } from '@ryokan/api/method.ts';
+import {
+  acmeAccountList,
+  acmeAccountRegister,
+  acmeDirectories,
+  acmeMeta,
+} from '@ryokan/api/methods/cluster/acme.ts';
+import { defaultAcmeAccount } from '@ryokan/api/schema/acme.ts';
+import { useState } from 'react';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+
+const otherDirectory = 'other';
+
+/** Registers an account in two steps. The certificate authority is contacted only after the user has chosen it. */
+export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose: () => void }) {
+  const t = useT();
+  const known = useCall(acmeDirectories, {}).data ?? [];
+  const [name, setName] = useState(isFirst ? defaultAcmeAccount : '');
+  const [contact, setContact] = useState('');
+  const [chosen, setChosen] = useState<string>();
+  const [ownUrl, setOwnUrl] = useState('');
+  const [loaded, setLoaded] = useState<{ directory: string; meta: ResultOf<typeof acmeMeta> }>();
+  const [accepted, setAccepted] = useState(false);
+  const [kid, setKid] = useState('');
+  const [hmacKey, setHmacKey] = useState('');
+  const choice = chosen ?? known[0]?.url ?? otherDirectory;
+  const directory = choice === otherDirectory ? ownUrl.trim() : choice;
+  const meta = loaded?.directory === directory ? loaded.meta : undefined;
+  const terms = meta?.termsOfService;
+  const needsBinding = meta?.externalAccountRequired === 1;
+  const required = [name, contact, directory, ...(needsBinding ? [kid, hmacKey] : [])];
+  const submit = async () => {
+    if (!meta) {
+      setLoaded({ directory, meta: await api.call(acmeMeta, { directory }) });
+      setAccepted(false);
+      return stayOpen;
+    }
+    const upid = await api.call(acmeAccountRegister, {
+      name: name.trim(),
+      contact: contact.trim(),
+      directory,
+      ...(terms === undefined ? {} : { tos_url: terms }),
+      ...(needsBinding ? { 'eab-kid': kid.trim(), 'eab-hmac-key': hmacKey.trim() } : {}),
+    });
+    await waitForTaskSuccess(upid);
+    return invalidate(acmeAccountList);
+  };
+  return (
+    <FormDialog
+      title={t('certs.register')}
+      submit={t(meta ? 'certs.register' : 'certs.continue')}
+      ready={required.every((value) => value.trim() !== '') && (terms === undefined || accepted)}
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      <TextField id="acme-name" label={t('column.name')} required mono value={name} onChange={setName} />
+      <TextField
+        id="acme-contact"
+        label={t('certs.contact')}
+        required
+        value={contact}
+        onChange={setContact}
+      />
+      <SelectField
+        id="acme-directory"
+        label={t('certs.authority')}
+        value={choice}
+        onChange={setChosen}
+        choices={[
+          ...known.map(({ name: label, url }) => ({ value: url, label })),
+          { value: otherDirectory, label: t('certs.otherAuthority') },
+        ]}
+      />
+      {choice === otherDirectory ? (
+        <TextField
+          id="acme-url"
+          label={t('certs.directory')}
+          required
+          mono
+          value={ownUrl}
+          onChange={setOwnUrl}
+        />
+      ) : null}
+      {needsBinding ? (
+        <>
+          <TextField id="acme-kid" label={t('certs.eabKid')} required mono value={kid} onChange={setKid} />
+          <TextField
+            id="acme-hmac-key"
+            label={t('certs.eabKey')}
+            type="password"
+            required
+            value={hmacKey}
+            onChange={setHmacKey}
+          />
+        </>
+      ) : null}
+      {terms === undefined ? null : (
+        <div>
+          <CheckField
+            id="acme-terms"
+            label={t('certs.acceptTerms')}
+            value={accepted}
+            onChange={setAccepted}
+          />
+          {/^https?:\/\//.test(terms) ? (
+            <a href={terms} target="_blank" rel="noreferrer">
+              {t('certs.readTerms')}
+            </a>
+          ) : (
+            terms
+          )}
+        </div>
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,118 @@
+import { Button } from '@patternfly/react-core';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import { certificateRemove, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
+import { useState } from 'react';
+import { useCan } from '../../../api/privileges.ts';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Facts, Panel } from '../../../components/facts.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import { useNow } from '../../../util/use-now.ts';
+import type { NodeTabProps } from '../node-page.tsx';
+import { AcmePanel } from './acme-panel.tsx';
+import { UploadCertificateDialog } from './upload-dialog.tsx';
+import './certificates.css';
+
+type Certificate = ResultOf<typeof nodeCertificates>[number];
+
+/** Shows the certificate that browsers see, the ACME settings for it, and the node's own certificate. */
+export default function CertificatesPage({ node }: NodeTabProps) {
+  const t = useT();
+  const can = useCan();
+  const answer = useCall(nodeCertificates, { node });
+  return (
+    <Loaded answer={answer}>
+      {(rows) => {
+        const custom = rows.find(({ source }) => source !== undefined);
+        const own = rows.find(({ filename }) => filename === 'pve-ssl.pem');
+        return (
+          <div className="ry-summary ry-certificates">
+            <CustomPanel node={node} custom={custom} />
+            {can('/', 'Sys.Audit') ? <AcmePanel node={node} source={custom?.source} /> : null}
+            <Panel title={t('certs.own')}>
+              <p>{t('certs.ownBody')}</p>
+              {own ? <CertificateFacts certificate={own} /> : null}
+            </Panel>
+          </div>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function CustomPanel({ node, custom }: { node: string; custom: Certificate | undefined }) {
+  const t = useT();
+  const can = useCan();
+  const [open, setOpen] = useState<'upload' | 'remove'>();
+  const close = () => setOpen(undefined);
+  const actions = (
+    <>
+      <Button size="sm" variant="secondary" onClick={() => setOpen('upload')}>
+        {t('certs.upload')}
+      </Button>
+      {custom ? (
+        <Button size="sm" variant="secondary" isDanger onClick={() => setOpen('remove')}>
+          {t('action.remove')}
+        </Button>
+      ) : null}
+    </>
+  );
+  return (
+    <Panel title={t('certs.custom')} actions={can(`/nodes/${node}`, 'Sys.Modify') ? actions : null}>
+      {custom ? <CertificateFacts certificate={custom} /> : <p>{t('certs.noCustom')}</p>}
+      {open === 'upload' ? (
+        <UploadCertificateDialog node={node} replaces={custom !== undefined} onClose={close} />
+      ) : null}
+      {open === 'remove' ? (
+        <ConfirmDialog
+          title={t('certs.removeTitle')}
+          confirm={t('action.remove')}
+          onClose={close}
+          run={async () => {
+            await api.call(certificateRemove, { node });
+            await invalidate(nodeCertificates);
+          }}
+        >
+          <p>{t('certs.removeBody')}</p>
+        </ConfirmDialog>
+      ) : null}
+    </Panel>
+  );
+}
+
+function CertificateFacts({ certificate }: { certificate: Certificate }) {
+  const t = useT();
+  const format = useFormat();
+  const now = useNow();
+  const { san, issuer, notafter, fingerprint, source, 'renew-at': renewAt } = certificate;
+  const renewal =
+    renewAt === undefined
+      ? t('certs.renewalManual')
+      : t('certs.renewalAt', { time: format.dateTime(renewAt) });
+  return (
+    <Facts
+      rows={[
+        [t('certs.names'), san.join(', ') || certificate.subject],
+        [t('certs.issuer'), issuer],
+        [
+          t('certs.validUntil'),
+          <>
+            {format.dateTime(notafter)}{' '}
+            {notafter < now ? <Badge tone="bad">{t('certs.expired')}</Badge> : null}
+          </>,
+        ],
+        source === undefined ? undefined : [t('certs.renewal'), renewal],
+        [
+          t('certs.fingerprint'),
+          <span key="fingerprint" className="ry-id">
+            {fingerprint}
+          </span>,
+        ],
+      ]}
+    />
+  );
+}
