@@ -65,6 +65,7 @@ export async function runBench(args: string[]): Promise<number> {
   if (!existsSync(source)) throw new Problem('there is no bench/main.ts');
   await ensurePackages(integrationPackages());
   await build();
-  await bundle([{ in: source, out: 'bench' }], inProject('dist', 'scripts'));
-  return runInForeground(process.execPath, [inProject('dist', 'scripts', 'bench.js'), ...args], {});
+  // The bundled files of test/support/AREA expect the root of the checkout three levels above them.
+  await bundle([{ in: source, out: 'main' }], inProject('dist', 'scripts', 'bench'));
+  return runInForeground(process.execPath, [inProject('dist', 'scripts', 'bench', 'main.js'), ...args], {});
 }
