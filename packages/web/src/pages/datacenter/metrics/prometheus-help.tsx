@@ -23,10 +23,10 @@ export function PrometheusHelp() {
   const t = useT();
   return (
     <div className="ry-summary">
-      <p>{t('metrics.prometheusIntro')}</p>
+      <p className="ry-span">{t('metrics.prometheusIntro')}</p>
       <CodeBlock title={t('metrics.prometheusToken')} text={tokenCommands} />
       <CodeBlock title={t('metrics.prometheusConfig')} text={scrapeConfig(window.location.host)} />
-      <p>{t('metrics.prometheusRules')}</p>
+      <p className="ry-span">{t('metrics.prometheusRules')}</p>
     </div>
   );
 }
