@@ -72,7 +72,7 @@ Ryokan, a virtualization platform for Debian.
                              Runs a scenario of the Proxmox VE HA simulator and shows which services start where and
                              when, with the intervals and timeouts of Proxmox VE or of Ryokan
 
-  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveam|pveum|pvecm|pvenode|pvesh|pveversion|pve-firewall|ha-manager ...
+  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|ha-manager ...
                              Runs a command of the command line client on the node
 
   sudo ./ryokan lab up|down|status [--nodes N] [--output-format text|json]

@@ -22,6 +22,7 @@ export const clientCommands: readonly ClientCommand[] = [
   { name: 'pvecm', folder: '/usr/bin', summary: 'manage the cluster' },
   { name: 'pvenode', folder: '/usr/bin', summary: 'manage the node and its tasks' },
   { name: 'pvesh', folder: '/usr/bin', summary: 'call the API from the shell' },
+  { name: 'pvereport', folder: '/usr/bin', summary: 'print a system report without secrets' },
   { name: 'pveversion', folder: '/usr/bin', summary: 'show the versions of the API and the components' },
   { name: 'pve-firewall', folder: '/usr/sbin', summary: 'show the state of the firewall' },
   { name: 'ha-manager', folder: '/usr/sbin', summary: 'manage high availability' },

@@ -61,6 +61,7 @@ const plainTexts: ReadonlySet<string> = new Set([
   ...['tos_url'],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
+  ...['auth-id', 'method', 'path-group', 'search', 'service'],
   ...['unmet-options', 'unused-options'],
 ]);
 

@@ -9,6 +9,7 @@ import type { MockData } from './mock-data.ts';
 import { deviceRoutes } from './mock-devices.ts';
 import { guestRoutes } from './mock-guests.ts';
 import { haRoutes } from './mock-ha.ts';
+import { logRoutes } from './mock-logs.ts';
 import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
 import { fail, ok, type Params, type Reply } from './mock-reply.ts';
@@ -23,6 +24,7 @@ const routes = [
   ...certificateRoutes,
   ...clusterRoutes,
   ...haRoutes,
+  ...logRoutes,
   ...storageRoutes,
   ...guestRoutes,
   ...containerRoutes,

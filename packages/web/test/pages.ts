@@ -513,6 +513,11 @@ export const pages: readonly PageScenario[] = [
     },
   },
   { name: 'guest-tasks', path: '/qemu/100/tasks' },
+  { name: 'guest-timeline', path: '/qemu/100/timeline' },
+  { name: 'datacenter-timeline', path: '/datacenter/timeline' },
+  { name: 'node-logs', path: '/node/pve1/logs' },
+  { name: 'node-logs-access', path: '/node/pve1/logs?part=access' },
+  { name: 'node-logs-report', path: '/node/pve1/logs?part=report' },
   { name: 'guest-gone', path: '/qemu/99999/summary' },
   ...['general', 'os', 'system', 'disks', 'cpu', 'memory', 'network', 'confirm'].map((step, index) => ({
     name: `wizard-${index}-${step}`,

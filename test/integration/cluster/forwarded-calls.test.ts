@@ -211,6 +211,20 @@ describe('client connected to one cluster node', () => {
     await admin.run('POST', '/nodes/pve2/qemu/302/migrate', { target: 'pve1' });
   });
 
+  test('lists the tasks of the other node and each configuration change once in the timeline', async () => {
+    await admin.run('POST', '/nodes/pve2/qemu', { vmid: 990, memory: 64 });
+    await vi.waitFor(async () => {
+      expect(await admin.get('/cluster/timeline', { vmid: 990 })).toMatchObject({
+        entries: [
+          { changes: expect.arrayContaining(['+memory: 64']) },
+          { text: 'VM 990 was created', user: 'admin@pve' },
+          { text: 'qmcreate 990: OK', node: 'pve2' },
+        ],
+        missing: [],
+      });
+    }, waitOptions);
+  });
+
   test('sees within 5 s that a node is offline, and gets the reason when a request to it fails', async () => {
     await remoteNode.kill('daemon');
     const begin = performance.now();
@@ -227,5 +241,6 @@ describe('client connected to one cluster node', () => {
     );
     const answer = await admin.request('GET', '/nodes/pve2/status');
     expect([answer.status, answer.reason]).toEqual([595, expect.stringContaining('cannot be reached')]);
+    expect(await admin.get('/cluster/timeline')).toMatchObject({ missing: ['pve2'] });
   });
 });

@@ -29,6 +29,8 @@ export * from './lxc/lxc-copy.ts';
 export * from './migration/lxc-migration.ts';
 export * from './lxc/lxc-snapshots.ts';
 export * from './lxc/lxc-volumes.ts';
+export * from './node/logs.ts';
+export * from './node/timeline.ts';
 export * from './node/metrics.ts';
 export * from './node/certificates.ts';
 export * from './node/node-capabilities.ts';

@@ -15,6 +15,7 @@ import { firewallCommands } from './firewall-commands.ts';
 import { guestExecCommand } from './guest-exec.ts';
 import { haCommands } from './ha-commands.ts';
 import { importCommands } from './import-commands.ts';
+import { logCommands } from './log-commands.ts';
 import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
 import { pruneCommand } from './prune-command.ts';
@@ -213,6 +214,7 @@ export const localCommands: readonly LocalCommand[] = [
   ...replicationCommands,
   ...networkCommands,
   ...firewallCommands,
+  ...logCommands,
   taskFollow,
   versionCommand,
   eventsCommand,

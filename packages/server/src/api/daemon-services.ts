@@ -14,11 +14,13 @@ import type { HealthCheck } from '../host/health-check.ts';
 import type { MetricSender } from '../metrics/exporters/sender.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { HealthMonitor } from '../node/health/monitor.ts';
+import type { AccessLog } from '../node/logs/access-log.ts';
 import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import type { MetricExport } from '../status/metric-export.ts';
 import type { Peers } from '../status/peers.ts';
 import type { ResourceTable } from '../status/resources.ts';
+import type { EventLog } from '../tasks/event-log.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
 import type { TaskManager } from '../tasks/task-manager.ts';
 
@@ -27,6 +29,9 @@ export interface DaemonServices extends Services {
   readonly guests: GuestIndex;
   readonly events: EventHub;
   readonly audit: AuditLog;
+  readonly accessLog: AccessLog;
+  /** HA decisions and cluster events, for the timeline. */
+  readonly eventLog: EventLog;
   readonly resources: ResourceTable;
   /** etcd maintenance and health checks. */
   readonly etcdMaintenance: EtcdMaintenance;

@@ -101,6 +101,8 @@ export interface DispatcherParts {
    */
   readonly tunnel?: (target: string) => string;
   readonly audit?: AuditTrail;
+  /** Called for each request from the gateway. */
+  readonly onResponse?: (head: RequestHead, trail: CallAuditInfo, reply: HttpReply) => void;
   /** Handles calls with an Idempotency-Key header. If unset, the header is ignored. */
   readonly idempotentCalls?: IdempotentCalls;
   readonly forwarder?: Forwarder;
@@ -132,6 +134,7 @@ export class Dispatcher {
     // A forwarded call is audited by the node that executes it.
     if (reply.forward === undefined)
       this.parts.audit?.record(head, trail.remote ?? (options.trusted ? 'local' : head.remote), trail);
+    if (!options.trusted) this.parts.onResponse?.(head, trail, reply);
     return reply;
   }
 

@@ -14,7 +14,16 @@ import { keysUnder, type RangeResponse, toNumber } from './etcd/wire.ts';
 import { generationKey, raiseRevisions } from './generation.ts';
 import { type Connection, generationText, Replicated } from './sqlite/replica.ts';
 import { openSqliteStore, type SqliteStore } from './sqlite/store.ts';
-import type { Change, CommitOptions, Condition, ConfigStore, Doc, HistoryEntry, Write } from './store.ts';
+import type {
+  Change,
+  CommitOptions,
+  Condition,
+  ConfigStore,
+  Doc,
+  HistoryEntry,
+  HistoryIndex,
+  Write,
+} from './store.ts';
 import { checkTransaction, closedError, defaultHistoryLimit } from './transaction.ts';
 
 export interface ConfigStoreOptions extends Pick<EtcdOptions, 'timeout' | 'limits'> {
@@ -136,6 +145,10 @@ export class NodeStore implements ConfigStore {
 
   watch(prefix: string, onChange: (changes: readonly Change[]) => void): () => void {
     return this.#copy.watch(prefix, onChange);
+  }
+
+  get historyIndex(): HistoryIndex {
+    return this.#copy.historyIndex;
   }
 
   /** Returns the history that this node's replica has, which includes the last change of every document. */

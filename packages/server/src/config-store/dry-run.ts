@@ -81,6 +81,7 @@ export function withDryRunSupport(engine: ConfigStore): ConfigStore {
     },
     watch: (prefix: string, onChange: (changes: readonly Change[]) => void) => engine.watch(prefix, onChange),
     history: (path: string, limit?: number): Promise<HistoryEntry[]> => engine.history(path, limit),
+    historyIndex: engine.historyIndex,
     close: () => engine.close(),
   };
   engines.set(handle, engine);

@@ -54,6 +54,15 @@ export interface HistoryEntry {
   readonly text: string | null;
 }
 
+/** Searches this node's copy of the history across documents, including deleted ones. */
+export interface HistoryIndex {
+  paths(): string[];
+  /** Returns the revision and the time in ms of each retained version. */
+  times(path: string): (readonly [revision: number, time: number])[];
+  /** Returns the last two versions up to this revision, newest first. */
+  upTo(path: string, revision: number): HistoryEntry[];
+}
+
 export interface CommitOptions {
   /** The user ID or subsystem name to record in the history. */
   readonly author?: string;
@@ -90,6 +99,8 @@ export interface ConfigStore {
    * are retained.
    */
   history(path: string, limit?: number): Promise<HistoryEntry[]>;
+  /** Only stores with a `config.db` have it. */
+  readonly historyIndex?: HistoryIndex | undefined;
   close(): Promise<void>;
 }
 

@@ -25,6 +25,7 @@ import { FirewallWatch } from '../network/firewall/watch.ts';
 import { NodeAccelerator } from '../node/accelerator.ts';
 import { WebCertificateService } from '../node/certificates/service.ts';
 import { HealthMonitor } from '../node/health/monitor.ts';
+import { AccessLog } from '../node/logs/access-log.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
@@ -74,7 +75,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     members: () => core.services.membership.etcdAddresses,
     tls: () => clusterTls(paths),
     verify: () => core.services.membership.verify(),
-    log,
+    log: log.child({ part: 'store' }),
   });
   const peers = new Peers({
     membership: core.services.membership,
@@ -83,12 +84,12 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     events,
     node: settings.node,
     identity: certificate,
-    log,
+    log: log.child({ part: 'cluster' }),
   });
   const quorum = new QuorumWatch({
     membership: core.services.membership,
     paths,
-    log,
+    log: log.child({ part: 'cluster' }),
     missing: () => peers.offline(),
   });
   const ha = createHighAvailability(core.services, {
@@ -115,6 +116,8 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     tasks,
     events,
     audit,
+    accessLog: new AccessLog(join(paths.log, 'access'), log),
+    eventLog: core.db.events,
     consoles: new ConsoleSessions(core.services.access),
     runUndos: (undos) => tasks.rollBack(undos),
     accelerator: () => accelerator.current,

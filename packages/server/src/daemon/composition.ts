@@ -119,7 +119,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     refusal: () => quorumLoss(paths),
   });
   const store = withDryRunSupport(engine);
-  const membership = new Membership({ store: engine, paths, settings, log });
+  const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);
   const clusterLog = new ClusterLog(db);

@@ -7,6 +7,7 @@ import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasInitialPassword } from '../access/auth/initial-password.ts';
 import { loadTicketKeys } from '../access/auth/keys.ts';
+import { accessRecord } from '../api/access-record.ts';
 import { AuditTrail } from '../api/audit-trail.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { Dispatcher } from '../api/dispatcher.ts';
@@ -32,9 +33,11 @@ export function createDispatcher({ core, services, certificate, forwardingTokens
     identity: certificate,
     isOnline: (node) => services.peers.isOnline(node),
   });
+  const { secret } = loadTicketKeys(services.paths);
   return new Dispatcher(core.table, services, {
     tunnel: spiceTunnel(services),
-    audit: new AuditTrail((event) => services.audit.add(event), loadTicketKeys(services.paths).secret),
+    audit: new AuditTrail((event) => services.audit.add(event), secret),
+    onResponse: (head, trail, reply) => services.accessLog.add(accessRecord(head, trail, reply, secret)),
     idempotentCalls: new IdempotentCalls(core.db.idempotency),
     forwardingTokens,
     forwarder,

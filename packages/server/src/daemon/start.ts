@@ -29,6 +29,7 @@ import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
 import { watchNatBridge } from '../network/nat-watch.ts';
+import { recordEvents } from '../node/logs/event-recorder.ts';
 import { cancelRestoredDeletions } from '../node/restored-deletions.ts';
 import { keepReplacedKeys } from '../node/restored-keys.ts';
 import { correctRestoredOwners } from '../node/restored-owners.ts';
@@ -93,10 +94,12 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // The audit log closes after all audited services. It closes before the store, because it saves its
     // checkpoint there.
     { name: 'audit log', stop: () => services.audit.close() },
+    { name: 'access log', stop: () => services.accessLog.flush() },
     { name: 'sessions', stop: () => services.access.close() },
     // The space reserve and the daily backup come before recovery, which writes to the databases.
     fromComponent('space reserve', daemon.space),
     fromStarter('config backups', () => backUpDaily(paths, log)),
+    fromStarter('event log', () => recordEvents(store, services.eventLog, log)),
     fromStarter('login watch', () => closeStreamsOnRevocation(services)),
 
     // The membership service starts etcd, which recovery needs. None of the next four services waits for the

@@ -3,6 +3,7 @@
  * Never log secrets, tickets or request bodies.
  */
 import { type Logger, pino } from 'pino';
+import { isJournalStream, partUnits, sendToJournal, syslogPriority } from './journal.ts';
 import { createLogWriter, type LogWriter } from './log-writer.ts';
 
 export type { Logger };
@@ -22,8 +23,50 @@ export function createLogger(name: string, level = process.env.RYOKAN_LOG_LEVEL 
     timestamp: pino.stdTimeFunctions.isoTime,
     redact: ['password', 'ticket', '*.password', '*.ticket', 'cookie', '*.cookie'],
   };
-  if (!process.stdout.isTTY) return pino(options, standardOutput());
-  return pino(options, { write: (line) => void process.stdout.write(readableLine(line)) });
+  const isJournal = isJournalStream(1);
+  const write = (text: string) => {
+    const line = isJournal || text.includes('"part":') ? parseLogLine(text) : undefined;
+    if (process.stdout.isTTY) process.stdout.write(readableLine(text));
+    else if (isJournal && line) writeToJournal(text, line);
+    else standardOutput().write(text);
+    if (line?.part !== undefined) partWatcher?.(line);
+  };
+  return pino(options, { write });
+}
+
+export interface LogLine {
+  readonly level: number;
+  /** The part of the daemon that wrote the line, if it is one of `partUnits`. */
+  readonly part?: string;
+  readonly [field: string]: unknown;
+}
+
+/** Returns undefined for text that a logger has not written. */
+export function parseLogLine(text: string): LogLine | undefined {
+  try {
+    return text.startsWith('{"level":') ? (JSON.parse(text) as LogLine) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+let partWatcher: ((line: LogLine) => void) | undefined;
+
+/** Passes this process's lines that name a `part` to `onLine`. Returns a function that ends this. */
+export function watchParts(onLine: (line: LogLine) => void): () => void {
+  partWatcher = onLine;
+  return () => {
+    partWatcher = undefined;
+  };
+}
+
+function writeToJournal(text: string, line: LogLine): void {
+  const priority = syslogPriority(line.level);
+  // journald takes the priority from this prefix and removes it.
+  const writePlain = () => standardOutput().write(`<${priority}>${text}`);
+  const units = partUnits.get(line.part ?? '');
+  if (!units) writePlain();
+  else void sendToJournal(messageText(line), priority, units).then((isSent) => isSent || writePlain());
 }
 
 /** Prefixes for pino's log levels. Levels below warning have none. */
@@ -33,17 +76,27 @@ const levelPrefixes: Readonly<Record<number, string>> = { 40: 'warning: ', 50: '
  * Formats a JSON log line for a terminal. For example,
  * `{"time":"2026-01-02T10:11:12.000Z","msg":"no","vmid":1}` becomes `2026-01-02 10:11:12Z no (vmid=1)`.
  */
-export function readableLine(line: string): string {
-  const { level, time, name: _name, msg, reason, err, ...rest } = JSON.parse(line) as Record<string, unknown>;
+export function readableLine(text: string): string {
+  const line = JSON.parse(text) as LogLine;
+  const time = String(line.time).slice(0, 19).replace('T', ' ');
+  return `${time}Z ${levelPrefixes[line.level] ?? ''}${messageText(line)}\n`;
+}
+
+/** Like `readableLine`, without the time and the level. Returns any other text unchanged. */
+export function readableMessage(text: string): string {
+  const line = parseLogLine(text);
+  return line ? messageText(line) : text;
+}
+
+function messageText(line: LogLine): string {
+  const { level: _level, time: _time, name: _name, part: _part, msg, reason, err, ...rest } = line;
   const parts = [msg, reason, messageOf(err)].filter((part) => part !== undefined);
-  const text = parts.map(formatValue).join(': ');
   const details = Object.entries(rest).map(([key, value]) => `${key}=${formatValue(value)}`);
   const stack = stackOf(err);
   return [
-    `${String(time).slice(0, 19).replace('T', ' ')}Z ${levelPrefixes[Number(level)] ?? ''}${text}`,
+    parts.map(formatValue).join(': '),
     details.length > 0 ? ` (${details.join(', ')})` : '',
     stack === undefined ? '' : `\n${stack}`,
-    '\n',
   ].join('');
 }
 

@@ -4,7 +4,7 @@
  *
  *     config.db               config store; in a cluster, this node's replica of etcd
  *     config-backups/         copies of config.db, made daily and before another version opens it
- *     node.db                 task index, locks and undo records of this node
+ *     node.db                 task index, events, locks and undo records of this node
  *     sessions.db             sessions created on this node
  *     metrics.db              metrics history of the node, its guests and its storages
  *     node.json               node name, listen address and port
@@ -19,7 +19,7 @@
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/
  *     storage-state/          what storage drivers remember about their backends, such as the GUID of a ZFS pool
  *     spool/                  uploads in progress, owned by the gateway user
- *     log/                    daemon.log (with --detach), audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
+ *     log/                    daemon.log (with --detach), access/, audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
  *     run/                    daemon.sock, gateway.sock, worker.sock
  *       daemon.pid            prevents a second daemon from using this directory
  *       control-group         name of the parent cgroup of this node's guests

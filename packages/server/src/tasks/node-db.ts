@@ -7,6 +7,7 @@
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
 import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
+import { EventLog } from './event-log.ts';
 import { IdempotencyStore } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
 import { deferredPrefix } from './undo.ts';
@@ -57,6 +58,7 @@ export class NodeDb {
   private readonly statements = new Map<string, unknown>();
   /** Stored responses to requests with an Idempotency-Key. */
   readonly idempotency: IdempotencyStore;
+  readonly events: EventLog;
 
   constructor(file: string) {
     this.db = openSqlite(file, { cacheKiB: 256 });
@@ -75,6 +77,7 @@ export class NodeDb {
       CREATE TABLE IF NOT EXISTS cluster_log (uid INTEGER PRIMARY KEY AUTOINCREMENT, time INTEGER NOT NULL,
         pri INTEGER NOT NULL, tag TEXT NOT NULL, pid INTEGER NOT NULL, user TEXT NOT NULL, msg TEXT NOT NULL) STRICT;`);
     this.idempotency = new IdempotencyStore(this.db);
+    this.events = new EventLog(this.db);
   }
 
   insertTask(row: TaskRow, method: string): void {

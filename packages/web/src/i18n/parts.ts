@@ -9,6 +9,7 @@ import type { certificates } from './en/certificates.ts';
 import type { cluster } from './en/cluster.ts';
 import type { haRules } from './en/ha-rules.ts';
 import type { hostNetwork } from './en/host-network.ts';
+import type { logs } from './en/logs.ts';
 import type { metrics } from './en/metrics.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
@@ -20,6 +21,7 @@ export type Dictionary = typeof en &
   typeof enGuests &
   typeof apiDocs &
   typeof rights &
+  typeof logs &
   typeof realms &
   typeof metrics &
   typeof certificates &
@@ -33,6 +35,7 @@ export const allParts = [
   'guests',
   'apiDocs',
   'rights',
+  'logs',
   'realms',
   'metrics',
   'certificates',
@@ -51,6 +54,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./en-guests.ts')).enGuests,
     apiDocs: async () => (await import('./en/api-docs.ts')).apiDocs,
     rights: async () => (await import('./en/rights.ts')).rights,
+    logs: async () => (await import('./en/logs.ts')).logs,
     realms: async () => (await import('./en/realms.ts')).realms,
     metrics: async () => (await import('./en/metrics.ts')).metrics,
     certificates: async () => (await import('./en/certificates.ts')).certificates,
@@ -67,6 +71,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./ja-guests.ts')).jaGuests,
     apiDocs: async () => (await import('./ja/api-docs.ts')).apiDocs,
     rights: async () => (await import('./ja/rights.ts')).rights,
+    logs: async () => (await import('./ja/logs.ts')).logs,
     realms: async () => (await import('./ja/realms.ts')).realms,
     metrics: async () => (await import('./ja/metrics.ts')).metrics,
     certificates: async () => (await import('./ja/certificates.ts')).certificates,

@@ -32,6 +32,7 @@ import { tunnelSocketHandlers } from './migration/remote-migration.ts';
 import { replicationHandlers } from './migration/replication.ts';
 import { nodeNetworkHandlers } from './network/node-network.ts';
 import { trialHandlers } from './network/node-network-trial.ts';
+import { logHandlers } from './node/logs.ts';
 import { metricsHandlers } from './node/metrics.ts';
 import { monitoringHandlers } from './node/monitoring.ts';
 import { hardwareHandlers } from './node/node-hardware.ts';
@@ -73,6 +74,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   nodeOptionHandlers(table, services);
   powerHandlers(table, services);
   taskHandlers(table, services);
+  logHandlers(table, services);
   qemuHandlers(table, services);
   agentHandlers(table, services);
   cloudInitHandlers(table, services);

@@ -20,9 +20,11 @@ import {
   ConflictError,
   type Doc,
   type HistoryEntry,
+  type HistoryIndex,
   type Write,
 } from '../store.ts';
 import { checkTransaction, closedError, defaultHistoryLimit, keptChanges } from '../transaction.ts';
+import { historyIndexOf } from './history-index.ts';
 import { Frozen, Replica } from './replica.ts';
 import { prepareSchema } from './schema.ts';
 import { WalSignal } from './wal-signal.ts';
@@ -73,6 +75,7 @@ export function openSqliteStore(file: string, options: SqliteStoreOptions = {}):
 export class SqliteStore implements ConfigStore {
   /** Only config-store/etcd/follower.ts and config-store/config-store.ts may write to the replica. */
   readonly replica: Replica;
+  readonly historyIndex: HistoryIndex;
   readonly #database: SqliteDatabase;
   readonly #timeout: number;
   readonly #statements: ReturnType<typeof prepareStatements>;
@@ -86,6 +89,7 @@ export class SqliteStore implements ConfigStore {
     this.#database = database;
     this.#timeout = timeout;
     this.#statements = prepareStatements(database);
+    this.historyIndex = historyIndexOf(database);
     this.#signal = new WalSignal(database.file);
     const { set, remove, remember, forget, from } = this.#statements;
     this.replica = new Replica(

@@ -73,6 +73,8 @@ export const frame = {
   'tab.storage': 'Storage',
   'tab.summary': 'Summary',
   'tab.tasks': 'Tasks',
+  'tab.timeline': 'Timeline',
+  'tab.logs': 'Logs',
   'tab.users': 'Users',
   'task.copyLog': 'Copy log',
   'task.aplupdate': 'Update template catalog',

@@ -73,6 +73,8 @@ export const frame = {
   'tab.storage': 'ストレージ',
   'tab.summary': 'サマリー',
   'tab.tasks': 'タスク',
+  'tab.timeline': 'タイムライン',
+  'tab.logs': 'ログ',
   'tab.users': 'ユーザー',
   'task.copyLog': 'ログをコピー',
   'task.aplupdate': 'テンプレートカタログの更新',

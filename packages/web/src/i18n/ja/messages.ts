@@ -18,6 +18,7 @@ import { ha } from './messages/ha.ts';
 import { imports } from './messages/import.ts';
 import { job } from './messages/job.ts';
 import { kvm } from './messages/kvm.ts';
+import { logs } from './messages/logs.ts';
 import { lxc } from './messages/lxc.ts';
 import { mapping } from './messages/mapping.ts';
 import { metrics } from './messages/metrics.ts';
@@ -53,6 +54,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...imports,
   ...job,
   ...kvm,
+  ...logs,
   ...lxc,
   ...network,
   ...node,

@@ -24,6 +24,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
+  timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),
   audit: lazyPage('account', () => import('./access/audit.tsx')),
 };
 

@@ -37,6 +37,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
     ...(audits ? [{ key: 'acme', title: t('tab.acme') }] : []),
     ...(audits ? [{ key: 'firewall', title: t('tab.firewall') }] : []),
     { key: 'tasks', title: t('tab.tasks') },
+    { key: 'timeline', title: t('tab.timeline') },
     ...(audits ? [{ key: 'audit', title: t('tab.audit') }] : []),
   ];
 }

@@ -38,6 +38,7 @@ const commonTabs: Tabs = {
   backups: lazy(() => import('./backups/backups.tsx')),
   permissions: lazyPage('rights', () => import('./permissions-tab.tsx')),
   tasks: lazy(() => import('./guest-tasks.tsx')),
+  timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),
 };
 
 const tabs: Readonly<Record<GuestType, Tabs>> = {
@@ -63,7 +64,7 @@ const tabs: Readonly<Record<GuestType, Tabs>> = {
 };
 
 /** Tabs that still work when the guest's config cannot be read. */
-const tabsWithoutConfig: ReadonlySet<string> = new Set(['summary', 'permissions', 'tasks']);
+const tabsWithoutConfig: ReadonlySet<string> = new Set(['summary', 'permissions', 'tasks', 'timeline']);
 
 export default function GuestPage() {
   const t = useT();

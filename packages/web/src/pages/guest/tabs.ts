@@ -26,6 +26,7 @@ function containerTabs(t: Translate, template: boolean): PageTab[] {
     { key: 'backups', title: t('tab.backups') },
     { key: 'permissions', title: t('tab.permissions') },
     { key: 'tasks', title: t('tab.tasks') },
+    { key: 'timeline', title: t('tab.timeline') },
   ];
 }
 
@@ -43,5 +44,6 @@ function machineTabs(t: Translate, guest: { serial: boolean; template: boolean }
     { key: 'backups', title: t('tab.backups') },
     { key: 'permissions', title: t('tab.permissions') },
     { key: 'tasks', title: t('tab.tasks') },
+    { key: 'timeline', title: t('tab.timeline') },
   ];
 }

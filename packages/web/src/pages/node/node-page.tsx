@@ -22,6 +22,7 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
   disks: lazyPage('storages', () => import('./disks/disks-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
+  logs: lazyPage('logs', () => import('../logs/node-logs.tsx')),
 };
 
 export default function NodePage() {

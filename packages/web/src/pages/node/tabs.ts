@@ -18,5 +18,6 @@ export function nodeTabs(t: Translate): PageTab[] {
         ]
       : []),
     { key: 'tasks', title: t('tab.tasks') },
+    ...(audits || hasAreaPrivilege('nodes', 'Sys.Syslog') ? [{ key: 'logs', title: t('tab.logs') }] : []),
   ];
 }

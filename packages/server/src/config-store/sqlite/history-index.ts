@@ -1,0 +1,29 @@
+/** Queries the `history` table across documents. */
+import type { SqliteDatabase } from '../../host/sqlite.ts';
+import type { HistoryIndex } from '../store.ts';
+
+function prepareStatements(database: SqliteDatabase) {
+  return {
+    paths: database.prepare<[], [string]>('SELECT DISTINCT path FROM history'),
+    times: database.prepare<[string], [number, number]>('SELECT revision, time FROM history WHERE path = ?'),
+    upTo: database.prepare<[string, number], [number, number, string, string | null]>(
+      'SELECT revision, time, author, text FROM history WHERE path = ? AND revision <= ? ORDER BY revision DESC LIMIT 2',
+    ),
+  };
+}
+
+export function historyIndexOf(database: SqliteDatabase): HistoryIndex {
+  let prepared: ReturnType<typeof prepareStatements> | undefined;
+  const statements = () => {
+    prepared ??= prepareStatements(database);
+    return prepared;
+  };
+  return {
+    paths: () => statements().paths.all().flat(),
+    times: (path) => statements().times.all(path),
+    upTo: (path, last) =>
+      statements()
+        .upTo.all(path, last)
+        .map(([revision, time, author, text]) => ({ revision, time, author, text })),
+  };
+}

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import { maySeeDocument, shownLine } from './shown-config.ts';
+import { shownChanges } from './timeline-config.ts';
+
+const vm = 'nodes/pve1/qemu-server/100.conf';
+
+test.each([
+  [vm, '#SECRET'],
+  [vm, 'cipassword: SECRET'],
+  [vm, 'args: -object x,data=SECRET'],
+  [vm, 'description: SECRET'],
+  [vm, 'scsi0: rbd:pool/x:id=admin:key=SECRET,size=1G'],
+  ['nodes/pve1/lxc/101.conf', 'env: A=SECRET'],
+  ['nodes/pve1/lxc/101.conf', 'lxc.environment = A=SECRET'],
+  ['datacenter.cfg', 'http_proxy: http://user:x@SECRET@proxy:3128'],
+  ['datacenter.cfg', 'http_proxy: http://user:SECRET#x@proxy:3128'],
+  ['storage.cfg', '\toptions vers=3,pass=SECRET'],
+  ['storage.cfg', '\tsecret-access-key SECRET'],
+  ['storage.cfg', '\tendpoint https://example.org/?signature=SECRET'],
+  ['notifications.cfg', '\turl https://example.org/hooks/SECRET'],
+  ['firewall/cluster.fw', 'IN ACCEPT -p tcp # SECRET'],
+  ['user.cfg', 'user:a@pve:1:0:::::SECRET:'],
+  ['user.cfg', 'pool:p:SECRET:100::'],
+  ['/etc/network/interfaces', '  wpa-psk SECRET'],
+  ['/etc/network/interfaces', '  post-up curl -u a:SECRET example.org'],
+  ['/etc/apt/sources.list', 'deb https://a:SECRET@example.org/debian trixie main'],
+])('hides the secret in %s: %s', (path, line) => {
+  expect(shownLine(path, line)).not.toContain('SECRET');
+});
+
+test.each(['memory: 512', 'keyboard: ja', 'net0: virtio=BC:24:11:00:00:01,bridge=vmbr0'])(
+  'shows %s',
+  (line) => {
+    expect(shownLine(vm, line)).toBe(line);
+  },
+);
+
+test.each(['priv/shadow.cfg', 'priv/storage/a.pw', 'nodes/pve1/script.sh', `${vm}.bak`])(
+  'never shows %s',
+  (path) => {
+    expect(maySeeDocument({ user: 'root@pam', can: () => true, canEverywhere: () => true }, path)).toBe(
+      false,
+    );
+  },
+);
+
+test('lists a changed password without its values', () => {
+  expect(shownChanges(vm, 'cipassword: a\n', 'cipassword: b\n')).toEqual([
+    '-cipassword: ***',
+    '+cipassword: ***',
+  ]);
+});
+
+test('omits locks and the content of snapshots, and names the section of other lines', () => {
+  const after = 'lock: backup\nmemory: 1\nparent: s\n\n[PENDING]\ncores: 2\n\n[s]\nmemory: 1\n';
+  expect(shownChanges(vm, 'memory: 1\n', after)).toEqual(['+[PENDING] cores: 2', '+[s]']);
+  expect(shownChanges('storage.cfg', 'dir: a\n\tpath /a\n', 'dir: a\n\tpath /a\n\tdisable\n')).toEqual([
+    '+[dir: a] disable',
+  ]);
+});

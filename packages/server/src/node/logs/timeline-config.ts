@@ -1,0 +1,156 @@
+/** Turns the history of the config store into timeline entries. Every node has the history of the whole cluster. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { TimelineEntry } from '@ryokan/api/methods/node/timeline.ts';
+import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
+import type { ConfigStore, HistoryIndex } from '../../config-store/store.ts';
+import { keptChanges } from '../../config-store/transaction.ts';
+import { guestLabel, parseGuestPath } from '../../guests/core/guest-store.ts';
+import { changedLines } from '../../util/line-diff.ts';
+import { guestOfDocument, maySeeDocument, type Reader, shownLine } from './shown-config.ts';
+import {
+  entryId,
+  guestVisibility,
+  isOnPage,
+  newestFirst,
+  type TimelineQuery,
+  timeRange,
+} from './timeline-query.ts';
+
+/** The writes of one transaction to one document. A guest that changes its node has two paths. */
+interface Write {
+  readonly id: string;
+  readonly time: number;
+  readonly revision: number;
+  readonly vmid: number | undefined;
+  readonly paths: { readonly path: string; readonly isTruncated: boolean }[];
+}
+
+const maxChangedLines = 100;
+/** Number of database queries between two turns of the event loop. */
+const queriesPerTurn = 20;
+
+export async function configEntries(
+  store: ConfigStore,
+  reader: Reader,
+  query: TimelineQuery,
+): Promise<TimelineEntry[]> {
+  const index = store.historyIndex;
+  if (!index) return [];
+  const maySeeGuest = guestVisibility(store, reader);
+  const seesAuthors = reader.can('/', ['Sys.Audit']);
+  const entries: TimelineEntry[] = [];
+  for (const [position, write] of (await listWrites(index, reader, query)).entries()) {
+    if (entries.length >= query.limit) break;
+    if (position % queriesPerTurn === 0) await nextTurn();
+    const { id, time, vmid } = write;
+    if (vmid !== undefined && !(await maySeeGuest(vmid, time))) continue;
+    const change = describe(index, write);
+    if (!change) continue;
+    const { text, author, changes } = change;
+    const isOwn = author === reader.user || author.startsWith(`${reader.user}!`);
+    entries.push({
+      id,
+      time,
+      kind: 'config',
+      severity: 'info',
+      ...withTexts({ text }),
+      ...(vmid === undefined ? {} : { vmid }),
+      ...(author !== '' && (seesAuthors || isOwn) ? { user: author } : {}),
+      ...(changes.length === 0 ? {} : { changes }),
+    });
+  }
+  return entries;
+}
+
+async function listWrites(index: HistoryIndex, reader: Reader, query: TimelineQuery): Promise<Write[]> {
+  const { fromMs, toMs } = timeRange(query);
+  const paths = index
+    .paths()
+    .filter((path) => query.vmid === undefined || guestOfDocument(path) === query.vmid)
+    .filter((path) => maySeeDocument(reader, path));
+  const writes = new Map<string, Write>();
+  for (const [position, path] of paths.entries()) {
+    if (position % queriesPerTurn === 0) await nextTurn();
+    const vmid = guestOfDocument(path);
+    const name = parseGuestPath(path) ? String(vmid) : encodeURI(path);
+    const versions = index.times(path);
+    for (const [revision, time] of versions) {
+      if (time < fromMs || time > toMs) continue;
+      const id = entryId(time, `c${String(revision).padStart(16, '0')}.${name}`);
+      if (!isOnPage(query, id)) continue;
+      const write = writes.get(id) ?? { id, time, revision, vmid, paths: [] };
+      write.paths.push({ path, isTruncated: versions.length >= keptChanges });
+      writes.set(id, write);
+    }
+  }
+  return [...writes.values()].sort(newestFirst);
+}
+
+/** Returns undefined if nothing of interest has changed, or if the former content is unknown. */
+function describe(
+  index: HistoryIndex,
+  { paths, revision }: Write,
+): { text: Text; author: string; changes: string[] } | undefined {
+  let author = '';
+  let from: { path: string; text: string } | undefined;
+  let to: typeof from;
+  for (const { path, isTruncated } of paths) {
+    const [version, previous] = index.upTo(path, revision);
+    // A node that joins a cluster copies all documents, without an author.
+    if (version?.revision !== revision || (!previous && (isTruncated || version.author === ''))) continue;
+    author = version.author;
+    if (version.text !== null) to = { path, text: version.text };
+    if (typeof previous?.text === 'string') from = { path, text: previous.text };
+  }
+  const path = (to ?? from)?.path;
+  if (path === undefined) return undefined;
+  const guest = parseGuestPath(path);
+  const name = guest ? `${guestLabel(guest.type)} ${guest.vmid}` : path;
+  const changes = shownChanges(path, from?.text ?? '', to?.text ?? '');
+  const formerNode = from && parseGuestPath(from.path)?.node;
+  const entry = (text: Text) => ({ text, author, changes });
+  if (!to) return entry(msg('timeline.deleted')`${name} was deleted`);
+  if (!from) return entry(msg('timeline.created')`${name} was created`);
+  if (guest && formerNode && formerNode !== guest.node)
+    return entry(msg('timeline.moved')`${name} moved from node '${formerNode}' to node '${guest.node}'`);
+  return changes.length === 0 ? undefined : entry(msg('timeline.changed')`${name} was changed`);
+}
+
+/** Compares the real lines, so that a changed password is listed although both of its values are hidden. */
+export function shownChanges(path: string, before: string, after: string): string[] {
+  const shown = new Map<string, string>();
+  const comparable = (text: string) =>
+    linesInSections(path, text)
+      .map(([section, line]) => {
+        shown.set(section + line, section + shownLine(path, line).trim());
+        return section + line;
+      })
+      .join('\n');
+  const lines = changedLines(comparable(before), comparable(after))
+    .map((line) => `${line.charAt(0)}${(shown.get(line.slice(1)) ?? '').slice(0, 500)}`)
+    .filter((line, position, all) => line !== all[position - 1]);
+  return lines.length > maxChangedLines ? [...lines.slice(0, maxChangedLines), '…'] : lines;
+}
+
+/**
+ * Pairs each line with the name of its section. Omits what every backup or snapshot of a guest writes: its
+ * lock, and the copy of the config in a snapshot.
+ */
+function linesInSections(path: string, text: string): (readonly [section: string, line: string])[] {
+  const isGuest = parseGuestPath(path) !== undefined;
+  let section = '';
+  return text.split('\n').flatMap((line) => {
+    if (line.trim() === '') return [];
+    if (line.startsWith('[')) {
+      section = `${shownLine(path, line)} `;
+      return /^\[(?:pending|special:.*)\]/i.test(line) ? [] : [['', line] as const];
+    }
+    if (isGuest) {
+      const isSnapshot = section !== '' && !/^\[pending\]/i.test(section);
+      return isSnapshot || /^(?:lock|parent):/.test(line) ? [] : [[section, line] as const];
+    }
+    if (path.endsWith('.fw') || /^\s/.test(line)) return [[section, line] as const];
+    section = `[${shownLine(path, line)}] `;
+    return [['', line] as const];
+  });
+}

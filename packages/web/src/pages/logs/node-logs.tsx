@@ -1,0 +1,58 @@
+/** The logs tab of a node: system log, access log and system report. */
+import './logs.css';
+import { Button } from '@patternfly/react-core';
+import { nodeReport } from '@ryokan/api/methods/node/logs.ts';
+import { useCall } from '../../api/query.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { useT } from '../../i18n/index.ts';
+import { Sections } from '../datacenter/section.tsx';
+import type { NodeTabProps } from '../node/node-page.tsx';
+import { AccessLog } from './access-log.tsx';
+import { SystemLog } from './system-log.tsx';
+
+export default function NodeLogs({ node }: NodeTabProps) {
+  const t = useT();
+  const logs = [
+    { key: 'system', title: t('logs.system'), content: <SystemLog node={node} /> },
+    { key: 'access', title: t('logs.access'), content: <AccessLog node={node} /> },
+  ];
+  const report = { key: 'report', title: t('logs.report'), content: <Report node={node} /> };
+  return (
+    <Sections
+      label={t('tab.logs')}
+      sections={[
+        ...(hasAreaPrivilege('nodes', 'Sys.Syslog') ? logs : []),
+        ...(hasAreaPrivilege('nodes', 'Sys.Audit') ? [report] : []),
+      ]}
+    />
+  );
+}
+
+function Report({ node }: NodeTabProps) {
+  const t = useT();
+  const save = (text: string) => {
+    const link = document.createElement('a');
+    link.href = URL.createObjectURL(new Blob([text], { type: 'text/plain' }));
+    link.download = `${node}-report-${new Date().toISOString().slice(0, 10)}.txt`;
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+  };
+  return (
+    <Loaded answer={useCall(nodeReport, { node })}>
+      {(text) => (
+        <div className="ry-data-table">
+          <div className="ry-toolbar">
+            <span className="ry-subtle">{t('logs.reportNote')}</span>
+            <div className="ry-toolbar-actions">
+              <Button onClick={() => save(text)}>{t('logs.download')}</Button>
+            </div>
+          </div>
+          <pre className="ry-journal" lang="en" role="region" aria-label={t('logs.report')} tabIndex={0}>
+            {text}
+          </pre>
+        </div>
+      )}
+    </Loaded>
+  );
+}
