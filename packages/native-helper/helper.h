@@ -21,3 +21,7 @@ int apply_dhcp_lease(const char *event);
 
 /* crypt.c */
 int print_crypt_hash(void);
+
+/* host.c */
+int print_clock_error(void);
+int send_magic_packet(const char *mac, const char *address, const char *interface);

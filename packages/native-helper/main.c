@@ -6,6 +6,8 @@
  * ryokan-helper unmount PID PATH
  * ryokan-helper idmap-mount PID PATH
  * ryokan-helper crypt
+ * ryokan-helper clock-error
+ * ryokan-helper wake MAC ADDRESS INTERFACE
  * dhcp-lease EVENT: udhcpc passes only the event to its script, so the program name selects this command
  *
  * The program enters file systems that a guest controls. It must not call anything that loads a library or a data file at
@@ -40,6 +42,10 @@ int main(int argc, char **argv) {
     return idmap_mount(argv[2], argv[3]);
   if (argc == 2 && strcmp(argv[1], "crypt") == 0)
     return print_crypt_hash();
+  if (argc == 2 && strcmp(argv[1], "clock-error") == 0)
+    return print_clock_error();
+  if (argc == 5 && strcmp(argv[1], "wake") == 0)
+    return send_magic_packet(argv[2], argv[3], argv[4]);
   fputs("ryokan-helper: started by the Ryokan daemon; see packages/native-helper/main.c\n", stderr);
   return 2;
 }

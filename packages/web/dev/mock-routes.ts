@@ -15,6 +15,7 @@ import { nodeRoutes } from './mock-nodes.ts';
 import { fail, ok, type Params, type Reply } from './mock-reply.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
+import { systemRoutes } from './mock-system.ts';
 
 const routes = [
   ...accessRoutes,
@@ -26,6 +27,7 @@ const routes = [
   ...haRoutes,
   ...logRoutes,
   ...storageRoutes,
+  ...systemRoutes,
   ...guestRoutes,
   ...containerRoutes,
   ...snapshotRoutes,

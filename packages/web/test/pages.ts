@@ -334,6 +334,16 @@ export const pages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  { name: 'node-system', path: '/node/pve1/system' },
+  {
+    name: 'node-system-reboot',
+    path: '/node/pve1/system',
+    act: async (page) => {
+      await page.locator('.ry-page-actions button[aria-expanded]').click();
+      await page.getByRole('menuitem').nth(1).click();
+      await settle(page);
+    },
+  },
   { name: 'node-shell', path: '/node/pve1/shell' },
   {
     name: 'storage-copy',

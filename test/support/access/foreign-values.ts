@@ -189,6 +189,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'mailto-user author from-address match-severity match-field match-calendar',
   'administrators of metric servers':
     'api-path-prefix organization token otel-headers otel-path otel-resource-attributes',
+  'a batch of root@pam, whose commands are authorized one by one': 'commands',
   'root@pam enters whole documents': 'config',
   'root@pam sends volumes as streams': 'snapshot base host',
   'a device that administrators of mappings lend': 'map',
@@ -199,7 +200,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'administrators of high availability, who hold a right on the whole datacenter': 'sid resources rule',
   'administrators of the node': [
     'address bond-primary bridge_ports bridge_vids comments confirmation-code data dns gateway netmask nf_conntrack_helpers ovs_bonds ovs_bridge ovs_options',
-    'ovs_ports search slaves vlan-raw-device vrf',
+    'ovs_ports search slaves vlan-raw-device vrf ntp-servers wakeonlan',
   ].join(' '),
   'administrators of storages; folders are judged in node-folders.test.ts':
     'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +

@@ -82,12 +82,12 @@ export class Debian13 {
   }
 
   /** Runs systemd's shutdown sequence, then boots with a new boot ID. */
-  async reboot(timeoutSeconds = 300): Promise<void> {
+  async reboot(timeoutSeconds = 300, command = ['systemctl', 'reboot']): Promise<void> {
     // The shutdown may kill systemctl before it exits.
-    const outcome = await this.run(['systemctl', 'reboot']).then(() => 'accepted', String);
+    const outcome = await this.run(command).then(() => 'accepted', String);
     await waitFor(() => !this.#namespaces?.isRunning, {
       timeout: timeoutSeconds,
-      what: `the shutdown of Debian 13 (systemctl reboot: ${outcome})`,
+      what: `the shutdown of Debian 13 (${command.join(' ')}: ${outcome})`,
     });
     await this.powerOff();
     await this.powerOn();

@@ -107,8 +107,8 @@ export async function openTerminal(
  * Connects to a guest's display with `vncproxy`. Returns the server's RFB greeting, including the trailing
  * newline.
  */
-export async function rfbGreeting(session: ApiSession, path: string): Promise<string> {
-  const proxy = await session.call<ConsoleProxyResponse>('POST', `${path}/vncproxy`, { websocket: true });
+export async function rfbGreeting(session: ApiSession, path: string, method = 'vncproxy'): Promise<string> {
+  const proxy = await session.call<ConsoleProxyResponse>('POST', `${path}/${method}`, { websocket: true });
   const socket = await openWebSocket(session, path, proxy);
   let greeting = '';
   socket.on('message', (data: RawData) => {

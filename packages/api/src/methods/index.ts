@@ -40,6 +40,7 @@ export * from './network/node-network-trial.ts';
 export * from './node/node-options.ts';
 export * from './node/node-power.ts';
 export * from './node/nodes.ts';
+export * from './node/system.ts';
 export * from './node/packages.ts';
 export * from './cluster/notifications.ts';
 export * from './access/pools.ts';

@@ -91,3 +91,15 @@ export const ConsoleAccess = Type.Object({
   cert: Optional(Type.String()),
   password: Optional(Type.String()),
 });
+
+/** The values of a .vv file for a SPICE viewer. */
+export const SpiceAccess = Type.Object(
+  {
+    type: Type.String(),
+    host: Type.String({ description: 'Ticket that identifies the console to the proxy, not a host name.' }),
+    proxy: Type.String({ description: 'URL of the proxy.' }),
+    'tls-port': Type.Integer(),
+    password: Type.String(),
+  },
+  { additionalProperties: true },
+);

@@ -15,6 +15,7 @@ import type { Services } from '../node/services.ts';
 import { AnonymousRateLimiter } from './anonymous-rate-limit.ts';
 import type { AuditTrail, CallAuditInfo } from './audit-trail.ts';
 import { authorize } from './authorize.ts';
+import { BatchReply, runBatch } from './batch.ts';
 import { createCall } from './call.ts';
 import { dryRun, takeDryRun } from './dry-run.ts';
 import type { Forwarder } from './forward.ts';
@@ -68,6 +69,8 @@ export interface DispatchOptions {
   readonly trusted?: boolean;
   /** The user for whom a trusted request is made. Defaults to root@pam. */
   readonly user?: string | undefined;
+  /** The authenticated caller of the batch that this request is part of. */
+  readonly batchCaller?: Caller;
   /**
    * Aborted when the client disconnects. Read it only when needed, because it may be created lazily on first
    * access.
@@ -233,6 +236,7 @@ export class Dispatcher {
   }
 
   private identify(head: RequestHead, options: DispatchOptions, method: Method | undefined): Caller {
+    if (options.batchCaller) return options.batchCaller;
     if (options.trusted) return { user: options.user ?? rootUser, isStillValid: always };
     if (head.pass !== undefined && this.parts.forwardingTokens)
       return this.acceptForwardingToken(head.pass, head, this.parts.forwardingTokens);
@@ -327,6 +331,7 @@ export class Dispatcher {
       return success(new Reply(data, extra), format);
     }
     const result = await entry.handle(params, call);
+    if (result instanceof BatchReply) return success(await this.runBatch(result, head, call), format);
     if (result instanceof StreamReply) return { ...success(null, format), stream: result.source };
     if (result instanceof RelayReply) return { ...success(null, format), relay: result.token };
     if (result instanceof TextReply) {
@@ -345,6 +350,15 @@ export class Dispatcher {
       return { status: 200, reason: 'OK', contentType, body: Buffer.alloc(0), file, fileName, warning };
     }
     return success(result, format);
+  }
+
+  private runBatch(batch: BatchReply, head: RequestHead, call: Call): Promise<object[]> {
+    const { user, session, isStillValid, remote, signal } = call;
+    const options = { batchCaller: { user, session, isStillValid, remote }, signal };
+    return runBatch(batch, head, {
+      methodOf: ({ method, fragments }) => this.router.find(method, fragments)?.method,
+      dispatch: (commandHead, body) => this.dispatch(commandHead, body, options),
+    });
   }
 
   private async startRedirectedTask(

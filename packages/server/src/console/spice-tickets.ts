@@ -8,18 +8,20 @@
  * with the caller who requested it. Connections last only as long as that caller's session and permissions.
  */
 import { randomBytes } from 'node:crypto';
-import type { ConsoleCaller } from './sessions.ts';
+import type { ConsoleCaller, ConsoleTarget } from './sessions.ts';
 
 /**
  * Port reported to viewers. It is only a placeholder, because the proxy determines the destination from the
  * ticket.
  */
 export const spicePort = 61000;
-const ticketLifetimeMs = 30_000;
+export const ticketLifetimeMs = 30_000;
 
 export interface SpiceTicket {
   readonly vmid: number;
   readonly caller: ConsoleCaller;
+  /** Set for a shell on the node, whose ticket has the VMID 0. */
+  readonly shell?: ConsoleTarget | undefined;
 }
 
 export class SpiceTickets {
@@ -27,12 +29,12 @@ export class SpiceTickets {
 
   constructor(private readonly now: () => number = Date.now) {}
 
-  make(caller: ConsoleCaller, vmid: number, node: string): string {
+  make(caller: ConsoleCaller, vmid: number, node: string, shell?: ConsoleTarget): string {
     const now = this.now();
     for (const [ticket, { end }] of this.tickets) if (end <= now) this.tickets.delete(ticket);
     const seconds = Math.floor(now / 1000).toString(16);
     const ticket = `pvespiceproxy:${seconds}:${vmid}:${node}:${spicePort}::${randomBytes(20).toString('hex')}`;
-    this.tickets.set(ticket.toLowerCase(), { vmid, caller, end: now + ticketLifetimeMs });
+    this.tickets.set(ticket.toLowerCase(), { vmid, caller, shell, end: now + ticketLifetimeMs });
     return ticket.toLowerCase();
   }
 

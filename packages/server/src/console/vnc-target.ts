@@ -1,5 +1,5 @@
 /**
- * Container consoles for VNC clients. A sandboxed process (vnc-console.ts) renders the terminal. That process
+ * Container consoles and node shells for VNC clients. A sandboxed process (vnc-console.ts) renders the terminal. That process
  * has access only to the client and terminal byte streams, while the daemon owns the terminal itself.
  */
 
@@ -46,30 +46,46 @@ export function vncTarget(
   return {
     terminal: false,
     async open(session) {
-      const { client, link } = await startRenderer(log);
-      link.write(encodeSettings({ ...appearance, password: session.ticket }));
-      try {
-        void relayTerminal(link, await terminal.open(session), new TerminalParser());
-      } catch (error) {
-        link.destroy();
-        throw error;
-      }
-      return client;
+      const settings = { ...appearance, password: session.ticket };
+      const [client] = await renderTerminal(() => terminal.open(session), settings, [clientDescriptor], log);
+      return client as Duplex;
     },
   };
 }
 
+/** Connects a terminal to a new renderer. Returns a stream for each descriptor on which it serves the client. */
+export async function renderTerminal(
+  openTerminal: () => Duplex | Promise<Duplex>,
+  settings: ConsoleSettings,
+  descriptors: readonly number[],
+  log: Logger,
+): Promise<Duplex[]> {
+  const { clients, link } = await startRenderer(descriptors, log);
+  link.write(encodeSettings(settings));
+  try {
+    void relayTerminal(link, await openTerminal(), new TerminalParser());
+  } catch (error) {
+    link.destroy();
+    throw error;
+  }
+  return clients;
+}
+
 /**
- * Starts the renderer process. Both streams close when the process exits, and the process exits when either
+ * Starts the renderer process. All streams close when the process exits, and the process exits when any
  * stream closes.
  */
-async function startRenderer(log: Logger): Promise<{ client: Duplex; link: Duplex }> {
+async function startRenderer(
+  descriptors: readonly number[],
+  log: Logger,
+): Promise<{ clients: Duplex[]; link: Duplex }> {
   const read = { '/program/node': process.execPath, '/program/console.mjs': script };
   const { program, args } = await sandboxed({ read }, '/program/node', [
     ...['--max-old-space-size=128', '/program/console.mjs'],
   ]);
-  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe', 'pipe'], cwd: '/' });
-  const client = streamOf(child, clientDescriptor);
+  const pipes = [terminalDescriptor, ...descriptors].map(() => 'pipe' as const);
+  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', ...pipes], cwd: '/' });
+  const clients = descriptors.map((descriptor) => streamOf(child, descriptor));
   const link = streamOf(child, terminalDescriptor);
   let stderrText = '';
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -78,10 +94,10 @@ async function startRenderer(log: Logger): Promise<{ client: Duplex; link: Duple
   child.once('error', (err) => log.error({ err }, 'the VNC console could not be started'));
   child.once('close', (code) => {
     if (code) log.warn({ code, said: stderrText.trim() }, 'the VNC console has ended');
-    client.destroy();
+    for (const client of clients) client.destroy();
     link.destroy();
   });
-  return { client, link };
+  return { clients, link };
 }
 
 /**

@@ -28,6 +28,7 @@ import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-mi
 import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
 import { certificateHandlers } from '../api/handlers/node/certificates.ts';
 import { nodeTaskHandlers } from '../api/handlers/node/node-tasks.ts';
+import { systemHandlers } from '../api/handlers/node/system.ts';
 import { backupDiskHandlers } from '../api/handlers/qemu/backup-disks.ts';
 import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
 import { qemuMigrationHandlers } from '../api/handlers/qemu/qemu-migration.ts';
@@ -197,6 +198,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   volumeHandlers(table, services);
   storageStreamHandlers(table, services);
   diskHandlers(table, services);
+  systemHandlers(table, services);
   templateHandlers(table, services);
   guestPowerHandlers(table, services);
   snapshotHandlers(table, services);

@@ -16,6 +16,7 @@ import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import { certificateCheck } from '../node/certificates/health.ts';
 import type { Services } from '../node/services.ts';
+import { timeSyncCheck } from '../node/system/health.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 
@@ -39,6 +40,7 @@ export function healthChecksOf(
     acceleratorCheck(accelerator),
     bridgeCheck,
     certificateCheck(services),
+    timeSyncCheck(paths),
     guestConfigCheck(live.guests),
     configFilesCheck(store, settings.node),
     pendingReviewsCheck(services),

@@ -25,6 +25,7 @@ import { dataPaths } from '../host/paths.ts';
 import { chooseControlGroup } from '../host/process/cgroup-name.ts';
 import { claimPidFile, releasePidFile } from '../host/process/pidfile.ts';
 import { releaseReserveIfFull } from '../host/space-reserve.ts';
+import { followHostTimeZone } from '../host/time-zone.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
@@ -96,6 +97,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     { name: 'audit log', stop: () => services.audit.close() },
     { name: 'access log', stop: () => services.accessLog.flush() },
     { name: 'sessions', stop: () => services.access.close() },
+    fromStarter('time zone', followHostTimeZone),
     // The space reserve and the daily backup come before recovery, which writes to the databases.
     fromComponent('space reserve', daemon.space),
     fromStarter('config backups', () => backUpDaily(paths, log)),

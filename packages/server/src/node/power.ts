@@ -1,5 +1,4 @@
 /** Reboots, shuts down or resets the host. */
-import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { runningVmids } from '../guests/running.ts';
@@ -9,13 +8,14 @@ import { requireWatchdog } from '../host/hardware/watchdog.ts';
 import { ownsMachine } from '../host/node-settings.ts';
 import { run } from '../host/process/exec.ts';
 import type { Services } from './services.ts';
+import { hasSystemd, runsAsService } from './system/systemd.ts';
 
 /** `membership` is the content of /proc/self/cgroup. The service runs the machine's own node, wherever its data is. */
 export function assertOwnsMachine(
   { paths, settings }: Pick<Services, 'paths' | 'settings'>,
   membership = readTextIfPresent('/proc/self/cgroup') ?? '',
 ): void {
-  if (ownsMachine(paths) || /^0::\/system\.slice\/ryokan\.service$/m.test(membership)) return;
+  if (ownsMachine(paths) || runsAsService(membership)) return;
   throw new RyokanError(
     'unsupported',
     msg(
@@ -26,7 +26,7 @@ export function assertOwnsMachine(
 
 export function assertPowerControlAvailable(services: Services): void {
   assertOwnsMachine(services);
-  if (!existsSync('/run/systemd/system'))
+  if (!hasSystemd())
     throw new RyokanError(
       'unsupported',
       msg('node.noSystemd')`systemd does not run this machine; restart or shut it down yourself`,

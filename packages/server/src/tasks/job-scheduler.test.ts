@@ -1,7 +1,11 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Section } from '../config-store/documents/section-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
+import { setHostTimeZone } from '../host/time-zone.ts';
 import { JobScheduler } from './job-scheduler.ts';
 import { claimRun, createJob, jobsCfg, lastRun, removeJob, requireJob } from './jobs.ts';
 
@@ -39,6 +43,24 @@ describe('scheduled jobs', () => {
     vi.useRealTimers();
   });
   const minutes = (count: number) => vi.advanceTimersByTimeAsync(count * 60_000);
+
+  it('follow a new time zone, and do not run for a time of day that the change skips', async () => {
+    const etc = mkdtempSync(join(tmpdir(), 'ryokan-zone-'));
+    vi.stubEnv('RYOKAN_ETC', etc);
+    vi.stubEnv('TZ', 'UTC');
+    try {
+      vi.setSystemTime(Date.UTC(2026, 11, 1, 10, 0));
+      await createJob(store, job('skipped', '19:10'), 'test');
+      await createJob(store, job('soon', '19:30'), 'test');
+      await minutes(20);
+      await setHostTimeZone('Asia/Seoul');
+      await minutes(15);
+      expect(started).toEqual(['soon 19:30']);
+    } finally {
+      vi.unstubAllEnvs();
+      rmSync(etc, { recursive: true });
+    }
+  });
 
   it('run on schedule using a single timer, and need no timer if there are no jobs', async () => {
     expect(vi.getTimerCount()).toBe(0);

@@ -5,6 +5,7 @@
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
+import { onTimeZoneChange } from '../host/time-zone.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { claimRun, isEnabled, jobs, jobsCfg, lastRun, nextRun } from './jobs.ts';
 import { vzdumpCron } from './vzdump-cron.ts';
@@ -60,7 +61,11 @@ export class JobScheduler {
         .catch((error: unknown) =>
           this.log.error({ err: error }, 'an interrupted job could not be reported'),
         );
-    this.stopWatches = [jobsCfg, vzdumpCron].map((path) => this.store.watch(path, () => this.reload()));
+    this.stopWatches = [
+      ...[jobsCfg, vzdumpCron].map((path) => this.store.watch(path, () => this.reload())),
+      // Settle the past in the old zone, so that a time of day that the change skips starts no run.
+      onTimeZoneChange({ before: () => this.runDue(), after: () => this.arm() }),
+    ];
     this.reload();
     const missed = this.known.flatMap((job) => {
       const due = this.missedRun(job);

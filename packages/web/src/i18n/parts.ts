@@ -14,6 +14,7 @@ import type { metrics } from './en/metrics.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
 import type { storages } from './en/storages.ts';
+import type { system } from './en/system.ts';
 import type { en } from './en.ts';
 import type { enGuests } from './en-guests.ts';
 
@@ -28,6 +29,7 @@ export type Dictionary = typeof en &
   typeof account &
   typeof cluster &
   typeof storages &
+  typeof system &
   typeof hostNetwork &
   typeof haRules;
 export const allParts = [
@@ -42,6 +44,7 @@ export const allParts = [
   'account',
   'cluster',
   'storages',
+  'system',
   'hostNetwork',
 ] as const;
 export type Part = (typeof allParts)[number];
@@ -65,6 +68,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     }),
     hostNetwork: async () => (await import('./en/host-network.ts')).hostNetwork,
     storages: async () => (await import('./en/storages.ts')).storages,
+    system: async () => (await import('./en/system.ts')).system,
   },
   ja: {
     base: async () => (await import('./ja.ts')).ja,
@@ -82,6 +86,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     }),
     hostNetwork: async () => (await import('./ja/host-network.ts')).hostNetwork,
     storages: async () => (await import('./ja/storages.ts')).storages,
+    system: async () => (await import('./ja/system.ts')).system,
   },
 };
 

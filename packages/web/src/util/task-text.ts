@@ -95,6 +95,10 @@ const texts: Readonly<Record<string, Key>> = {
   suspendall: 'task.suspendall',
   natbridge: 'task.natbridge',
   natbridgerm: 'task.natbridgerm',
+  srvstart: 'task.srvstart',
+  srvstop: 'task.srvstop',
+  srvrestart: 'task.srvrestart',
+  spiceshell: 'task.spiceshell',
   srvreload: 'task.srvreload',
   netpin: 'task.netpin',
   diskinit: 'task.diskinit',
@@ -111,7 +115,9 @@ const texts: Readonly<Record<string, Key>> = {
 
 /** Returns a human-readable description of a task, such as `VM 100 – Start`. */
 export function describeTask(type: string, id: string): string {
-  const key = texts[type];
+  // Reloading a service has the same task type as applying the network configuration.
+  const isServiceReload = type === 'srvreload' && id !== '' && id !== 'networking';
+  const key = isServiceReload ? 'task.serviceReload' : texts[type];
   const text = key && translateIfKnown(key, { id });
   return text ?? (id ? `${type} ${id}` : type);
 }

@@ -131,6 +131,7 @@ export const nodeMaintenance = defineMethod({
   }),
   returns: Null(),
   permission: { perm: '/', privs: ['Sys.Modify'] },
+  cli: { command: 'pvenode maintenance', args: ['maintenance-mode'] },
 });
 
 export const haWhatIf = defineMethod({

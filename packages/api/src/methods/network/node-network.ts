@@ -22,6 +22,7 @@ export const nodeDns = defineMethod({
   }),
   permission: audit,
   proxyTo: 'node',
+  cli: { command: 'pvenode dns get' },
 });
 
 const nameServer = (which: string) => Optional(Format('ip', { description: `The ${which} name server.` }));
@@ -44,6 +45,7 @@ export const nodeDnsSet = defineMethod({
   returns: Null(),
   permission: modify,
   proxyTo: 'node',
+  cli: { command: 'pvenode dns set' },
 });
 
 export const nodeHosts = defineMethod({
@@ -55,6 +57,7 @@ export const nodeHosts = defineMethod({
   returns: Type.Object({ data: Type.String(), digest: Type.String() }),
   permission: { perm: '/', privs: ['Sys.Audit'] },
   proxyTo: 'node',
+  cli: { command: 'pvenode hosts get' },
 });
 
 export const nodeHostsSet = defineMethod({
@@ -75,6 +78,7 @@ export const nodeHostsSet = defineMethod({
   returns: Null(),
   permission: modify,
   proxyTo: 'node',
+  cli: { command: 'pvenode hosts set' },
 });
 
 const interfaceType = () =>

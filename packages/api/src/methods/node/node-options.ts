@@ -1,12 +1,24 @@
 /** API methods for node options. */
 import { defineMethod } from '../../method.ts';
 import { acmeDomainKeys, acmeNodeOptions } from '../../schema/acme.ts';
+import { PropertyString } from '../../schema/property-string.ts';
 import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
+export const wakeOnLanFields = Type.Object({
+  mac: Format('mac-addr', { defaultKey: true, description: 'MAC address that wakes this node.' }),
+  'bind-interface': Optional(
+    Format('pve-iface', { description: 'Interface on which this node sends packets to wake other nodes.' }),
+  ),
+  'broadcast-address': Optional(
+    Format('ipv4', { default: '255.255.255.255', description: 'Address to which this node sends them.' }),
+  ),
+});
+
 const fields = {
   ...acmeNodeOptions,
+  wakeonlan: Optional(PropertyString(wakeOnLanFields, { description: 'Wake-on-LAN settings of the node.' })),
   'ballooning-target': Optional(
     Type.Integer({
       minimum: 0,
@@ -36,10 +48,21 @@ export const nodeConfigGet = defineMethod({
   params: Type.Object({
     node: Node(),
     property: Optional(
-      Enum(['all', 'acme', ...acmeDomainKeys, 'ballooning-target', 'description', 'startall-onboot-delay'], {
-        default: 'all',
-        description: 'Return only this option.',
-      }),
+      Enum(
+        [
+          'all',
+          'acme',
+          ...acmeDomainKeys,
+          'ballooning-target',
+          'description',
+          'startall-onboot-delay',
+          'wakeonlan',
+        ],
+        {
+          default: 'all',
+          description: 'Return only this option.',
+        },
+      ),
     ),
   }),
   returns: Type.Object({ ...fields, digest: Optional(Type.String()) }),

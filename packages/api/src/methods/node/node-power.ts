@@ -16,6 +16,7 @@ export const nodePower = defineMethod({
   returns: Null(),
   permission,
   proxyTo: 'node',
+  cli: { command: 'pvenode power', args: ['command'] },
 });
 
 export const nodeLeaveHa = defineMethod({

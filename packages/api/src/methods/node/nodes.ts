@@ -1,6 +1,6 @@
 /** API methods for a single node, including its status, time, NAT bridge and shell. */
 import { defineMethod } from '../../method.ts';
-import { ConsoleAccess } from '../../schema/resource.ts';
+import { ConsoleAccess, SpiceAccess } from '../../schema/resource.ts';
 import { Bit, Bytes, Enum, Format, Node, Null, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
@@ -131,6 +131,7 @@ export const nodeTime = defineMethod({
   returns: Type.Object({ time: Type.Integer(), localtime: Type.Integer(), timezone: Type.String() }),
   permission: audit,
   proxyTo: 'node',
+  cli: { command: 'pvenode time get' },
 });
 
 export const nodeNatBridge = defineMethod({
@@ -254,6 +255,41 @@ export const nodeTermproxy = defineMethod({
   description: 'Opens a shell on the node and returns the data to connect a terminal.',
   params: Type.Object(shellParams),
   returns: ConsoleAccess,
+  permission: { perm: '/nodes/{node}', privs: ['Sys.Console'] },
+  proxyTo: 'node',
+});
+
+export const nodeVncshell = defineMethod({
+  id: 'nodes.vncshell',
+  verb: 'POST',
+  path: '/nodes/{node}/vncshell',
+  description: 'Opens a shell on the node for VNC clients. The ticket is the password.',
+  params: Type.Object({
+    ...shellParams,
+    websocket: Optional(
+      Type.Boolean({ description: 'Always true: VNC is only available through the WebSocket.' }),
+    ),
+    width: Optional(Type.Integer({ minimum: 16, maximum: 4096, description: 'Screen size in pixels.' })),
+    height: Optional(Type.Integer({ minimum: 16, maximum: 2160, description: 'Screen size in pixels.' })),
+  }),
+  returns: ConsoleAccess,
+  permission: { perm: '/nodes/{node}', privs: ['Sys.Console'] },
+  proxyTo: 'node',
+});
+
+export const nodeSpiceshell = defineMethod({
+  id: 'nodes.spiceshell',
+  verb: 'POST',
+  path: '/nodes/{node}/spiceshell',
+  description:
+    'Opens a shell on the node for a SPICE viewer. Returns the values of a .vv file, valid for 30 seconds.',
+  params: Type.Object({
+    ...shellParams,
+    proxy: Optional(
+      Format('address', { description: 'Name or address of the node that the viewer connects to.' }),
+    ),
+  }),
+  returns: SpiceAccess,
   permission: { perm: '/nodes/{node}', privs: ['Sys.Console'] },
   proxyTo: 'node',
 });

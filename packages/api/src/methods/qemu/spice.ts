@@ -1,5 +1,6 @@
 /** API method that returns the connection settings for a SPICE viewer. */
 import { defineMethod } from '../../method.ts';
+import { SpiceAccess } from '../../schema/resource.ts';
 import { Format, Node, Type, Vmid } from '../../schema/types.ts';
 
 export const qemuSpiceproxy = defineMethod({
@@ -16,16 +17,7 @@ export const qemuSpiceproxy = defineMethod({
       Format('address', { description: 'Name or address of the node that the viewer connects to.' }),
     ),
   }),
-  returns: Type.Object(
-    {
-      type: Type.String(),
-      host: Type.String({ description: 'Ticket that identifies the guest to the proxy, not a host name.' }),
-      proxy: Type.String({ description: 'URL of the proxy.' }),
-      'tls-port': Type.Integer(),
-      password: Type.String(),
-    },
-    { additionalProperties: true },
-  ),
+  returns: SpiceAccess,
   permission: { perm: '/vms/{vmid}', privs: ['VM.Console'] },
   proxyTo: 'node',
 });

@@ -1,10 +1,13 @@
 /** Protocol between the daemon and the process that renders a console. See bin/vnc-console.ts. */
 
 import type { ByteReader } from '../../util/byte-reader.ts';
+import type { KeyboardLayout } from './spice/scancodes.ts';
 
 /** File descriptors on which the rendering process talks to the VNC client and to the terminal. */
 export const clientDescriptor = 3;
 export const terminalDescriptor = 4;
+/** A SPICE viewer opens three connections. */
+export const spiceDescriptors = [clientDescriptor, 5, 6];
 
 /**
  * Settings that the daemon sends as the first message on the terminal descriptor, encoded as JSON with a
@@ -13,13 +16,15 @@ export const terminalDescriptor = 4;
  * console/term-protocol.ts).
  */
 export interface ConsoleSettings {
-  /** VNC password. Only the first 8 bytes are used to authenticate the client. */
+  /** VNC uses only the first 8 bytes to authenticate the client. */
   readonly password: string;
   /** Title of the viewer window. */
   readonly name: string;
   /** Screen size in pixels. */
   readonly width: number;
   readonly height: number;
+  /** Selects SPICE instead of VNC, and the layout of the viewer's keyboard. */
+  readonly spiceLayout?: KeyboardLayout;
 }
 
 export function encodeSettings(settings: ConsoleSettings): Buffer {

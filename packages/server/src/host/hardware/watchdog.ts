@@ -52,11 +52,15 @@ export async function requireWatchdog(wanted: string | undefined): Promise<Watch
   );
 }
 
-async function chooseWatchdog(wanted: string | undefined): Promise<Watchdog | undefined> {
+/** Like `requireWatchdog`, but loads no kernel module. */
+export function findWatchdog(wanted: string | undefined): Watchdog | undefined {
   if (wanted?.startsWith('/')) return { path: wanted, identity: wanted };
-  const findMatch = () => watchdogs().find(({ identity }) => wanted === undefined || identity === wanted);
-  const present = findMatch();
+  return watchdogs().find(({ identity }) => wanted === undefined || identity === wanted);
+}
+
+async function chooseWatchdog(wanted: string | undefined): Promise<Watchdog | undefined> {
+  const present = findWatchdog(wanted);
   if (present || (wanted !== undefined && !software.test(wanted))) return present;
   await run('modprobe', ['softdog'], { okCodes: [0, 1] }).catch(() => undefined);
-  return findMatch();
+  return findWatchdog(wanted);
 }

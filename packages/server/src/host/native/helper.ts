@@ -10,6 +10,7 @@ import { run } from '../process/exec.ts';
 
 const program = installedPath('ryokan-helper');
 const mountTimeoutMs = 30_000;
+const hostCallTimeoutMs = 10_000;
 /** Timeout for crypt(3). A password hash specifies its own cost factor, which can be arbitrarily high. */
 const cryptTimeoutMs = 10_000;
 
@@ -54,4 +55,14 @@ export function installDhcpLeaseProgram(folder: string): string {
   copyFileSync(program, `${path}.new`);
   renameSync(`${path}.new`, path);
   return path;
+}
+
+/** Returns the kernel's upper bound for the error of the clock. */
+export async function clockMaxErrorSeconds(): Promise<number> {
+  return Number((await run(program, ['clock-error'], { timeout: hostCallTimeoutMs })).stdout) / 1e6;
+}
+
+/** Broadcasts a wake-on-LAN packet. Without `iface`, the routing table selects the interface. */
+export async function sendMagicPacket(mac: string, address: string, iface = ''): Promise<void> {
+  await run(program, ['wake', mac, address, iface], { timeout: hostCallTimeoutMs });
 }

@@ -35,6 +35,7 @@ import { replication } from './messages/replication.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
 import { storage } from './messages/storage.ts';
+import { system } from './messages/system.ts';
 import { task } from './messages/task.ts';
 import { templates } from './messages/templates.ts';
 import { upload } from './messages/upload.ts';
@@ -64,6 +65,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...qemu,
   ...sshKeys,
   ...storage,
+  ...system,
   ...task,
   ...templates,
   ...guest,

@@ -1,4 +1,4 @@
-import { type ComponentType, lazy } from 'react';
+import { type ComponentType, lazy, Suspense } from 'react';
 import { Navigate, useParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
@@ -19,11 +19,14 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
   shell: lazy(() => import('./shell.tsx')),
   network: lazyPage('hostNetwork', () => import('./network/network.tsx')),
   certificates: lazyPage('certificates', () => import('./certificates/certificates-page.tsx')),
+  system: lazyPage('system', () => import('./system/system-page.tsx')),
   disks: lazyPage('storages', () => import('./disks/disks-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
   logs: lazyPage('logs', () => import('../logs/node-logs.tsx')),
 };
+
+const NodeActions = lazyPage('system', () => import('./system/node-actions.tsx'));
 
 export default function NodePage() {
   const t = useT();
@@ -39,6 +42,11 @@ export default function NodePage() {
       icon={<ObjectIcon row={row} bare />}
       title={node}
       facts={<StateBadge row={row} />}
+      actions={
+        <Suspense>
+          <NodeActions node={node} isOnline={row.status === 'online'} />
+        </Suspense>
+      }
       basePath={`/node/${node}`}
       tabs={nodeTabs(t)}
       tab={tab}

@@ -11,6 +11,7 @@ export function nodeTabs(t: Translate): PageTab[] {
     ...(hasAreaPrivilege('nodes', 'Sys.Console') ? [{ key: 'shell', title: t('tab.shell') }] : []),
     ...(audits
       ? [
+          { key: 'system', title: t('tab.system') },
           { key: 'network', title: t('tab.network') },
           { key: 'firewall', title: t('tab.firewall') },
           { key: 'certificates', title: t('tab.certificates') },

@@ -9,7 +9,6 @@ import {
   nodeReviews,
   nodeStatus,
   nodesList,
-  nodeTime,
   nodeVersion,
   nodeWarnings,
 } from '@ryokan/api/methods/node/nodes.ts';
@@ -17,7 +16,6 @@ import { withTexts } from '@ryokan/api/text.ts';
 import { productVersion } from '@ryokan/api/version.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { usesToReview } from '../../../guests/legacy-approvals.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
 import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { isBridge } from '../../../network/bridge.ts';
@@ -108,12 +106,6 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       plan: ({ accelerator }) => void skipInDryRun(`runs guests with '${accelerator}' from their next start`),
     },
   );
-  table.on(nodeTime, () => {
-    const time = Math.floor(Date.now() / 1000);
-    const timezone =
-      readTextIfPresent('/etc/timezone')?.trim() || Intl.DateTimeFormat().resolvedOptions().timeZone || 'UTC';
-    return { time, localtime: time - new Date().getTimezoneOffset() * 60, timezone };
-  });
   table.on(nodeWarnings, () => runHealthChecks(services.healthChecks, services.log));
   table.on(nodeReviews, async () =>
     (await usesToReview(services)).map((review) => ({ ...review, paths: [...review.paths] })),

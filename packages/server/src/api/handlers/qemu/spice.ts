@@ -49,21 +49,36 @@ export function spiceHandlers(table: HandlerTable, services: QemuDaemonServices)
     const qmp = await monitor.connection(vmid);
     await qmp.execute('set_password', { protocol: 'spice', password });
     await qmp.execute('expire_password', { protocol: 'spice', time: '+30' });
-    return {
-      type: 'spice',
-      title: `VM ${vmid} - ${name}`,
-      host: consoles.spice.make(call, vmid, settings.node),
-      // Use the API port, so that no extra firewall port is needed and several nodes on one host do not
-      // conflict.
-      proxy: `http://${urlHost(proxy ?? nodeAddress(settings))}:${settings.port}`,
-      'tls-port': spicePort,
-      password,
-      ...tlsTrustFields(services.certificate.cert),
-      ...viewerKeys,
-      'delete-this-file': 1 as const,
-    };
+    const host = consoles.spice.make(call, vmid, settings.node);
+    return viewerFields(services, { title: `VM ${vmid} - ${name}`, host, password, proxy });
   };
   table.on(qemuSpiceproxy, open, { plan: ({ vmid }) => void requireSpiceDisplay(vmid) });
+}
+
+interface ViewerAccess {
+  readonly title: string;
+  /** The ticket for the proxy. */
+  readonly host: string;
+  readonly password: string;
+  readonly proxy: string | undefined;
+}
+
+/** Returns the values of a .vv file. */
+export function viewerFields(services: DaemonServices, { title, host, password, proxy }: ViewerAccess) {
+  const { settings } = services;
+  return {
+    type: 'spice',
+    title,
+    host,
+    // Use the API port, so that no extra firewall port is needed and several nodes on one host do not
+    // conflict.
+    proxy: `http://${urlHost(proxy ?? nodeAddress(settings))}:${settings.port}`,
+    'tls-port': spicePort,
+    password,
+    ...tlsTrustFields(services.certificate.cert),
+    ...viewerKeys,
+    'delete-this-file': 1 as const,
+  };
 }
 
 /**
@@ -91,7 +106,8 @@ export function spiceTunnel(services: DaemonServices): (target: string) => strin
         'forbidden',
         msg('console.invalidSpiceTicket')`The SPICE ticket is invalid or has expired. Open the console again`,
       );
-    const { caller, vmid } = ticket;
+    const { caller, vmid, shell } = ticket;
+    if (shell) return consoles.tunnel(caller, `/nodes/${services.settings.node}`, shell);
     return consoles.tunnel(caller, `/vms/${vmid}`, unixTarget(qemuRunPaths(paths, vmid).spice, false));
   };
 }

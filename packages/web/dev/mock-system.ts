@@ -1,0 +1,33 @@
+/** Mock server routes for a node's System page and power menu. */
+import { ok, type Route } from './mock-reply.ts';
+
+const service = (name: string, desc: string, active: string, more = {}) => ({
+  service: name,
+  name,
+  desc,
+  state: active === 'active' ? 'running' : 'dead',
+  'active-state': active,
+  'unit-state': 'enabled',
+  ...more,
+});
+
+const services = [
+  service('chrony', 'chrony, an NTP client/server', 'active'),
+  service('cron', 'Regular background program processing daemon', 'inactive'),
+  service('postfix', 'Postfix Mail Transport Agent', 'failed'),
+  service('pvedaemon', 'Ryokan: API daemon', 'active', { 'built-in': 1 }),
+  service('pveproxy', 'Ryokan: web gateway', 'active', { 'built-in': 1 }),
+];
+
+export const systemRoutes: readonly Route[] = [
+  ['GET /nodes/[^/]+/services', () => ok(services)],
+  [
+    'GET /nodes/[^/]+/time',
+    () => ok({ time: 1_790_000_000, localtime: 1_790_032_400, timezone: 'Asia/Tokyo' }),
+  ],
+  ['GET /nodes/[^/]+/time-sync', () => ok({ synchronized: 1, service: 'chrony', active: 1, servers: [] })],
+  ['GET /nodes/[^/]+/dns', () => ok({ search: 'example.com', dns1: '192.0.2.53' })],
+  ['GET /nodes/[^/]+/hosts', () => ok({ data: '127.0.0.1 localhost\n192.0.2.11 pve1\n', digest: '0' })],
+  ['GET /nodes/[^/]+/config', () => ok({ wakeonlan: 'BC:24:11:00:00:01', digest: '0' })],
+  ['GET /nodes/[^/]+/watchdog', () => ok({ identity: 'iTCO_wdt', tested: 1 })],
+];

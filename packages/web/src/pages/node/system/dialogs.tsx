@@ -1,0 +1,203 @@
+/** Dialogs that edit the time, name resolution and wake-on-LAN settings of a node. */
+import type { Method, ResultOf } from '@ryokan/api/method.ts';
+import { nodeDns, nodeDnsSet, nodeHosts, nodeHostsSet } from '@ryokan/api/methods/network/node-network.ts';
+import { nodeConfigGet, nodeConfigSet, wakeOnLanFields } from '@ryokan/api/methods/node/node-options.ts';
+import { nodeTime } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeTimeSync, nodeTimeSyncSet, nodeTimeZoneSet } from '@ryokan/api/methods/node/system.ts';
+import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { type ReactNode, useState } from 'react';
+import { invalidate } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+
+interface DialogProps<M extends Method> {
+  readonly node: string;
+  readonly present: ResultOf<M>;
+  readonly onClose: () => void;
+}
+
+function SettingsDialog(props: {
+  title: string;
+  ready?: boolean;
+  wide?: boolean;
+  save: () => Promise<unknown>;
+  /** The query that shows these settings. */
+  shownBy: { readonly id: string };
+  onClose: () => void;
+  children: ReactNode;
+}) {
+  const t = useT();
+  return (
+    <FormDialog
+      title={t('system.edit', { title: props.title })}
+      submit={t('action.save')}
+      ready={props.ready ?? true}
+      wide={props.wide ?? false}
+      onClose={props.onClose}
+      onSubmit={() => props.save().finally(() => invalidate(props.shownBy))}
+    >
+      {props.children}
+    </FormDialog>
+  );
+}
+
+export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof nodeTime>) {
+  const t = useT();
+  const [timezone, setTimezone] = useState(present.timezone);
+  return (
+    <SettingsDialog
+      title={t('system.timeZone')}
+      ready={timezone.trim() !== ''}
+      save={() => api.call(nodeTimeZoneSet, { node, timezone: timezone.trim() })}
+      shownBy={nodeTime}
+      onClose={onClose}
+    >
+      <TextField
+        id="system-timezone"
+        label={t('system.timeZone')}
+        help={t('system.timeZoneHelp')}
+        value={timezone}
+        onChange={setTimezone}
+        suggestions={Intl.supportedValuesOf('timeZone')}
+        required
+      />
+    </SettingsDialog>
+  );
+}
+
+export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof nodeTimeSync>) {
+  const t = useT();
+  const [enable, setEnable] = useState(present.active === 1);
+  const [servers, setServers] = useState(present.servers.join(' '));
+  return (
+    <SettingsDialog
+      title={t('system.timeSync')}
+      save={() => api.call(nodeTimeSyncSet, { node, enable, 'ntp-servers': servers })}
+      shownBy={nodeTimeSync}
+      onClose={onClose}
+    >
+      <CheckField id="system-sync" label={t('system.syncEnable')} value={enable} onChange={setEnable} />
+      <TextField
+        id="system-servers"
+        label={t('system.timeServers')}
+        help={t('system.timeServersHelp')}
+        value={servers}
+        onChange={setServers}
+        mono
+      />
+    </SettingsDialog>
+  );
+}
+
+const dnsKeys = ['dns1', 'dns2', 'dns3'] as const;
+
+/** Trims the values and drops the empty ones. */
+const filled = <K extends string>(values: Partial<Record<K, string>>): Partial<Record<K, string>> =>
+  Object.fromEntries(
+    Object.entries<string | undefined>(values).flatMap(([key, value]) =>
+      value?.trim() ? [[key, value.trim()]] : [],
+    ),
+  ) as Partial<Record<K, string>>;
+
+export function DnsDialog({ node, present, onClose }: DialogProps<typeof nodeDns>) {
+  const t = useT();
+  const [values, setValues] = useState(present);
+  const { search, ...servers } = filled(values);
+  return (
+    <SettingsDialog
+      title={t('tab.dns')}
+      ready={search !== undefined}
+      save={() => api.call(nodeDnsSet, { node, search: search ?? '', ...servers })}
+      shownBy={nodeDns}
+      onClose={onClose}
+    >
+      <TextField
+        id="system-search"
+        label={t('system.searchDomain')}
+        value={values.search ?? ''}
+        onChange={(value) => setValues({ ...values, search: value })}
+        required
+      />
+      {dnsKeys.map((key, index) => (
+        <TextField
+          key={key}
+          id={`system-${key}`}
+          label={t('system.dnsServer', { number: index + 1 })}
+          value={values[key] ?? ''}
+          onChange={(value) => setValues({ ...values, [key]: value })}
+          mono
+        />
+      ))}
+    </SettingsDialog>
+  );
+}
+
+export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeHosts>) {
+  const t = useT();
+  // Keep the digest of the text that the user started from, even if the query is refreshed.
+  const [hosts, setHosts] = useState(present);
+  return (
+    <SettingsDialog
+      wide
+      title={t('system.hosts')}
+      save={() => api.call(nodeHostsSet, { node, ...hosts })}
+      shownBy={nodeHosts}
+      onClose={onClose}
+    >
+      <AreaField
+        id="system-hosts"
+        label="/etc/hosts"
+        value={hosts.data}
+        onChange={(data) => setHosts({ ...hosts, data })}
+        rows={12}
+        mono
+      />
+    </SettingsDialog>
+  );
+}
+
+const wakeFields = [
+  { key: 'mac', label: 'system.wake.mac', help: 'system.wakeHelp.mac' },
+  { key: 'bind-interface', label: 'system.wake.bind-interface', help: 'system.wakeHelp.bind-interface' },
+  {
+    key: 'broadcast-address',
+    label: 'system.wake.broadcast-address',
+    help: 'system.wakeHelp.broadcast-address',
+  },
+] as const;
+
+export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof nodeConfigGet>) {
+  const t = useT();
+  const [values, setValues] = useState<Partial<Record<(typeof wakeFields)[number]['key'], string>>>(() => {
+    const result = readPropertyString(wakeOnLanFields, present.wakeonlan ?? '');
+    return result.errors ? {} : result.value;
+  });
+  const { mac, ...sender } = filled(values);
+  const change =
+    mac === undefined
+      ? { delete: 'wakeonlan' }
+      : { wakeonlan: formatPropertyString(wakeOnLanFields, { mac, ...sender }) };
+  return (
+    <SettingsDialog
+      title={t('system.wakeOnLan')}
+      ready={mac !== undefined || Object.keys(sender).length === 0}
+      save={() => api.call(nodeConfigSet, { node, ...change })}
+      shownBy={nodeConfigGet}
+      onClose={onClose}
+    >
+      {wakeFields.map(({ key, label, help }) => (
+        <TextField
+          key={key}
+          id={`system-${key}`}
+          label={t(label)}
+          help={t(help)}
+          value={values[key] ?? ''}
+          onChange={(value) => setValues({ ...values, [key]: value })}
+          mono
+        />
+      ))}
+    </SettingsDialog>
+  );
+}
