@@ -62,6 +62,10 @@ Ryokan, a virtualization platform for Debian.
                              Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
                              are still running after the timeout (120 s). When power returns, the cluster starts by
                              itself
+  sudo ./ryokan cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]
+                        [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
+                             Shows a plan, then updates one node at a time: migrates its guests, installs the updates,
+                             reboots and verifies it, and migrates the guests back. Stops at the first failure
 
   sudo ./ryokan witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME]
                         [--detach|--service] [--data DIR]

@@ -18,6 +18,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/cluster/lab-command.test.ts'],
   [/^sudo |^\.\/ryokan /, 'works on the service of the whole machine: ryokan-command.test.ts'],
   [/^pvecm |\/cluster\/config\/| pve2\b/, 'needs several nodes: test/cluster'],
+  [/^pvenode updates /, 'changes the packages of the machine: test/integration/node/debian-package.test.ts'],
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],
   [/^pveam download /, 'needs a mirror: templates.test.ts'],
   [/^qm shutdown 120/, 'is typed on the old node'],

@@ -6,6 +6,7 @@ import { clientCommands } from './client-commands.ts';
 import type { Command, CommandTable, Installation } from './command.ts';
 import { runClient } from './commands/client.ts';
 import { cluster } from './commands/cluster-shutdown.ts';
+import { clusterUpdate } from './commands/cluster-update.ts';
 import { down } from './commands/down.ts';
 import { ha } from './commands/ha-simulate.ts';
 import { checkInstallService, installService } from './commands/install-service.ts';
@@ -172,10 +173,17 @@ export const commandTable: CommandTable = [
             'Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that are ' +
             'still running after the timeout (120 s). When power returns, the cluster starts by itself',
         },
+        {
+          usage:
+            'cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]\n[--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]',
+          description:
+            'Shows a plan, then updates one node at a time: migrates its guests, installs the updates, ' +
+            'reboots and verifies it, and migrates the guests back. Stops at the first failure',
+        },
       ],
       needsRoot: true,
       ifNotBuilt: 'build',
-      run: cluster,
+      run: (args) => (args[0] === 'update' ? clusterUpdate(args.slice(1)) : cluster(args)),
     },
   ],
   [

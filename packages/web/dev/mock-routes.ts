@@ -16,6 +16,7 @@ import { fail, ok, type Params, type Reply } from './mock-reply.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
 import { systemRoutes } from './mock-system.ts';
+import { updateRoutes } from './mock-updates.ts';
 
 const routes = [
   ...accessRoutes,
@@ -26,6 +27,7 @@ const routes = [
   ...clusterRoutes,
   ...haRoutes,
   ...logRoutes,
+  ...updateRoutes,
   ...storageRoutes,
   ...systemRoutes,
   ...guestRoutes,

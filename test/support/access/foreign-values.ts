@@ -175,6 +175,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'from the catalogue of the datacenter': 'template',
   'the upload that the gateway has received: bad-input-uploads.test.ts': 'tmpfilename',
   'names of options, which are only written to the task log': 'unused-options unmet-options',
+  'a standard repository, which administrators of the node add': 'handle',
   'a task: limited-rights.test.ts': 'upid',
   'who gets a right, not what: giving more than one has is tried in delegation.test.ts':
     'users tokens roles roleid path groups',

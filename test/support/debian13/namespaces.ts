@@ -90,6 +90,11 @@ export class Namespaces {
     return namespaces;
   }
 
+  /** ID of the first process on this machine. */
+  get pid(): number {
+    return this.#pid;
+  }
+
   get isRunning(): boolean {
     return this.#launcher.exitCode === null && this.#launcher.signalCode === null;
   }

@@ -17,11 +17,11 @@ export interface SystemOptions {
   readonly systemd?: boolean;
   /** Folders of this machine to mount read-write, keyed by their path in the system. */
   readonly mounts?: Readonly<Record<string, string>>;
+  /** systemd sets it at boot. Defaults to `debian13`. */
+  readonly hostName?: string;
 }
 
 export type SystemRunOptions = CommandOptions & Pick<RunOptions, 'input' | 'okCodes' | 'onLine' | 'timeout'>;
-
-const hostName = 'debian13';
 
 export class Debian13 {
   readonly #options: NamespaceOptions;
@@ -32,7 +32,7 @@ export class Debian13 {
   }
 
   /** Starts a system on a new writable layer. With systemd, waits for the end of the boot. Needs root. */
-  static async start({ root, systemd, mounts }: SystemOptions): Promise<Debian13> {
+  static async start({ root, systemd, mounts, hostName = 'debian13' }: SystemOptions): Promise<Debian13> {
     await ensurePackages(['iproute2']);
     const layers = await debian13Layers(root);
     const hierarchy = systemd ? await cgroupV2Hierarchy() : undefined;
@@ -50,6 +50,11 @@ export class Debian13 {
       throw error;
     }
     return system;
+  }
+
+  /** ID of the first process on this machine, or undefined once the system has shut down. */
+  get pid(): number | undefined {
+    return this.#namespaces?.isRunning ? this.#namespaces.pid : undefined;
   }
 
   /** Returns the program and arguments that run `command` in the system, for callers that spawn it. */

@@ -27,7 +27,8 @@ export async function cluster(args: string[]): Promise<number> {
     timeout: { type: 'string', default: String(defaultGuestTimeoutSeconds) },
   } as const;
   const { values, positionals } = parseOptions(args, options, true);
-  if (positionals.join(' ') !== 'shutdown') throw new Problem("use 'ryokan cluster shutdown'", 2);
+  if (positionals.join(' ') !== 'shutdown')
+    throw new Problem("use 'ryokan cluster shutdown' or 'ryokan cluster update'", 2);
   if (!/^\d+$/.test(values.timeout)) throw new Problem(`--timeout takes seconds, not '${values.timeout}'`, 2);
   const paths = pathsOf(values.data);
   const members = (await get<ClusterNode[]>(paths, '/cluster/status')).filter(({ type }) => type === 'node');

@@ -13,6 +13,7 @@ import { accessUserHandlers } from '../api/handlers/access/access-users.ts';
 import { backupHandlers } from '../api/handlers/backup/backup.ts';
 import { acmeHandlers } from '../api/handlers/cluster/acme.ts';
 import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
+import { clusterUpdateHandlers } from '../api/handlers/cluster/cluster-update.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
 import { destroyHandlers } from '../api/handlers/guests/destroy.ts';
@@ -28,6 +29,7 @@ import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-mi
 import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
 import { certificateHandlers } from '../api/handlers/node/certificates.ts';
 import { nodeTaskHandlers } from '../api/handlers/node/node-tasks.ts';
+import { packageTaskHandlers } from '../api/handlers/node/packages.ts';
 import { systemHandlers } from '../api/handlers/node/system.ts';
 import { backupDiskHandlers } from '../api/handlers/qemu/backup-disks.ts';
 import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
@@ -215,6 +217,8 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   remoteMigrationTaskHandlers(table, services);
   lxcVolumeHandlers(table, services);
   nodeTaskHandlers(table, services);
+  packageTaskHandlers(table, services);
+  clusterUpdateHandlers(table, services);
   backupHandlers(table, services);
   backupDiskHandlers(table, services);
   haRequestHandlers(table, services);

@@ -17,6 +17,7 @@ import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import { certificateCheck } from '../node/certificates/health.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
+import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 
@@ -49,6 +50,8 @@ export function healthChecksOf(
     etcdMemberCheck(() => etcdMaintenance.current.find(({ name }) => name === settings.node)),
     haProtectionCheck(ha),
     metricServersCheck(live.metricSender),
+    updatesCheck(services),
+    clusterUpdateCheck(services),
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),
     nodeDefaultsCheck,

@@ -34,6 +34,8 @@ import { recordEvents } from '../node/logs/event-recorder.ts';
 import { cancelRestoredDeletions } from '../node/restored-deletions.ts';
 import { keepReplacedKeys } from '../node/restored-keys.ts';
 import { correctRestoredOwners } from '../node/restored-owners.ts';
+import { startDailyRefresh } from '../node/updates/refresh.ts';
+import { superviseClusterUpdate } from '../node/updates/rolling/supervisor.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
@@ -158,6 +160,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
     ),
     fromComponent('health', services.health),
+    fromStarter('package lists', () => startDailyRefresh(services)),
+    fromStarter('cluster update', () => superviseClusterUpdate(services)),
     fromStarter('host interface', () => provideHostInterface(services)),
     // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>

@@ -15,6 +15,7 @@ import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
 import type { storages } from './en/storages.ts';
 import type { system } from './en/system.ts';
+import type { updates } from './en/updates.ts';
 import type { en } from './en.ts';
 import type { enGuests } from './en-guests.ts';
 
@@ -30,6 +31,7 @@ export type Dictionary = typeof en &
   typeof cluster &
   typeof storages &
   typeof system &
+  typeof updates &
   typeof hostNetwork &
   typeof haRules;
 export const allParts = [
@@ -45,6 +47,7 @@ export const allParts = [
   'cluster',
   'storages',
   'system',
+  'updates',
   'hostNetwork',
 ] as const;
 export type Part = (typeof allParts)[number];
@@ -61,6 +64,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     realms: async () => (await import('./en/realms.ts')).realms,
     metrics: async () => (await import('./en/metrics.ts')).metrics,
     certificates: async () => (await import('./en/certificates.ts')).certificates,
+    updates: async () => (await import('./en/updates.ts')).updates,
     account: async () => (await import('./en/account.ts')).account,
     cluster: async () => ({
       ...(await import('./en/cluster.ts')).cluster,
@@ -79,6 +83,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     realms: async () => (await import('./ja/realms.ts')).realms,
     metrics: async () => (await import('./ja/metrics.ts')).metrics,
     certificates: async () => (await import('./ja/certificates.ts')).certificates,
+    updates: async () => (await import('./ja/updates.ts')).updates,
     account: async () => (await import('./ja/account.ts')).account,
     cluster: async () => ({
       ...(await import('./ja/cluster.ts')).cluster,

@@ -1,9 +1,13 @@
-/** API methods that list the Debian packages of a node. */
+/** API methods that list and update the Debian packages of a node. */
 import { defineMethod } from '../../method.ts';
-import { Enum, Node, Type } from '../../schema/types.ts';
+import { Bit, Enum, Node, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const nodeOnly = Type.Object({ node: Node() });
+
+const audits = { perm: '/nodes/{node}', privs: ['Sys.Audit'] } as const;
+const modifies = { perm: '/nodes/{node}', privs: ['Sys.Modify'] } as const;
+const Names = (description: string) => Type.Array(Type.String(), { description });
 
 const packageFields = {
   Package: Type.String(),
@@ -15,6 +19,8 @@ const packageFields = {
   Section: Type.String(),
   Version: Type.String({ description: 'Version that an upgrade would install.' }),
   OldVersion: Optional(Type.String({ description: 'Installed version.' })),
+  NotifyStatus: Optional(Type.String({ description: 'Version that the last notification announced.' })),
+  Security: Optional(Bit('Extension: the version comes from a security repository.')),
 };
 
 export const nodeAptIndex = defineMethod({
@@ -31,11 +37,15 @@ export const nodeAptUpdates = defineMethod({
   id: 'nodes.apt.updates',
   verb: 'GET',
   path: '/nodes/{node}/apt/update',
-  description: 'Lists the available updates, as of the last `apt update` on the node.',
+  description: 'Lists the available updates, as of the last refresh of the package lists.',
   params: nodeOnly,
   returns: Type.Array(Type.Object(packageFields)),
-  permission: { perm: '/nodes/{node}', privs: ['Sys.Modify'] },
+  permission: modifies,
   proxyTo: 'node',
+  cli: {
+    command: 'pvenode updates list',
+    columns: ['Package', 'OldVersion', 'Version', 'Origin', 'Security'],
+  },
 });
 
 export const nodeAptVersions = defineMethod({
@@ -48,8 +58,103 @@ export const nodeAptVersions = defineMethod({
     Type.Object({
       ...packageFields,
       CurrentState: Enum(['Installed', 'UnPacked', 'HalfConfigured', 'HalfInstalled']),
+      RunningKernel: Optional(Type.String({ description: 'Only for the package ryokan.' })),
+      ManagerVersion: Optional(Type.String({ description: 'Running version. Only for the package ryokan.' })),
     }),
   ),
-  permission: { perm: '/nodes/{node}', privs: ['Sys.Audit'] },
+  permission: audits,
+  proxyTo: 'node',
+});
+
+export const nodeAptRefresh = defineMethod({
+  id: 'nodes.apt.refresh',
+  verb: 'POST',
+  path: '/nodes/{node}/apt/update',
+  description: 'Refreshes the package lists from the repositories. Nothing is installed.',
+  params: Type.Object({
+    node: Node(),
+    notify: Optional(Type.Boolean({ default: false, description: 'Send a notification about new updates.' })),
+    quiet: Optional(Type.Boolean({ default: false, description: 'Log only errors and the result.' })),
+  }),
+  returns: Type.String(),
+  permission: modifies,
+  proxyTo: 'node',
+  task: { type: 'aptupdate' },
+  cli: { command: 'pvenode updates refresh' },
+});
+
+export const acceptedDigest = Optional(
+  Type.String({ maxLength: 64, description: 'Fail if the updates differ from those with this digest.' }),
+);
+
+export const allowRemovals = Optional(
+  Type.Boolean({ default: false, description: 'Continue if the updates require removing packages.' }),
+);
+
+export const nodeAptUpgrade = defineMethod({
+  id: 'nodes.apt.upgrade',
+  verb: 'POST',
+  path: '/nodes/{node}/apt/upgrade',
+  extension: true,
+  description:
+    'Installs all available updates. Modified configuration files are kept, and the node is not rebooted.',
+  params: Type.Object({
+    node: Node(),
+    digest: acceptedDigest,
+    'allow-removals': allowRemovals,
+    'download-only': Optional(Type.Boolean({ default: false, description: 'Only download the packages.' })),
+  }),
+  returns: Type.String(),
+  permission: modifies,
+  proxyTo: 'node',
+  task: { type: 'aptupgrade' },
+  cli: { command: 'pvenode updates install' },
+});
+
+export const nodeAptStatus = defineMethod({
+  id: 'nodes.apt.status',
+  verb: 'GET',
+  path: '/nodes/{node}/apt/status',
+  extension: true,
+  description: 'Summarizes the pending updates of the node, and reports whether it needs a reboot.',
+  params: nodeOnly,
+  returns: Type.Object({
+    updates: Type.Integer({ description: 'Number of packages to upgrade or install.' }),
+    security: Type.Integer({ description: 'How many of them come from a security repository.' }),
+    removals: Names('Packages that the updates would remove.'),
+    held: Names('Packages whose update is held back.'),
+    broken: Names('Packages whose installation is incomplete.'),
+    digest: Type.String({ description: 'Identifies this set of updates and removals.' }),
+    installing: Bit('An installation is running.'),
+    'reboot-required': Bit(),
+    'reboot-packages': Names('Packages that require the reboot, as far as they are known.'),
+    'last-refresh': Optional(
+      Type.Integer({ renderer: 'timestamp', description: 'Last successful refresh by Ryokan.' }),
+    ),
+    'refresh-error': Optional(Type.String({ description: 'Reason why the last refresh failed.' })),
+    'read-only': Optional(Type.String({ description: 'Reason why this node cannot change packages.' })),
+    texts: Texts(),
+  }),
+  permission: audits,
+  proxyTo: 'node',
+  cli: { command: 'pvenode updates status' },
+});
+
+export const nodeAptReadiness = defineMethod({
+  id: 'nodes.apt.readiness',
+  verb: 'GET',
+  path: '/nodes/{node}/apt/readiness',
+  extension: true,
+  description: 'Reports what a cluster update checks before and after it reboots the node.',
+  params: nodeOnly,
+  returns: Type.Object({
+    'boot-id': Type.String(),
+    interfaces: Names('Bridges and bonds that exist on the node.'),
+    'power-problem': Optional(Type.String({ description: 'Reason why the node cannot reboot itself.' })),
+    'boot-problem': Optional(Type.String({ description: 'What the newest kernel lacks.' })),
+    'ceph-problem': Optional(Type.String({ description: 'Reason why Ceph cannot spare the node now.' })),
+    texts: Texts(),
+  }),
+  permission: audits,
   proxyTo: 'node',
 });

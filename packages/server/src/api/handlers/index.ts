@@ -40,6 +40,7 @@ import { nodeOptionHandlers } from './node/node-options.ts';
 import { powerHandlers } from './node/node-power.ts';
 import { nodeShellHandlers } from './node/node-shell.ts';
 import { nodeHandlers } from './node/nodes.ts';
+import { packageHandlers } from './node/packages.ts';
 import { placeholderHandlers } from './node/placeholders.ts';
 import { taskHandlers } from './node/tasks.ts';
 import { agentHandlers } from './qemu/agent.ts';
@@ -69,6 +70,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   metricServerHandlers(table, services);
   prometheusHandler(table, services);
   monitoringHandlers(table, services);
+  packageHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);
   nodeOptionHandlers(table, services);

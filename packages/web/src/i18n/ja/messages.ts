@@ -38,6 +38,7 @@ import { storage } from './messages/storage.ts';
 import { system } from './messages/system.ts';
 import { task } from './messages/task.ts';
 import { templates } from './messages/templates.ts';
+import { updates } from './messages/updates.ts';
 import { upload } from './messages/upload.ts';
 
 export const messages: Readonly<Record<string, string>> = {
@@ -77,6 +78,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...metrics,
   ...migration,
   ...remote,
+  ...updates,
   ...replication,
   ...upload,
 };

@@ -11,6 +11,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   search: lazy(() => import('./search.tsx')),
   cluster: lazyPage('cluster', () => import('./cluster/cluster-page.tsx')),
   ha: lazyPage('cluster', () => import('./ha/ha-page.tsx')),
+  updates: lazyPage('updates', () => import('./updates/cluster-update.tsx')),
   storage: lazy(() => import('./storage/storage.tsx')),
   backups: lazyPage('guests', () => import('./backup/backups-page.tsx')),
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),

@@ -16,6 +16,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       ? [
           { key: 'cluster', title: t('tab.cluster') },
           { key: 'ha', title: t('tab.ha') },
+          { key: 'updates', title: t('tab.updates') },
         ]
       : []),
     ...(audits || hasAnyAreaPrivilege('storage') ? [{ key: 'storage', title: t('tab.storage') }] : []),

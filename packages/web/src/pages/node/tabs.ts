@@ -16,6 +16,8 @@ export function nodeTabs(t: Translate): PageTab[] {
           { key: 'firewall', title: t('tab.firewall') },
           { key: 'certificates', title: t('tab.certificates') },
           { key: 'disks', title: t('tab.disks') },
+          { key: 'updates', title: t('tab.updates') },
+          { key: 'repositories', title: t('tab.repositories') },
         ]
       : []),
     { key: 'tasks', title: t('tab.tasks') },

@@ -101,7 +101,10 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
   });
   table.on(matcherFields, () => ['type', 'hostname', 'job-id'].map((name) => ({ name })));
   table.on(matcherFieldValues, () => [
-    ...['vzdump', 'replication', 'fencing', 'acme'].map((value) => ({ field: 'type', value })),
+    ...['vzdump', 'replication', 'fencing', 'package-updates', 'cluster-update', 'acme'].map((value) => ({
+      field: 'type',
+      value,
+    })),
     ...Object.keys(services.membership.members?.nodes ?? { [settings.node]: true }).map((value) => ({
       field: 'hostname',
       value,

@@ -1,24 +1,17 @@
-/** Handlers for the metric export and the package lists, which monitoring tools poll. */
+/** Handlers for the metric export, which monitoring tools poll. */
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { clusterMetricsExport } from '@ryokan/api/methods/node/metrics.ts';
-import { nodeAptIndex, nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../../cluster/rpc/node-calls.ts';
-import { Packages } from '../../../node/system/packages.ts';
 import type { ExportedMetric } from '../../../status/metric-export.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
-import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 const peerTimeoutMs = 20_000;
 
 export function monitoringHandlers(table: HandlerTable, services: DaemonServices): void {
-  const packages = new Packages();
-  table.on(nodeAptIndex, () => childrenOf(nodeAptIndex, 'id'));
-  table.on(nodeAptUpdates, () => packages.updates());
-  table.on(nodeAptVersions, () => packages.versions());
   table.on(clusterMetricsExport, async (params, call) => {
     const { node } = services.settings;
     const members = new Set([node, ...Object.keys(services.membership.members?.nodes ?? {})]);

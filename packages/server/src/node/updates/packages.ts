@@ -1,12 +1,25 @@
 /** Lists installed Debian packages and their pending updates. Nothing is downloaded or installed. */
+import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
 import { run } from '../../host/process/exec.ts';
+import { parseStanzas, type Stanza } from './apt.ts';
 
-type Update = ResultOf<typeof nodeAptUpdates>[number];
+export type Update = ResultOf<typeof nodeAptUpdates>[number];
 type Installed = ResultOf<typeof nodeAptVersions>[number];
-type Stanza = Readonly<Record<string, string | undefined>>;
+
+/** What `apt-get dist-upgrade` would do. */
+export interface UpgradePlan {
+  readonly updates: readonly Update[];
+  readonly removals: readonly string[];
+  readonly held: readonly string[];
+  /** Packages that an earlier installation has left unfinished. */
+  readonly broken: readonly string[];
+  readonly digest: string;
+  /** The `Source` field of each update, such as `glibc` or `util-linux (2.41-5)`, by package name. */
+  readonly sources: ReadonlyMap<string, string>;
+}
 
 const keyPackages =
   /^(?:ryokan(?:-.+)?|linux-image-.+|qemu-(?:system-x86|utils)|ovmf|swtpm|lxc|lxcfs|nodejs|etcd-server|nftables|ifupdown2|lvm2|btrfs-progs|zfsutils-linux|ceph-common)$/;
@@ -34,22 +47,26 @@ const inputs = [
 const maxCacheAgeMs = 3600_000;
 
 export class Packages {
-  private cached: { readonly key: string; readonly updates: Promise<Update[]> } | undefined;
+  private cached: { readonly key: string; readonly plan: Promise<UpgradePlan> } | undefined;
 
   constructor(private readonly runProgram: typeof run = run) {}
 
   /** Rejects if apt fails, because an empty list would mean that the node is up to date. */
-  updates(): Promise<Update[]> {
+  plan(): Promise<UpgradePlan> {
     const times = inputs.map((path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs);
     const key = [...times, Math.floor(Date.now() / maxCacheAgeMs)].join();
     if (this.cached?.key !== key) {
-      const updates = this.simulateUpgrade();
-      this.cached = { key, updates };
-      updates.catch(() => {
-        if (this.cached?.updates === updates) this.cached = undefined;
+      const plan = this.simulateUpgrade();
+      this.cached = { key, plan };
+      plan.catch(() => {
+        if (this.cached?.plan === plan) this.cached = undefined;
       });
     }
-    return this.cached.updates;
+    return this.cached.plan;
+  }
+
+  async updates(): Promise<Update[]> {
+    return [...(await this.plan()).updates];
   }
 
   async versions(): Promise<Installed[]> {
@@ -71,24 +88,45 @@ export class Packages {
     });
   }
 
-  private async simulateUpgrade(): Promise<Update[]> {
-    const plan = await this.output('apt-get', ['--simulate', '-o', 'Debug::NoLocking=1', 'dist-upgrade']);
+  /** Like `plan`, but never cached. */
+  async simulateUpgrade(): Promise<UpgradePlan> {
+    const output = await this.output('apt-get', ['--simulate', '-o', 'Debug::NoLocking=1', 'dist-upgrade']);
     // Example: Inst libc6 [2.36-9] (2.36-9+deb12u1 Debian:12.1/stable, Debian-Security:12/stable-security [amd64])
-    const steps = [...plan.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ([^[\n]*)\[(\S+)\]\)/gm)];
-    if (steps.length === 0) return [];
+    const steps = [...output.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) ([^[\n]*)\[(\S+)\]\)/gm)];
     const wanted = steps.map(([, name, , version]) => `${name}=${version}`);
-    const stanzas = parseStanzas(await this.output('apt-cache', ['show', ...wanted]));
-    return steps.map(([, qualified = '', OldVersion, Version = '', sources = '', Arch = '']) => {
-      const [Package = ''] = qualified.split(':');
-      return {
-        ...packageRow(stanzas.find((stanza) => stanza.Package === Package) ?? {}),
-        Package,
-        Version,
-        Arch,
-        Origin: /^([^:,]+):/.exec(sources)?.[1] ?? 'unknown',
-        ...(OldVersion === undefined ? {} : { OldVersion }),
-      };
-    });
+    const stanzas =
+      steps.length === 0 ? [] : parseStanzas(await this.output('apt-cache', ['show', ...wanted]));
+    const updates = steps.map(
+      ([, qualified = '', OldVersion, Version = '', sources = '', Arch = '']): Update => {
+        const [Package = ''] = qualified.split(':');
+        return {
+          ...packageRow(stanzas.find((stanza) => stanza.Package === Package) ?? {}),
+          Package,
+          Version,
+          Arch,
+          Origin: /^([^:,]+):/.exec(sources)?.[1] ?? 'unknown',
+          ...(OldVersion === undefined ? {} : { OldVersion }),
+          ...(/-security\b/i.test(sources) ? { Security: 1 } : {}),
+        };
+      },
+    );
+    const removals = [...output.matchAll(/^(?:Remv|Purg) (\S+)/gm)].map(([, name = '']) => name);
+    return {
+      updates,
+      removals,
+      held: /kept back:\n((?: .*\n)+)/.exec(output)?.[1]?.trim().split(/\s+/) ?? [],
+      broken: await this.brokenPackages(),
+      digest: createHash('sha1')
+        .update([...wanted, ...removals].sort().join())
+        .digest('hex'),
+      sources: new Map(stanzas.map(({ Package = '', Source = Package }) => [Package, Source])),
+    };
+  }
+
+  private async brokenPackages(): Promise<string[]> {
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query expands the fields
+    const list = await this.output('dpkg-query', ['--show', '--showformat=${Package} ${db:Status-Status}\n']);
+    return [...list.matchAll(/^(\S+) (?:half-\w+|unpacked|triggers-\w+)$/gm)].map(([, name = '']) => name);
   }
 
   private async output(program: string, args: readonly string[]): Promise<string> {
@@ -96,6 +134,9 @@ export class Packages {
       .stdout;
   }
 }
+
+/** All users in a process share this instance and its cache. */
+export const machinePackages = new Packages();
 
 function packageRow(stanza: Stanza): Update {
   const [Title = '', ...lines] = (stanza.Description ?? stanza['Description-en'] ?? '').split('\n');
@@ -110,15 +151,3 @@ function packageRow(stanza: Stanza): Update {
     Description: lines.map((line) => (line === ' .' ? '' : line.slice(1))).join('\n'),
   };
 }
-
-/** Parses the control format of deb822(5), in which an indented line continues a field. */
-const parseStanzas = (text: string): Stanza[] =>
-  text
-    .split('\n\n')
-    .map((stanza) =>
-      Object.fromEntries(
-        stanza
-          .split(/\n(?! )/)
-          .map((field) => [field.split(':', 1)[0], field.slice(field.indexOf(':') + 1).trim()]),
-      ),
-    );

@@ -3,12 +3,16 @@ import { Packages } from './packages.ts';
 
 const outputs: Readonly<Record<string, string>> = {
   '--simulate': `Calculating upgrade...
+The following packages have been kept back:
+  bash
+  zsh
+Remv libold [1]
 Inst lxc [1:5.0.2-1] (1:5.0.2-2 Debian:12.9/stable, Debian-Security:12/stable-security [amd64]) []
 Inst libnew:i386 (2 localhost [i386])
 Conf lxc (1:5.0.2-2 Debian:12.9/stable [amd64])
 `,
   show: 'Package: lxc\nDescription-en: Linux Containers\n First.\n .\n Second: more.\nSection: admin\nPriority: optional\n\n',
-  '--show': 'bash bash\nlxc lxc\novmf ovmf\n',
+  '--show': 'bash bash\nlxc lxc\novmf ovmf\nudev half-configured\n',
   '--status':
     'Package: lxc\nStatus: install ok installed\nVersion: 1:5.0.2-1\n\nPackage: ovmf\nStatus: deinstall ok config-files\n',
 };
@@ -26,6 +30,7 @@ it('lists upgrades and the new packages that they need', async () => {
     Version: '1:5.0.2-2',
     Arch: 'amd64',
     Origin: 'Debian',
+    Security: 1,
     Priority: 'optional',
     Section: 'admin',
     Title: 'Linux Containers',
@@ -49,4 +54,12 @@ it('lists the installed key packages with their newest versions', async () => {
   expect(await new Packages(fakeRun).versions()).toMatchObject([
     { Package: 'lxc', CurrentState: 'Installed', OldVersion: '1:5.0.2-1', Version: '1:5.0.2-2' },
   ]);
+});
+
+it('reports removals, held packages and unfinished installations', async () => {
+  expect(await new Packages(fakeRun).plan()).toMatchObject({
+    removals: ['libold'],
+    held: ['bash', 'zsh'],
+    broken: ['udev'],
+  });
 });

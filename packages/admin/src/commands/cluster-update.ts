@@ -1,0 +1,252 @@
+/** Implements `ryokan cluster update`. The update runs in a task of this node, so this command may end at any time. */
+import { createInterface } from 'node:readline/promises';
+import { messageOf } from '@ryokan/api/errors.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import { clusterResources } from '@ryokan/api/methods/cluster/cluster.ts';
+import {
+  clusterUpdateCancel,
+  clusterUpdatePlan,
+  clusterUpdateResume,
+  clusterUpdateStart,
+  clusterUpdateStatus,
+} from '@ryokan/api/methods/cluster/cluster-update.ts';
+import { nodeAptRefresh } from '@ryokan/api/methods/node/packages.ts';
+import { taskLog, taskStatus, taskStop } from '@ryokan/api/methods/node/tasks.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { callOwnNode } from '@ryokan/server/cluster/rpc/local-call.ts';
+import { readSettings } from '@ryokan/server/host/node-settings.ts';
+import { ClusterClient, pauseWith } from '@ryokan/server/node/updates/rolling/cluster-client.ts';
+import { pathsOf, runningDaemon } from '../node-settings.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
+
+type Plan = ResultOf<typeof clusterUpdatePlan>;
+type Status = ResultOf<typeof clusterUpdateStatus>;
+type Values = ReturnType<typeof parse>['values'];
+
+const parse = (args: string[]) =>
+  parseOptions(
+    args,
+    {
+      data: { type: 'string' },
+      nodes: { type: 'string' },
+      reboot: { type: 'string', default: 'auto' },
+      'shutdown-guests': { type: 'boolean', default: false },
+      'allow-removals': { type: 'boolean', default: false },
+      'no-refresh': { type: 'boolean' },
+      yes: { type: 'boolean' },
+      detach: { type: 'boolean' },
+      'output-format': { type: 'string', default: 'text' },
+    } as const,
+    true,
+  );
+
+export async function clusterUpdate(args: string[]): Promise<number> {
+  const { values, positionals } = parse(args);
+  if (!['text', 'json'].includes(values['output-format']))
+    throw new Problem('--output-format takes text or json', 2);
+  const action = (['', 'plan', 'status', 'stop', 'resume', 'cancel'] as const).find(
+    (name) => name === positionals.join(' '),
+  );
+  if (action === undefined)
+    throw new Problem("use 'ryokan cluster update [plan|status|stop|resume|cancel]'", 2);
+  return new UpdateCommand(values)[action || 'start']();
+}
+
+class UpdateCommand {
+  private readonly options;
+  private readonly client: ClusterClient;
+  private readonly self: string;
+
+  constructor(private readonly values: Values) {
+    const reboot = (['auto', 'always', 'never'] as const).find((name) => name === values.reboot);
+    if (!reboot) throw new Problem('--reboot takes auto, always or never', 2);
+    this.options = {
+      ...this.consents(),
+      reboot,
+      ...(values.nodes === undefined ? {} : { nodes: values.nodes }),
+    };
+    const paths = pathsOf(values.data);
+    if (!runningDaemon(paths)) throw new Problem('the node is not running', 3);
+    this.self = readSettings(paths).node;
+    const { signal } = new AbortController();
+    // The daemon restarts when Ryokan itself is updated.
+    this.client = new ClusterClient({
+      transport: (_node, call) => callOwnNode({ paths }, call, signal),
+      pause: pauseWith(signal),
+      user: 'root@pam',
+      retrySeconds: 120,
+    });
+  }
+
+  async plan(): Promise<number> {
+    return (await this.showPlan()).nodes.some(({ blockers }) => blockers.length > 0) ? 1 : 0;
+  }
+
+  async start(): Promise<number> {
+    const { state } = await this.readStatus();
+    if (['running', 'failed', 'stopped'].includes(state))
+      throw new Problem(
+        "another cluster update is unfinished; see 'ryokan cluster update status', then resume or cancel it",
+      );
+    const { nodes, digest } = await this.showPlan();
+    if (nodes.some(({ blockers }) => blockers.length > 0))
+      throw new Problem('the update cannot start; see the plan');
+    if (nodes.every(({ skip }) => skip)) return 0;
+    if (!this.values.yes) await confirm();
+    return this.follow(await this.client.send(this.self, clusterUpdateStart, { ...this.options, digest }));
+  }
+
+  async resume(): Promise<number> {
+    return this.follow(await this.client.send(this.self, clusterUpdateResume, this.consents()));
+  }
+
+  async status(): Promise<number> {
+    const status = await this.readStatus();
+    this.print(status, statusLines(status));
+    return status.state === 'failed' ? 1 : 0;
+  }
+
+  async stop(): Promise<number> {
+    const { state, coordinator: node = '', upid = '' } = await this.readStatus();
+    if (state !== 'running') throw new Problem('no cluster update is running');
+    await this.client.send(node, taskStop, { node, upid });
+    await this.client.waitForTask(upid).catch(() => undefined);
+    if ((await this.readStatus()).state === 'running')
+      throw new Problem(`the update is waiting for the reboot of node '${node}'; try again afterwards`);
+    return this.status();
+  }
+
+  async cancel(): Promise<number> {
+    await this.client.send(this.self, clusterUpdateCancel, {});
+    return this.status();
+  }
+
+  private consents() {
+    return {
+      'shutdown-guests': this.values['shutdown-guests'],
+      'allow-removals': this.values['allow-removals'],
+    };
+  }
+
+  private readStatus = (): Promise<Status> => this.client.getOnce(this.self, clusterUpdateStatus, {});
+
+  private print(result: object, lines: readonly string[]): void {
+    for (const line of this.values['output-format'] === 'json' ? [JSON.stringify(result)] : lines)
+      printLine(line);
+  }
+
+  private async showPlan(): Promise<Plan> {
+    const rows = await this.client.getOnce(this.self, clusterResources, { type: 'node' });
+    if (rows.length < 2) throw new Problem("this node is not in a cluster; run 'pvenode updates install'");
+    const chosen = this.values.nodes ? splitList(this.values.nodes) : rows.map(({ node = '' }) => node);
+    const statusOf = (name: string) => rows.find(({ node }) => node === name)?.status;
+    const unknown = chosen.find((name) => statusOf(name) === undefined);
+    if (unknown !== undefined) throw new Problem(`no such node '${unknown}'`, 2);
+    if (!this.values['no-refresh']) await this.refresh(chosen.filter((name) => statusOf(name) === 'online'));
+    const plan = await this.client.getOnce(this.self, clusterUpdatePlan, this.options);
+    this.print(plan, planLines(plan, this.options.reboot));
+    return plan;
+  }
+
+  private async refresh(nodes: readonly string[]): Promise<void> {
+    const { client } = this;
+    note('refreshing the package lists');
+    await Promise.all(
+      nodes.map(async (node) => {
+        try {
+          await client.waitForTask(await client.send(node, nodeAptRefresh, { node, quiet: true }));
+        } catch (error) {
+          throw new Problem(`node '${node}': ${messageOf(error)} (--no-refresh uses the present lists)`);
+        }
+      }),
+    );
+  }
+
+  /** Prints the logs of the update's tasks until it has ended. */
+  private async follow(first: string): Promise<number> {
+    if (this.values.detach) {
+      this.print({ upid: first }, [first]);
+      return 0;
+    }
+    note(
+      "the update continues if this command ends or this node reboots; see 'ryokan cluster update status'",
+    );
+    await this.printLog(first);
+    for (let upid = first; ; await this.client.pause()) {
+      const status = await this.client.get(this.self, clusterUpdateStatus, {});
+      if (status.state !== 'running') {
+        // A task that was refused has left the record of an earlier update.
+        if (status.upid !== upid) await this.client.waitForTask(upid);
+        this.print(status, statusLines(status));
+        return status.state === 'done' ? 0 : 1;
+      }
+      if (status.upid === undefined || status.upid === upid) continue;
+      upid = status.upid;
+      await this.printLog(upid);
+    }
+  }
+
+  private async printLog(upid: string): Promise<void> {
+    const node = parseUpid(upid)?.node ?? '';
+    for (let start = 0; ; await this.client.pause()) {
+      const { status } = await this.client.get(node, taskStatus, { node, upid });
+      const lines = await this.client.get(node, taskLog, { node, upid, start, limit: 1000 });
+      for (const { n, t } of lines.filter((line) => line.n > start && line.t !== 'no content')) {
+        note(t);
+        start = n;
+      }
+      if (status === 'stopped') return;
+    }
+  }
+}
+
+async function confirm(): Promise<void> {
+  if (!process.stdin.isTTY) throw new Problem('add --yes to start the update without a terminal', 2);
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const answer = await terminal.question('Start the update? [y/N] ').finally(() => terminal.close());
+  if (!/^y(?:es)?$/i.test(answer.trim())) throw new Problem('the update was not started');
+}
+
+function guestLine({ vmid, type, action, target, ha }: Plan['nodes'][number]['guests'][number]): string {
+  const node = ha ? 'a node that HA chooses' : target;
+  const effect = {
+    migrate: `migrates live to ${node}, and back`,
+    restart: `restarts on ${node}, and again on its return`,
+    shutdown: 'is shut down during the update',
+  }[action];
+  return `  ${type === 'qemu' ? 'VM' : 'CT'} ${vmid} ${effect}`;
+}
+
+function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string[] {
+  return nodes.flatMap((row) => {
+    if (row.skip) return [`${row.node}: up to date`];
+    const rebootText = {
+      auto: row['reboot-required'] ? 'reboot' : 'reboot if needed',
+      always: 'reboot',
+      never: 'no reboot',
+    };
+    return [
+      `${row.node}: updates: ${row.updates} (security: ${row.security}), ${rebootText[reboot]}`,
+      ...(row.removals.length > 0 ? [`  removes ${row.removals.join(', ')}`] : []),
+      ...row.guests.map(guestLine),
+      ...row.blockers.map((text) => `  BLOCKED: ${text}`),
+    ];
+  });
+}
+
+function statusLines({ state, coordinator, error, nodes }: Status): string[] {
+  if (state === 'none') return ['No cluster update has run yet.'];
+  return [
+    `State: ${state} (coordinator: ${coordinator})`,
+    ...nodes.map(({ node, step, rebooted, maintenance, guests }) => {
+      const away =
+        step === 'done' || guests.length === 0
+          ? []
+          : [`guests to bring back: ${guests.map(({ vmid }) => vmid).join(' ')}`];
+      return `${node}: ${[step, ...(rebooted ? ['rebooted'] : []), ...(maintenance ? ['in maintenance mode'] : []), ...away].join(', ')}`;
+    }),
+    ...(error ? [`Error: ${error}`] : []),
+    ...(state === 'failed' || state === 'stopped' ? ["Continue with 'ryokan cluster update resume'."] : []),
+  ];
+}

@@ -1,0 +1,107 @@
+/** Handlers for the Debian packages and the apt repositories of a node. */
+import { release } from 'node:os';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import {
+  nodeAptChangelog,
+  nodeAptHistory,
+  nodeAptInstalledChangelog,
+  nodeAptTermlog,
+  nodeAptTransactionChangelogs,
+  nodeAptUpdateChangelogs,
+} from '@ryokan/api/methods/node/package-history.ts';
+import {
+  nodeAptIndex,
+  nodeAptReadiness,
+  nodeAptRefresh,
+  nodeAptStatus,
+  nodeAptUpdates,
+  nodeAptUpgrade,
+  nodeAptVersions,
+} from '@ryokan/api/methods/node/packages.ts';
+import {
+  nodeAptRepositories,
+  nodeAptRepositoryAdd,
+  nodeAptRepositoryChange,
+} from '@ryokan/api/methods/node/repositories.ts';
+import { productVersion } from '@ryokan/api/version.ts';
+import type { Services } from '../../../node/services.ts';
+import { assertManagesPackages } from '../../../node/updates/apt.ts';
+import {
+  downloadChangelog,
+  entriesBetween,
+  installedChangelog,
+  parseChangelog,
+  transactionChangelogs,
+  updateChangelogs,
+} from '../../../node/updates/changelogs.ts';
+import { AptHistory } from '../../../node/updates/history.ts';
+import { assertNotInstalling, installUpdates, isInstalling } from '../../../node/updates/install.ts';
+import { machinePackages } from '../../../node/updates/packages.ts';
+import { readRefreshState, refreshLists } from '../../../node/updates/refresh.ts';
+import { Repositories } from '../../../node/updates/repositories.ts';
+import { readiness, updateStatus } from '../../../node/updates/status.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+export function packageTaskHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(nodeAptRefresh, {
+    check: () => assertManagesPackages(services),
+    run: (params, task) => refreshLists(services, params, task),
+  });
+  table.onTask(nodeAptUpgrade, {
+    check() {
+      assertManagesPackages(services);
+      assertNotInstalling(services);
+    },
+    run: (params, task) => installUpdates(services, params, task),
+  });
+}
+
+export function packageHandlers(table: HandlerTable, services: Services): void {
+  table.on(nodeAptIndex, () => childrenOf(nodeAptIndex, 'id'));
+  table.on(nodeAptUpdates, async () => {
+    const announced = new Map(Object.entries(readRefreshState(services.paths).announced ?? {}));
+    return (await machinePackages.updates()).map((update) => {
+      const NotifyStatus = announced.get(update.Package);
+      return NotifyStatus === undefined ? update : { ...update, NotifyStatus };
+    });
+  });
+  table.on(nodeAptVersions, async () =>
+    (await machinePackages.versions()).map((row) =>
+      row.Package === 'ryokan' ? { ...row, RunningKernel: release(), ManagerVersion: productVersion } : row,
+    ),
+  );
+  table.on(nodeAptStatus, () => updateStatus(services));
+  table.on(nodeAptReadiness, () => readiness(services));
+  historyHandlers(table, services);
+  repositoryHandlers(table, services);
+}
+
+function historyHandlers(table: HandlerTable, services: Services): void {
+  const history = new AptHistory();
+  table.on(nodeAptHistory, (filter) => history.list(filter, isInstalling(services.paths)));
+  table.on(nodeAptTermlog, (params) => history.terminalOutput(params, params.format === 'styled'));
+  table.on(nodeAptChangelog, ({ name, version }) => downloadChangelog(services, name, version));
+  table.on(nodeAptUpdateChangelogs, () => updateChangelogs(services));
+  table.on(nodeAptTransactionChangelogs, async (params) =>
+    transactionChangelogs(await history.require(params)),
+  );
+  table.on(nodeAptInstalledChangelog, async ({ name, 'since-version': from, 'to-version': to }) => {
+    return entriesBetween(parseChangelog(await installedChangelog(name)), from, to).entries;
+  });
+}
+
+function repositoryHandlers(table: HandlerTable, services: Services): void {
+  const repositories = new Repositories();
+  const edit = async (work: () => Promise<void>) => {
+    assertManagesPackages(services);
+    await services.locks.with('apt-sources', work);
+  };
+  const add = ({ handle, digest }: ParamsOf<typeof nodeAptRepositoryAdd>) =>
+    edit(() => repositories.add(handle, digest));
+  const change = ({ path, index, enabled, digest }: ParamsOf<typeof nodeAptRepositoryChange>) =>
+    edit(() => repositories.change(path, index, enabled, digest));
+  table.on(nodeAptRepositories, () => repositories.list());
+  table.on(nodeAptRepositoryAdd, (params) => add(params).then(() => null), { plan: add });
+  table.on(nodeAptRepositoryChange, (params) => change(params).then(() => null), { plan: change });
+}

@@ -1,0 +1,110 @@
+/** Health checks for pending security updates, required reboots and unfinished updates. */
+import { msg, textIn } from '@ryokan/api/text.ts';
+import { readDirOrEmpty } from '../../host/files.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import type { Services } from '../services.ts';
+import { readOnlyReason } from './apt.ts';
+import { brokenPackages, isInstalling } from './install.ts';
+import { machinePackages, type UpgradePlan } from './packages.ts';
+import { bootProblem, rebootReasons } from './reboot.ts';
+import { readRefreshState } from './refresh.ts';
+import { readRun } from './rolling/record.ts';
+
+const maxNamedPackages = 20;
+
+/** A node that shares its machine does not manage packages, and reports nothing about them. */
+export const updatesCheck = (services: Pick<Services, 'paths' | 'settings'>): HealthCheck => ({
+  id: 'updates',
+  // apt only runs again when the package lists or the installed packages have changed, or after an hour.
+  intervalMs: 120_000,
+  async run() {
+    if (readOnlyReason(services)) return [];
+    const plan = await machinePackages.plan();
+    return [
+      ...packageFindings(isInstalling(services.paths) ? { ...plan, broken: [] } : plan),
+      ...listFindings(readRefreshState(services.paths).error),
+      ...(isInstalling(services.paths) ? [] : rebootFindings()),
+    ];
+  },
+});
+
+function* packageFindings({ updates, broken }: UpgradePlan): Generator<Finding> {
+  const security = updates.filter(({ Security }) => Security).map(({ Package }) => Package);
+  if (security.length > 0)
+    yield finding(
+      'security-updates',
+      'warning',
+      msg('updates.securityPending')`Pending security updates: ${security.length}`,
+      {
+        evidence: security.slice(0, maxNamedPackages).join(', '),
+        remedy: msg(
+          'updates.installRemedy',
+        )`Run 'pvenode updates install', or 'ryokan cluster update' in a cluster`,
+      },
+    );
+  if (broken.length > 0)
+    yield finding('packages-incomplete', 'danger', brokenPackages(broken), {
+      remedy: msg(
+        'updates.historyRemedy',
+      )`The history on the node's Updates page has the output of the installation`,
+    });
+}
+
+function* listFindings(refreshError: string | undefined): Generator<Finding> {
+  if (
+    refreshError === undefined &&
+    readDirOrEmpty('/var/lib/apt/lists').some((name) => name.includes('_Packages'))
+  )
+    return;
+  yield finding(
+    'package-lists',
+    'unknown',
+    msg(
+      'updates.listsOutdated',
+    )`The package lists are missing or outdated, so security updates may go unnoticed`,
+    {
+      evidence: refreshError,
+      remedy: msg('updates.refreshRemedy')`Check the repositories and run 'pvenode updates refresh'`,
+    },
+  );
+}
+
+function* rebootFindings(): Generator<Finding> {
+  const packages = rebootReasons();
+  if (packages)
+    yield finding(
+      'reboot-required',
+      'warning',
+      msg('updates.rebootRequired')`A reboot is required to complete an update`,
+      {
+        evidence: packages.join(', ') || undefined,
+        remedy: msg(
+          'updates.rebootRemedy',
+        )`Reboot the node. In a cluster, 'ryokan cluster update' moves the guests first`,
+      },
+    );
+  const problem = bootProblem();
+  if (problem) yield finding('kernel-incomplete', 'danger', problem);
+}
+
+export const clusterUpdateCheck = ({ store }: Pick<Services, 'store'>): HealthCheck => ({
+  id: 'cluster-update',
+  scope: 'cluster',
+  run() {
+    const run = readRun(store);
+    if (run?.state !== 'failed' && run?.state !== 'stopped') return [];
+    return [
+      finding(
+        'cluster-update',
+        'warning',
+        msg('updates.runUnfinished')`A cluster update has stopped before its end`,
+        {
+          evidence: run.failure && textIn(run.failure, 'error'),
+          remedy: msg(
+            'updates.resumeRemedy',
+          )`Run 'ryokan cluster update resume', or 'ryokan cluster update cancel'`,
+        },
+      ),
+    ];
+  },
+});

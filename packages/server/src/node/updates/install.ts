@@ -1,0 +1,198 @@
+/**
+ * Installs updates. An interrupted dpkg leaves the machine half configured, so apt runs in its own session and
+ * systemd scope and writes to files. It survives a restart of the daemon, a stop of the task and the worker's death.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { readDirOrEmpty } from '../../host/files.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { run } from '../../host/process/exec.ts';
+import { claimPidFile, readPidFile } from '../../host/process/pidfile.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import {
+  type AptServices,
+  aptEnvironment,
+  aptUmask,
+  hideCredentials,
+  terminalLines,
+  withAptLock,
+} from './apt.ts';
+import { machinePackages, type UpgradePlan } from './packages.ts';
+import { rebootReasons } from './reboot.ts';
+
+export interface InstallOptions {
+  /** Digest of the plan that the user has seen. */
+  readonly digest?: string | undefined;
+  readonly 'allow-removals'?: boolean | undefined;
+  readonly 'download-only'?: boolean | undefined;
+}
+
+/** Ryokan cannot work without these, also where it is not installed as a package that depends on them. */
+const essentialPackages = /^(?:ryokan|nodejs|qemu-system-x86|qemu-utils|lxc|etcd-server|nftables)(?::|$)/;
+const aptOptions = ['--yes', '-q', '-o', 'DPkg::Lock::Timeout=600'];
+const keepConfigFiles = ['--force-confdef', '--force-confold'];
+
+const pidPath = (paths: DataPaths): string => join(paths.run, 'apt.pid');
+
+export const isInstalling = (paths: DataPaths): boolean => readPidFile(pidPath(paths)) !== undefined;
+
+export const stillInstalling = (node: string): Text =>
+  msg(
+    'updates.alreadyInstalling',
+  )`Node '${node}' is already installing updates. Wait until that has finished`;
+
+export function assertNotInstalling({ paths, settings }: AptServices): void {
+  if (isInstalling(paths)) throw new RyokanError('locked', stillInstalling(settings.node));
+}
+
+/** Returns why updates that remove these packages must not be installed, or undefined if they may. */
+export function removalRefusal(removals: readonly string[], isAllowed = false): Text | undefined {
+  const essential = removals.filter((name) => essentialPackages.test(name));
+  if (essential.length > 0)
+    return msg(
+      'updates.removesEssential',
+    )`The updates would remove packages that Ryokan needs: ${essential.join(', ')}. Check the repositories`;
+  if (removals.length === 0 || isAllowed) return undefined;
+  return msg(
+    'updates.removesPackages',
+  )`The updates would remove these packages: ${removals.join(', ')}. To accept that, use the option allow-removals`;
+}
+
+export const updatesChanged = msg(
+  'updates.changed',
+)`The available updates have changed since they were listed. Review them and try again`;
+
+export function assertPlanAccepted(plan: UpgradePlan, options: InstallOptions): void {
+  const isEmpty = plan.updates.length + plan.removals.length === 0;
+  if (!isEmpty && options.digest !== undefined && options.digest !== plan.digest)
+    throw new RyokanError('conflict', updatesChanged);
+  const refusal = removalRefusal(plan.removals, options['allow-removals']);
+  if (refusal) throw new RyokanError('state', refusal);
+}
+
+export function installUpdates(
+  services: AptServices,
+  options: InstallOptions,
+  task: TaskContext,
+): Promise<void> {
+  return withAptLock(services, task.signal, async () => {
+    assertNotInstalling(services);
+    // After a power failure during an installation, apt refuses to work until dpkg has replayed its journal.
+    if (readDirOrEmpty('/var/lib/dpkg/updates').some((name) => /^\d+$/.test(name)))
+      await runDetached(services, ['dpkg', ...keepConfigFiles, '--configure', '--pending'], task);
+    const plan = await machinePackages.simulateUpgrade();
+    assertPlanAccepted(plan, options);
+    if (plan.updates.length + plan.removals.length + plan.broken.length === 0)
+      return task.log(msg('updates.nothingToInstall')`There are no updates to install`);
+    await run('apt-get', [...aptOptions, '--download-only', 'dist-upgrade'], {
+      env: aptEnvironment(services),
+      umask: aptUmask,
+      signal: task.signal,
+      onLine: (line) => task.log(hideCredentials(line)),
+    });
+    if (options['download-only']) return;
+    // Another apt may have refreshed the lists during the download.
+    assertPlanAccepted(await machinePackages.simulateUpgrade(), { ...options, digest: plan.digest });
+    task.signal.throwIfAborted();
+    await upgrade(services, plan, task);
+  });
+}
+
+async function upgrade(services: AptServices, plan: UpgradePlan, task: TaskContext): Promise<void> {
+  task.log(msg('updates.installing')`Installing the updates. This continues even if the task is stopped`);
+  const settings = [
+    ...keepConfigFiles.map((option) => `Dpkg::Options::=${option}`),
+    'APT::Status-Fd=3',
+    `APT::History::Comment=Ryokan: ${task.user}`,
+  ];
+  const command = ['apt-get', ...aptOptions, ...settings.flatMap((setting) => ['-o', setting])];
+  if (plan.removals.length === 0) command.push('--no-remove');
+  const hasSucceeded = await runDetached(services, [...command, 'dist-upgrade'], task);
+  const { broken } = await machinePackages.simulateUpgrade().catch(() => ({ broken: [] }));
+  if (broken.length > 0) throw new RyokanError('failed', brokenPackages(broken));
+  if (!hasSucceeded)
+    throw new RyokanError(
+      'failed',
+      msg('updates.installFailed')`apt failed to install the updates. See the task log`,
+    );
+  if (rebootReasons()) task.log(msg('updates.rebootToFinish')`Reboot the node to complete the update`);
+}
+
+export const brokenPackages = (names: readonly string[]): Text =>
+  msg(
+    'updates.broken',
+  )`The installation of these packages is incomplete: ${names.join(', ')}. Fix the cause shown in the log and install the updates again`;
+
+/** Runs a command that must not be interrupted and copies its output to the task log. Resolves to its success. */
+async function runDetached(
+  services: AptServices,
+  command: readonly string[],
+  task: TaskContext,
+): Promise<boolean> {
+  const { paths } = services;
+  const output = await OutputFile.create(join(paths.log, 'apt.log'));
+  const status = await OutputFile.create(join(paths.run, 'apt.status'));
+  try {
+    const scope = ['systemd-run', '--scope', '--quiet', '--collect', '--description=Ryokan installs updates'];
+    const [program = '', ...args] = [...(existsSync('/run/systemd/system') ? scope : []), ...command];
+    const umask = process.umask(aptUmask);
+    const child = spawn(program, args, {
+      cwd: '/',
+      env: aptEnvironment(services),
+      detached: true,
+      stdio: ['ignore', output.fd, output.fd, status.fd],
+    });
+    process.umask(umask);
+    await once(child, 'spawn');
+    claimPidFile(pidPath(paths), child.pid);
+    for (let hasExited = false; !hasExited; ) {
+      await sleep(250);
+      hasExited = child.exitCode !== null || child.signalCode !== null;
+      for (const line of await output.newLines()) task.log(hideCredentials(line));
+      // Example: pmstatus:libc6:amd64:42.8571:Unpacking libc6 (amd64)
+      const [, percent, note] =
+        /^pmstatus:.+?:([\d.]+):(.*)/.exec((await status.newLines()).at(-1) ?? '') ?? [];
+      if (percent) task.progress(Number(percent) / 100, note);
+    }
+    return child.exitCode === 0;
+  } finally {
+    await output.close();
+    await status.close();
+  }
+}
+
+/** A file that another process appends to. */
+class OutputFile {
+  private position = 0;
+
+  private constructor(private readonly handle: FileHandle) {}
+
+  static async create(path: string): Promise<OutputFile> {
+    // A daemon that a maintainer script has started may still have the previous file open.
+    await rm(path, { force: true });
+    return new OutputFile(await open(path, 'a+', 0o600));
+  }
+
+  get fd(): number {
+    return this.handle.fd;
+  }
+
+  /** Returns the complete lines that were added since the last call. */
+  async newLines(): Promise<string[]> {
+    const buffer = Buffer.alloc((await this.handle.stat()).size - this.position);
+    await this.handle.read(buffer, 0, buffer.length, this.position);
+    const length = buffer.lastIndexOf('\n') + 1;
+    this.position += length;
+    return terminalLines(buffer.toString('utf8', 0, length)).filter(Boolean);
+  }
+
+  close(): Promise<void> {
+    return this.handle.close();
+  }
+}

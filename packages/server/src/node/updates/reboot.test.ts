@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { folderWith } from './folder-testbed.ts';
+import { bootProblem, rebootReasons } from './reboot.ts';
+
+const [running, newer] = ['6.12.9+deb13-amd64', '6.12.43+deb13-amd64'];
+
+const machineWith = (...paths: string[]) => ({
+  root: folderWith(Object.fromEntries([`boot/vmlinuz-${running}`, ...paths].map((path) => [path, 'dbus\n']))),
+  kernel: running,
+  bootTimeMs: Number.POSITIVE_INFINITY,
+});
+
+it('requires no reboot for an older kernel or one of another flavor', () => {
+  const others = ['boot/vmlinuz-6.1.0-28-amd64', 'boot/vmlinuz-6.12.43+deb13-cloud-amd64'];
+  expect(rebootReasons(machineWith(...others))).toBeUndefined();
+});
+
+it('requires a reboot for a newer kernel, a replaced kernel and the marker file', () => {
+  expect(rebootReasons(machineWith(`boot/vmlinuz-${newer}`))).toEqual([`linux-image-${newer}`]);
+  expect(rebootReasons({ ...machineWith(), bootTimeMs: 0 })).toEqual([`linux-image-${running}`]);
+  expect(rebootReasons(machineWith('run/reboot-required', 'run/reboot-required.pkgs'))).toEqual(['dbus']);
+});
+
+it('reports a new kernel without the initramfs or the DKMS modules of the running one', () => {
+  const filesOf = (kernel: string) => [
+    `boot/initrd.img-${kernel}`,
+    `lib/modules/${kernel}/updates/dkms/zfs.ko.xz`,
+  ];
+  const files = [`boot/vmlinuz-${newer}`, ...filesOf(running)];
+  expect(String(bootProblem(machineWith(...files)))).toContain('lacks initrd.img, zfs.ko');
+  expect(bootProblem(machineWith(...files, ...filesOf(newer)))).toBeUndefined();
+});

@@ -1,0 +1,80 @@
+/** Decides whether the machine needs a reboot, and whether a reboot is safe. */
+import { existsSync, statSync } from 'node:fs';
+import { release, uptime } from 'node:os';
+import { join } from 'node:path';
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
+
+export interface Machine {
+  readonly root: string;
+  /** Release of the running kernel, such as `6.12.43+deb13-amd64`. */
+  readonly kernel: string;
+  readonly bootTimeMs: number;
+}
+
+const thisMachine = (): Machine => ({
+  root: '/',
+  kernel: release(),
+  bootTimeMs: Date.now() - uptime() * 1000,
+});
+
+const flavorOf = (kernel: string): string | undefined => /-([a-z][\w-]*)$/.exec(kernel)?.[1];
+
+/** Returns the newest installed kernel of the running flavor, which is the one that the boot loader prefers. */
+function newestKernel({ root, kernel }: Machine): string | undefined {
+  return readDirOrEmpty(join(root, 'boot'))
+    .flatMap((name) => /^vmlinuz-(.+)/.exec(name)?.[1] ?? [])
+    .filter((candidate) => flavorOf(candidate) === flavorOf(kernel))
+    .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+    .at(-1);
+}
+
+/** Returns the packages that require a reboot, as far as they are known, or undefined if none is required. */
+export function rebootReasons(machine = thisMachine()): string[] | undefined {
+  const { root, kernel, bootTimeMs } = machine;
+  const marker = join(root, 'run/reboot-required');
+  const packages = new Set(readTextIfPresent(`${marker}.pkgs`)?.split('\n').filter(Boolean));
+  // Debian's kernel packages create no marker, and an update may keep the name of the release.
+  const newest = newestKernel(machine);
+  if (newest && (newest !== kernel || statSync(join(root, `boot/vmlinuz-${newest}`)).ctimeMs > bootTimeMs))
+    return [...packages.add(`linux-image-${newest}`)];
+  return existsSync(marker) ? [...packages] : undefined;
+}
+
+/** Returns what the newest kernel lacks in comparison with the running one. */
+export function bootProblem(machine = thisMachine()): Text | undefined {
+  const newest = newestKernel(machine);
+  if (!newest) return undefined;
+  const filesOf = (kernel: string) => [
+    ...(statSync(join(machine.root, `boot/initrd.img-${kernel}`), { throwIfNoEntry: false })?.size
+      ? ['initrd.img']
+      : []),
+    ...readDirOrEmpty(join(machine.root, `lib/modules/${kernel}/updates/dkms`)).map((name) =>
+      name.replace(/\.ko\..*/, '.ko'),
+    ),
+  ];
+  const present = filesOf(newest);
+  const missing = filesOf(machine.kernel).filter((name) => !present.includes(name));
+  if (missing.length === 0) return undefined;
+  return msg(
+    'updates.kernelIncomplete',
+  )`Kernel ${newest} lacks ${missing.join(', ')}. Check the free space in /boot and 'dkms status' before you reboot`;
+}
+
+/** Asks Ceph whether it can spare the monitors and OSDs of this machine. */
+export async function cephProblem(): Promise<Text | undefined> {
+  for (const kind of ['mon', 'osd']) {
+    const ids = readDirOrEmpty(`/var/lib/ceph/${kind}`).flatMap(
+      (name) => /^ceph-(\w.*)/.exec(name)?.[1] ?? [],
+    );
+    if (ids.length === 0) continue;
+    try {
+      await run('ceph', [kind, 'ok-to-stop', ...ids], { timeout: 10_000 });
+    } catch (error) {
+      return msg('updates.cephNotReady')`Ceph cannot spare the node: ${textOf(error)}`;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,152 @@
+/** Refreshes the package lists, on request and once a day, and announces new updates. */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { nodeAptRefresh } from '@ryokan/api/methods/node/packages.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { ExecError, run } from '../../host/process/exec.ts';
+import { notify } from '../../notifications/outbox.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { Services } from '../services.ts';
+import {
+  type AptServices,
+  aptEnvironment,
+  aptUmask,
+  hideCredentials,
+  readOnlyReason,
+  withAptLock,
+} from './apt.ts';
+import { machinePackages, type Update } from './packages.ts';
+import { readRun } from './rolling/record.ts';
+
+/** Times are in seconds since the epoch. */
+export interface RefreshState {
+  readonly refreshed?: number;
+  readonly error?: string | undefined;
+  /** Last refresh that was to announce new updates, whether it succeeded or not. */
+  readonly daily?: number;
+  /** Versions that a notification has announced, by package name. */
+  readonly announced?: Readonly<Record<string, string>>;
+}
+
+const statePath = ({ root }: DataPaths): string => join(root, 'updates.json');
+const now = (): number => Math.floor(Date.now() / 1000);
+
+/** A damaged file counts as empty, which costs one more refresh and notification. */
+export function readRefreshState(paths: DataPaths): RefreshState {
+  try {
+    return JSON.parse(readTextIfPresent(statePath(paths)) ?? '{}') as RefreshState;
+  } catch {
+    return {};
+  }
+}
+
+const changeState = (paths: DataPaths, change: RefreshState): Promise<void> =>
+  writeFileAtomic(statePath(paths), JSON.stringify({ ...readRefreshState(paths), ...change }));
+
+interface RefreshOptions {
+  readonly notify?: boolean | undefined;
+  readonly quiet?: boolean | undefined;
+}
+
+export function refreshLists(
+  services: AptServices,
+  options: RefreshOptions,
+  task: TaskContext,
+): Promise<void> {
+  const { paths } = services;
+  return withAptLock(services, task.signal, async () => {
+    if (options.notify) await changeState(paths, { daily: now() });
+    const error = await runAptUpdate(services, options.quiet === true, task);
+    await changeState(paths, error === undefined ? { refreshed: now(), error } : { error });
+    // One unreachable repository must not hide the updates of the others.
+    const { updates } = await machinePackages.simulateUpgrade().catch((cause: unknown) => {
+      if (error === undefined) throw cause;
+      return { updates: undefined };
+    });
+    if (updates && options.notify) await announceUpdates(services, updates);
+    if (error !== undefined) throw new RyokanError('failed', refreshFailure(error));
+    task.log(msg('updates.available')`Available updates: ${updates?.length ?? 0}`);
+  });
+}
+
+export const refreshFailure = (error: string) =>
+  msg('updates.refreshFailed')`Failed to refresh the package lists: ${error}`;
+
+/** Resolves to apt's error message if it fails. */
+async function runAptUpdate(
+  services: AptServices,
+  quiet: boolean,
+  task: TaskContext,
+): Promise<string | undefined> {
+  try {
+    // Without --error-on, apt succeeds although it cannot reach a repository.
+    await run('apt-get', ['update', quiet ? '-qq' : '-q', '--error-on=any'], {
+      env: aptEnvironment(services),
+      umask: aptUmask,
+      signal: task.signal,
+      timeout: 1_800_000,
+      onLine: (line) => task.log(hideCredentials(line)),
+    });
+    return undefined;
+  } catch (error) {
+    task.signal.throwIfAborted();
+    const firstError = error instanceof ExecError ? /^E: (.*)/m.exec(error.stderr)?.[1] : undefined;
+    return hideCredentials(firstError ?? messageOf(error));
+  }
+}
+
+/** Sends the list of updates if it has a version that no notification has announced yet. */
+export async function announceUpdates(
+  services: Omit<AptServices, 'locks'>,
+  updates: readonly Update[],
+): Promise<void> {
+  const { announced = {} } = readRefreshState(services.paths);
+  if (updates.every(({ Package, Version }) => announced[Package] === Version)) return;
+  if (/\bpackage-updates=never\b/.test(datacenterOption(services.store, 'notify') ?? '')) return;
+  const { node } = services.settings;
+  const lines = updates.map(
+    ({ Package, OldVersion = 'new', Version, Security }) =>
+      `${Package}: ${OldVersion} -> ${Version}${Security ? ' (security)' : ''}`,
+  );
+  await notify(services, {
+    severity: 'info',
+    time: Date.now(),
+    fields: { type: 'package-updates', hostname: node },
+    subject: `New software packages available (${node})`,
+    text: [`These updates are available on node '${node}':`, '', ...lines, ''].join('\n'),
+  });
+  await changeState(services.paths, {
+    announced: Object.fromEntries(updates.map(({ Package, Version }) => [Package, Version])),
+  });
+}
+
+/** Returns the node's latest daily slot in seconds. Each node has a fixed time between 01:00 and 05:30. */
+export function lastDailySlot(node: string, at: Date): number {
+  const slot = new Date(at);
+  slot.setHours(1, createHash('sha1').update(node).digest().readUInt16BE() % 270, 0, 0);
+  if (slot > at) slot.setDate(slot.getDate() - 1);
+  return slot.getTime() / 1000;
+}
+
+const checkIntervalMs = 30 * 60_000;
+
+/** A slot that passed while the node was down is made up for. Returns a function that stops the timer. */
+export function startDailyRefresh(services: Services): () => void {
+  const { paths, settings, store, tasks, log } = services;
+  const check = async () => {
+    const isDue = (readRefreshState(paths).daily ?? 0) < lastDailySlot(settings.node, new Date());
+    // New lists would change the versions that a cluster update has planned.
+    if (!isDue || readOnlyReason(services) || readRun(store)?.state === 'running') return;
+    await tasks.start(nodeAptRefresh, { node: settings.node, notify: true, quiet: true }, 'root@pam');
+  };
+  const timer = setInterval(
+    () =>
+      check().catch((err: unknown) => log.error({ err }, 'the daily refresh of package lists did not start')),
+    checkIntervalMs,
+  ).unref();
+  return () => clearInterval(timer);
+}

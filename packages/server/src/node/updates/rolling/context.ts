@@ -1,0 +1,35 @@
+/** What the steps of a cluster update work with. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { Planner } from './plan.ts';
+import type { UpdateRun } from './record.ts';
+
+export interface RunContext extends Planner {
+  /** The steps change this copy of the record, and call `save` before they act on a change. */
+  readonly run: UpdateRun;
+  readonly save: () => Promise<void>;
+  /** Waits until `store` has the changes that other nodes have made. */
+  readonly catchUp: () => Promise<void>;
+  readonly task: Pick<TaskContext, 'log' | 'warn' | 'progress' | 'signal'>;
+}
+
+export const onNode = (node: string, text: AnyText) => msg('updates.onNode')`Node '${node}': ${text}`;
+
+/** Adds the guest to the error of `work`. */
+export const forGuest = (vmid: number, work: Promise<void>): Promise<void> =>
+  work.catch((error: unknown) => {
+    throw new RyokanError('failed', msg('guest.bulkFailed')`Guest ${vmid}: ${textOf(error)}`, {
+      cause: error,
+    });
+  });
+
+/** Waits until `obstacle` returns nothing, and logs what it waits for. */
+export const waitUntilClear = (
+  { client, task }: RunContext,
+  timeoutSeconds: number,
+  obstacle: () => Promise<AnyText | undefined>,
+): Promise<void> =>
+  client.waitUntilClear(timeoutSeconds, obstacle, (reason) =>
+    task.log(msg('updates.waiting')`Waiting: ${reason}`),
+  );

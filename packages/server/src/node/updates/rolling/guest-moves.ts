@@ -1,0 +1,201 @@
+/** Takes the running guests off a node and brings them back. Both can be repeated after an interruption. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
+import { lxcShutdown, lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { taskList } from '@ryokan/api/methods/node/tasks.ts';
+import { qemuShutdown, qemuStart } from '@ryokan/api/methods/qemu/qemu.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { type AnyText, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
+import { guestOwner } from '../../../guests/core/guest-store.ts';
+import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
+import { vmidOf } from '../../../ha/configuration.ts';
+import { waitForHaRequest } from '../../../ha/request-outcome.ts';
+import { pollSeconds } from './cluster-client.ts';
+import { forGuest, type RunContext, waitUntilClear } from './context.ts';
+import { isInMaintenance, managerStatus, planDrain, runningGuests } from './placement.ts';
+import type { GuestMove, NodeProgress } from './record.ts';
+
+/** Consoles stay open indefinitely, and the cluster update must not wait for itself. */
+const endlessTasks = /proxy$|shell$|^clusterupdate$/;
+/** A backup of large guests takes hours. */
+const tasksTimeoutSeconds = 12 * 3600;
+/** How long HA may be idle although guests are still to be moved. */
+const haIdleTimeoutSeconds = 180;
+const shutdownTimeoutSeconds = 600;
+/** Guests may start on the node while others leave. */
+const maxDrainRounds = 3;
+
+/** Waits for the tasks of a node, or only for those of one guest. */
+export const waitForTasks = (context: RunContext, node: string, vmid?: number): Promise<void> =>
+  waitUntilClear(context, tasksTimeoutSeconds, async () => {
+    const tasks = await context.client.getOnce(node, taskList, { node, source: 'active', limit: 1000 });
+    const busy = tasks.find(
+      ({ type, id }) => !endlessTasks.test(type) && (vmid === undefined || id === String(vmid)),
+    );
+    return (
+      busy &&
+      msg('updates.taskRunning')`the task ${`${busy.type} ${busy.id}`.trim()} is running on node '${node}'`
+    );
+  });
+
+/** Resolves once no guest and no task runs on the node. */
+export async function drain(context: RunContext, progress: NodeProgress): Promise<void> {
+  const { client, store, run } = context;
+  const { node } = progress;
+  for (let round = 0; ; round++) {
+    await waitForTasks(context, node);
+    const { moves, blockers } = await planDrain(client, store, node, run.options['shutdown-guests'] === true);
+    if (blockers.length > 0) throw new RyokanError('state', joinTexts(blockers, '; '));
+    if (round === maxDrainRounds && moves.length > 0)
+      throw new RyokanError('state', stillRunning(moves.map(({ vmid }) => vmid)));
+    progress.guests = [
+      ...progress.guests.filter(({ vmid }) => !moves.some((move) => move.vmid === vmid)),
+      ...moves,
+    ];
+    await context.save();
+    await enterMaintenance(context, progress);
+    if (moves.length === 0) return;
+    const leaving = moves.filter(({ action }) => action !== 'shutdown');
+    for (const move of leaving.filter(({ ha }) => !ha))
+      await forGuest(move.vmid, migrate(context, move, move.target));
+    await waitForHa(context, leaving, node, 'leave');
+    // These go last, so that they stay up if a migration fails.
+    for (const move of moves.filter(({ action }) => action === 'shutdown'))
+      await forGuest(move.vmid, changePower(context, move, node, 'stop'));
+  }
+}
+
+const stillRunning = (vmids: readonly number[]) =>
+  msg('updates.stillRunning')`These guests still run on the node: ${vmids.join(', ')}`;
+
+/** Maintenance mode moves the HA guests, and keeps HA from placing others on the node. */
+async function enterMaintenance(context: RunContext, progress: NodeProgress): Promise<void> {
+  if (configuredHaGuests(context.store).size === 0 || isInMaintenance(context.store, progress.node)) return;
+  progress.maintenance = true;
+  await context.save();
+  await setMaintenance(context, progress.node, true);
+}
+
+async function setMaintenance(context: RunContext, node: string, isOn: boolean): Promise<void> {
+  await context.client.send(node, nodeMaintenance, { node, 'maintenance-mode': isOn ? 'enable' : 'disable' });
+  // The manager only runs while there are HA resources.
+  await waitUntilClear(context, haIdleTimeoutSeconds, async () =>
+    isInMaintenance(context.store, node) === isOn || configuredHaGuests(context.store).size === 0
+      ? undefined
+      : msg('updates.maintenancePending')`HA has not changed the maintenance mode yet`,
+  );
+}
+
+export async function bringBack(context: RunContext, progress: NodeProgress): Promise<void> {
+  const { node, guests } = progress;
+  if (progress.maintenance) {
+    await setMaintenance(context, node, false);
+    progress.maintenance = false;
+    await context.save();
+  }
+  await context.catchUp();
+  const isHeldBack = isInMaintenance(context.store, node);
+  const haGuests = configuredHaGuests(context.store);
+  for (const move of guests.filter(({ action }) => action === 'shutdown'))
+    await forGuest(
+      move.vmid,
+      changePower(context, move, guestOwner(context.store, move.vmid)?.node, 'start'),
+    );
+  const moved = guests.filter(({ action }) => action !== 'shutdown');
+  if (isHeldBack) {
+    if (moved.length > 0)
+      context.task.warn(
+        msg('updates.staysInMaintenance')`Node '${node}' is in maintenance mode, so its guests do not return`,
+      );
+    return;
+  }
+  for (const move of moved.filter(({ vmid }) => !haGuests.has(vmid)))
+    await forGuest(move.vmid, migrate(context, move, node));
+  await waitForHa(context, moved, node, 'return');
+}
+
+/** Does nothing if the guest is already on the target or no longer exists. */
+async function migrate(context: RunContext, { vmid, type }: GuestMove, target = ''): Promise<void> {
+  const { client, store, task } = context;
+  const source = guestOwner(store, vmid)?.node;
+  if (source === undefined || source === target) return;
+  // An earlier task of this update may have started the migration.
+  await waitForTasks(context, source, vmid);
+  await context.catchUp();
+  if (guestOwner(store, vmid)?.node !== source)
+    return migrate(context, { vmid, type, action: 'migrate' }, target);
+  task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);
+  const isRunning = (await runningGuests(client, source)).some((guest) => guest.vmid === vmid);
+  const params = { node: source, vmid, target };
+  const upid = await (type === 'qemu'
+    ? client.send(source, qemuMigrate, { ...params, online: isRunning, 'with-local-disks': true })
+    : client.send(source, lxcMigrate, { ...params, restart: isRunning }));
+  await client.waitForTask(upid);
+  await context.catchUp();
+}
+
+async function changePower(
+  context: RunContext,
+  { vmid, type }: GuestMove,
+  node: string | undefined,
+  kind: 'start' | 'stop',
+): Promise<void> {
+  const { client, task } = context;
+  if (node === undefined) return;
+  await waitForTasks(context, node, vmid);
+  if ((await runningGuests(client, node)).some((guest) => guest.vmid === vmid) === (kind === 'start')) return;
+  task.log(
+    kind === 'start'
+      ? msg('updates.startsGuest')`Starting guest ${vmid}`
+      : msg('updates.stopsGuest')`Shutting down guest ${vmid}`,
+  );
+  const upid = await (kind === 'start'
+    ? client.send(node, type === 'qemu' ? qemuStart : lxcStart, { node, vmid })
+    : client.send(node, type === 'qemu' ? qemuShutdown : lxcShutdown, {
+        node,
+        vmid,
+        timeout: shutdownTimeoutSeconds,
+      }));
+  await client.waitForTask(upid);
+  if (!parseUpid(upid)?.type.startsWith('ha')) return;
+  await context.catchUp();
+  await waitForHaRequest(context.store, { kind, vmid }, task.signal);
+}
+
+/** Waits until HA has moved its guests among `moves` off the node, or back to it. */
+async function waitForHa(
+  { client, store, self, task }: RunContext,
+  moves: readonly GuestMove[],
+  node: string,
+  direction: 'leave' | 'return',
+): Promise<void> {
+  const wanted = new Set(moves.map(({ vmid }) => vmid));
+  const tried = new Set<string>();
+  let previous = '';
+  for (let idleSeconds = 0; ; await client.pause()) {
+    const pending = Object.entries(managerStatus(store).service_status ?? {}).filter(([sid, status]) => {
+      if (!wanted.has(vmidOf(sid))) return false;
+      const hasToMove = direction === 'leave' ? status.node === node : status.maintenance_node === node;
+      return status.target !== undefined || (hasToMove && status.state !== 'stopped');
+    });
+    if (pending.length === 0) return;
+    const sids = pending.map(([sid]) => sid).join(', ');
+    if (sids !== previous) task.log(msg('updates.haMoves')`Waiting for HA to migrate ${sids}`);
+    const isWorking = sids !== previous || pending.some(([, status]) => status.target !== undefined);
+    // HA repeats a failed migration indefinitely. A failure from before this wait does not count.
+    for (const [sid, { target }] of pending) if (target) tried.add(sid);
+    const hasFailed = pending.some(
+      ([sid, status]) => tried.has(sid) && status.failed_target && !status.target,
+    );
+    idleSeconds = isWorking ? 0 : idleSeconds + pollSeconds;
+    previous = sids;
+    if (!hasFailed && idleSeconds < haIdleTimeoutSeconds) continue;
+    const reasons = (await client.get(self, haStatus, {})).flatMap(
+      (row): AnyText | [] => textIn(row, 'maintenance-blocker') ?? [],
+    );
+    const stuck = msg('updates.haStuck')`HA has not migrated ${sids}. Check 'ha-manager status'`;
+    throw new RyokanError('failed', joinTexts([stuck, ...reasons], '; '));
+  }
+}

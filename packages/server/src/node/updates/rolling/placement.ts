@@ -1,0 +1,144 @@
+/** Decides where the running guests of a node go while it is updated. */
+
+import { textOf } from '@ryokan/api/errors.ts';
+import { clusterResources } from '@ryokan/api/methods/cluster/cluster.ts';
+import { lxcList } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { qemuList } from '@ryokan/api/methods/qemu/qemu.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
+import { haPaths } from '../../../ha/configuration.ts';
+import type { ManagerStatus } from '../../../ha/status.ts';
+import type { ClusterClient } from './cluster-client.ts';
+import type { GuestMove } from './record.ts';
+
+export interface RunningGuest {
+  readonly vmid: number;
+  readonly type: GuestMove['type'];
+  readonly memoryBytes: number;
+}
+
+export interface Candidate extends RunningGuest {
+  readonly isHa: boolean;
+  /** Nodes to which the guest can migrate. */
+  readonly allowed: readonly string[];
+  /** Why the guest cannot migrate at all. */
+  readonly obstacle?: AnyText;
+}
+
+export interface Placement {
+  readonly moves: GuestMove[];
+  readonly blockers: AnyText[];
+}
+
+/** Share of a node's memory that stays free. */
+const memoryReserve = 0.05;
+const maxConcurrentQueries = 8;
+
+export const managerStatus = (store: Pick<ConfigStore, 'get'>): Partial<ManagerStatus> =>
+  JSON.parse(store.get(haPaths.managerStatus)?.text ?? '{}') as Partial<ManagerStatus>;
+
+export const isInMaintenance = (store: Pick<ConfigStore, 'get'>, node: string): boolean =>
+  managerStatus(store).node_request?.[node]?.maintenance === 1;
+
+/** Asks the node itself, because the resource table of the cluster lags behind. */
+export async function runningGuests(client: ClusterClient, node: string): Promise<RunningGuest[]> {
+  const vms = (await client.get(node, qemuList, { node })).map((row) => ({ ...row, type: 'qemu' as const }));
+  const containers = (await client.get(node, lxcList, { node })).map((row) => ({
+    ...row,
+    type: 'lxc' as const,
+  }));
+  return [...vms, ...containers]
+    .filter(({ status }) => status !== 'stopped')
+    .map((row) => {
+      const onHost = 'memhost' in row ? Number(row.memhost) : 0;
+      return { vmid: row.vmid, type: row.type, memoryBytes: onHost || row.mem || row.maxmem || 0 };
+    });
+}
+
+export async function planDrain(
+  client: ClusterClient,
+  store: Pick<ConfigStore, 'get'>,
+  node: string,
+  mayShutDown: boolean,
+): Promise<Placement> {
+  const guests = await runningGuests(client, node);
+  const haGuests = configuredHaGuests(store);
+  const candidates: Candidate[] = [];
+  const queue = guests.values();
+  const work = async () => {
+    for (const guest of queue) {
+      const targets = await targetsOf(client, node, guest).catch((error) => ({
+        allowed: [],
+        obstacle: textOf(error),
+      }));
+      candidates.push({ ...guest, isHa: haGuests.has(guest.vmid), ...targets });
+    }
+  };
+  await Promise.all(Array.from({ length: maxConcurrentQueries }, work));
+  const free = new Map<string, number>();
+  for (const row of await client.get(node, clusterResources, { type: 'node' })) {
+    const { node: name = '', status, maxmem = 0, mem = 0 } = row;
+    if (name !== node && status === 'online' && !isInMaintenance(store, name))
+      free.set(name, maxmem * (1 - memoryReserve) - mem);
+  }
+  return place(candidates, free, mayShutDown);
+}
+
+async function targetsOf(
+  client: ClusterClient,
+  node: string,
+  { vmid, type }: RunningGuest,
+): Promise<Pick<Candidate, 'allowed' | 'obstacle'>> {
+  const unlessUsing = (local: readonly string[], allowed: readonly string[]) =>
+    local.length === 0
+      ? { allowed }
+      : { allowed: [], obstacle: msg('updates.usesLocal')`it uses ${local.join(', ')} of this node` };
+  if (type === 'lxc') {
+    const check = await client.getOnce(node, lxcMigratePrecondition, { node, vmid });
+    return unlessUsing(check.local_resources, check['allowed-nodes']);
+  }
+  const check = await client.getOnce(node, qemuMigratePrecondition, { node, vmid });
+  const devices = check.local_resources.filter(
+    (key) => !check['mapped-resource-info'][key]?.['live-migration'],
+  );
+  const images = check.local_disks.filter(({ cdrom, volid }) => cdrom && !volid.includes('-cloudinit'));
+  return unlessUsing([...devices, ...images.map(({ volid }) => volid)], check.allowed_nodes);
+}
+
+/** Places the guests with the fewest targets first, then the largest, each on the node with the most free memory. */
+export function place(
+  candidates: readonly Candidate[],
+  freeBytes: ReadonlyMap<string, number>,
+  mayShutDown: boolean,
+): Placement {
+  const free = new Map(freeBytes);
+  const freeOn = (node: string) => free.get(node) ?? 0;
+  const placement: Placement = { moves: [], blockers: [] };
+  const ordered = [...candidates].sort(
+    (a, b) => a.allowed.length - b.allowed.length || b.memoryBytes - a.memoryBytes || a.vmid - b.vmid,
+  );
+  for (const { vmid, type, memoryBytes, isHa, allowed, obstacle } of ordered) {
+    const guest = { vmid, type, ...(isHa ? { ha: 1 as const } : {}) };
+    const [target] = allowed.filter((node) => free.has(node)).sort((a, b) => freeOn(b) - freeOn(a));
+    if (target !== undefined && freeOn(target) >= memoryBytes) {
+      free.set(target, freeOn(target) - memoryBytes);
+      placement.moves.push({ ...guest, action: type === 'qemu' ? 'migrate' : 'restart', target });
+    } else if (mayShutDown) placement.moves.push({ ...guest, action: 'shutdown' });
+    else {
+      const reason =
+        target === undefined
+          ? (obstacle ?? msg('updates.noTarget')`no other node can run it`)
+          : msg('updates.noMemory')`no other node has enough free memory`;
+      placement.blockers.push(
+        msg(
+          'updates.guestStuck',
+        )`Guest ${vmid} cannot migrate: ${reason}. Fix that, shut the guest down, or use the option shutdown-guests`,
+      );
+    }
+  }
+  placement.moves.sort((a, b) => a.vmid - b.vmid);
+  return placement;
+}

@@ -1,0 +1,126 @@
+/** The record of a cluster update. It is in the config store, so that every node can show and resume the update. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { clusterUpdateStatus } from '@ryokan/api/methods/cluster/cluster-update.ts';
+import { msg, type TextsByProperty } from '@ryokan/api/text.ts';
+import { type ConfigStore, update } from '../../../config-store/store.ts';
+
+type Status = ResultOf<typeof clusterUpdateStatus>;
+export type Step = Status['nodes'][number]['step'];
+export type GuestMove = Status['nodes'][number]['guests'][number];
+
+export interface RunOptions {
+  readonly nodes?: string | undefined;
+  readonly reboot?: 'auto' | 'always' | 'never' | undefined;
+  readonly 'shutdown-guests'?: boolean | undefined;
+  readonly 'allow-removals'?: boolean | undefined;
+}
+
+export interface NodeProgress {
+  readonly node: string;
+  step: Step;
+  /** Identifies the updates to install. */
+  digest: string;
+  /** Guests to bring back. Each is recorded before it leaves. */
+  guests: GuestMove[];
+  /** Whether the update has enabled maintenance mode, and must therefore disable it. */
+  maintenance?: boolean;
+  /** What the node had before the update, and must have afterwards. */
+  expected?: { readonly storages: readonly string[]; readonly interfaces: readonly string[] };
+  installTask?: string | undefined;
+  /** The boot that was asked to end, and when. */
+  reboot?: { readonly bootId: string; readonly time: number } | undefined;
+  rebooted?: boolean;
+}
+
+/** Times are in seconds since the epoch. A newer release must be able to resume this record. */
+export interface UpdateRun {
+  state: Exclude<Status['state'], 'none'>;
+  coordinator: string;
+  /** The only task that may change a running update. */
+  upid: string;
+  user: string;
+  options: RunOptions;
+  readonly starttime: number;
+  updated: number;
+  /** Whether the nodes have downloaded their updates. */
+  isPrepared: boolean;
+  /** Number of tasks that have taken over since the last finished step. */
+  takeovers: number;
+  failure?: { readonly error: string; readonly texts?: TextsByProperty } | undefined;
+  readonly nodes: NodeProgress[];
+}
+
+const path = 'cluster-update.json';
+
+export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
+
+function parseRun(text: string | undefined): UpdateRun | undefined {
+  if (text === undefined) return undefined;
+  try {
+    const run = JSON.parse(text) as UpdateRun;
+    if (Array.isArray(run.nodes)) return run;
+  } catch {
+    // Reported below.
+  }
+  throw new RyokanError(
+    'state',
+    msg(
+      'updates.recordDamaged',
+    )`The record of the cluster update is damaged. Run 'ryokan cluster update cancel'`,
+  );
+}
+
+export const readRun = (store: Pick<ConfigStore, 'get'>): UpdateRun | undefined =>
+  parseRun(store.get(path)?.text);
+
+export const isUnfinished = (run: UpdateRun | undefined): run is UpdateRun =>
+  run !== undefined && run.state !== 'done' && run.state !== 'canceled';
+
+export const currentNode = (run: UpdateRun): NodeProgress | undefined =>
+  run.nodes.find(({ step }) => step !== 'done');
+
+/** Replaces the record atomically. `edit` may run more than once, and may throw to leave the record as it is. */
+export async function changeRun(
+  store: ConfigStore,
+  author: string,
+  edit: (run: UpdateRun | undefined) => UpdateRun,
+): Promise<void> {
+  const next = (text: string | undefined) => ({ ...edit(parseRun(text)), updated: nowSeconds() });
+  await update(store, path, (text) => `${JSON.stringify(next(text), null, 2)}\n`, { author });
+}
+
+export function requireUnfinished(run: UpdateRun | undefined): UpdateRun {
+  if (isUnfinished(run)) return run;
+  throw new RyokanError('state', msg('updates.noRun')`There is no unfinished cluster update`);
+}
+
+export function assertNoUnfinishedRun(run: UpdateRun | undefined): void {
+  if (!isUnfinished(run)) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'updates.runExists',
+    )`Another cluster update is unfinished. See 'ryokan cluster update status', then resume or cancel it`,
+  );
+}
+
+/** The coordinator's task notices the cancellation at its next poll. */
+export async function cancelRun(store: ConfigStore, author: string): Promise<void> {
+  try {
+    readRun(store);
+  } catch {
+    await update(store, path, () => null, { author });
+    return;
+  }
+  await changeRun(store, author, (run) => ({ ...requireUnfinished(run), state: 'canceled' }));
+}
+
+export function statusOf(run: UpdateRun | undefined): Status {
+  if (!run) return { state: 'none', nodes: [] };
+  const { state, coordinator, upid, user, starttime, updated, failure } = run;
+  const nodes = run.nodes.map(({ node, step, guests, rebooted, maintenance }): Status['nodes'][number] => {
+    return { node, step, guests, rebooted: rebooted ? 1 : 0, maintenance: maintenance ? 1 : 0 };
+  });
+  return { state, coordinator, upid, user, starttime, updated, ...failure, nodes };
+}

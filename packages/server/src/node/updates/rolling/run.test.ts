@@ -1,0 +1,199 @@
+import { expect, it } from 'vitest';
+import { membersPath } from '../../../cluster/members-document.ts';
+import type { NodeCall } from '../../../cluster/rpc/node-calls.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { update } from '../../../config-store/store.ts';
+import { claimPath, guestOwner } from '../../../guests/core/guest-store.ts';
+import { dataPaths } from '../../../host/paths.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { folderWith } from '../folder-testbed.ts';
+import { cancelRun, type RunOptions, readRun } from './record.ts';
+import { resumeUpdate, startUpdate } from './run.ts';
+
+const names = ['a', 'b', 'c'];
+
+/** Three nodes with one update each, which requires a reboot. VM 100 runs on node b, and node a coordinates. */
+class FakeCluster {
+  readonly store = new MemoryStore();
+  readonly changes: string[] = [];
+  readonly nodes = Object.fromEntries(
+    names.map((name) => [
+      name,
+      { updates: 1, needsReboot: 0, boot: 1, online: 1, storage: 1, bootProblem: '' },
+    ]),
+  );
+  readonly abort = new AbortController();
+  /** Runs before each change, and may return the error of its task. */
+  onChange: (change: string) => unknown = () => undefined;
+  private readonly results = new Map<string, string>();
+  private readonly services = {
+    store: this.store,
+    paths: dataPaths(folderWith({})),
+    settings: { node: 'a' },
+    membership: { catchUp: async () => {} },
+  };
+  private readonly surroundings = {
+    transport: (node: string, call: NodeCall) => this.answer(node, call),
+    pause: async () => this.abort.signal.throwIfAborted(),
+  };
+  private taskCount = 0;
+
+  node(name: string) {
+    const node = this.nodes[name];
+    if (!node) throw new Error(`no node ${name}`);
+    return node;
+  }
+
+  async start(options: RunOptions & { digest?: string } = {}): Promise<void> {
+    const nodes = Object.fromEntries(names.map((name, index) => [name, { id: index + 1 }]));
+    await update(this.store, membersPath, () => JSON.stringify({ name: 'lab', version: 1, nodes }));
+    await update(this.store, claimPath(100), (text) => text ?? 'qemu b');
+    await startUpdate(this.services, options, this.task(), this.surroundings);
+  }
+
+  resume = () => resumeUpdate(this.services, {}, this.task(), this.surroundings);
+
+  private task(): TaskContext {
+    const ignore = () => {};
+    const { signal } = this.abort;
+    const upid = `task${++this.taskCount}`;
+    return {
+      upid,
+      user: 'ann@pve',
+      signal,
+      log: ignore,
+      warn: ignore,
+      progress: ignore,
+      undo: ignore,
+      keep: ignore,
+      rollBack: async () => {},
+    };
+  }
+
+  private async answer(name: string, call: NodeCall): Promise<unknown> {
+    const node = this.node(name);
+    if (!node.online) throw new Error('no response');
+    const path = call.path.replace(/^\/nodes\/\w+|\?.*/g, '');
+    if (call.method !== 'GET') return this.change(name, path, call);
+    const upid = decodeURIComponent(path.split('/')[2] ?? '');
+    if (this.results.has(upid)) return { status: 'stopped', exitstatus: this.results.get(upid) };
+    const responses: Record<string, unknown> = {
+      '/apt/status': {
+        updates: node.updates,
+        removals: [],
+        broken: [],
+        digest: 'd',
+        'reboot-required': node.needsReboot,
+      },
+      '/apt/readiness': {
+        'boot-id': String(node.boot),
+        interfaces: [],
+        'boot-problem': node.bootProblem || undefined,
+      },
+      '/storage': [{ storage: 'nfs', enabled: 1, active: node.storage }],
+      '/qemu': guestOwner(this.store, 100)?.node === name ? [{ vmid: 100, status: 'running', mem: 1 }] : [],
+      '/qemu/100/migrate': {
+        local_resources: [],
+        local_disks: [],
+        allowed_nodes: ['b', 'c'].filter((other) => other !== name),
+      },
+      '/cluster/resources': names.map((other) => ({ node: other, status: 'online', maxmem: 100 })),
+      '/cluster/config/health': {
+        quorate: 1,
+        members: names.map((other) => ({ name: other, vote: 1, online: this.node(other).online })),
+      },
+    };
+    return responses[path] ?? [];
+  }
+
+  private async change(name: string, path: string, { params = {}, user }: NodeCall): Promise<string> {
+    expect(user).toBe('ann@pve');
+    const node = this.node(name);
+    const kinds: Record<string, string> = {
+      '/apt/update': 'refresh',
+      '/apt/upgrade': 'install',
+      '/status': 'reboot',
+    };
+    const kind = params['download-only'] ? 'download' : (kinds[path] ?? `migrate to ${params.target}`);
+    const upid = `UPID:${name}:00000001:00000001:00000001:test:${this.changes.push(`${name} ${kind}`)}:ann@pve:`;
+    const failure = await this.onChange(`${name} ${kind}`);
+    this.results.set(upid, typeof failure === 'string' ? failure : 'OK');
+    if (typeof failure === 'string') return upid;
+    if (kind === 'install') Object.assign(node, { updates: 0, needsReboot: 1 });
+    if (kind === 'reboot') Object.assign(node, { boot: node.boot + 1, needsReboot: 0 });
+    if (params.target) await update(this.store, claimPath(100), () => `qemu ${params.target}`);
+    return upid;
+  }
+}
+
+const downloads = ['b download', 'c download', 'a download'];
+const nodeB = ['b migrate to c', 'b install', 'b reboot', 'c migrate to b'];
+
+it('updates the coordinator last, and finishes in a new task after its reboot', async () => {
+  const cluster = new FakeCluster();
+  await cluster.start();
+  expect(readRun(cluster.store)?.state).toBe('running');
+  await cluster.resume();
+  expect(cluster.changes).toEqual([...downloads, ...nodeB, 'c install', 'c reboot', 'a install', 'a reboot']);
+  expect(readRun(cluster.store)?.state).toBe('done');
+});
+
+it('skips a node that is up to date, and reboots none if told so', async () => {
+  const cluster = new FakeCluster();
+  cluster.node('b').updates = 0;
+  await cluster.start({ reboot: 'never' });
+  expect(cluster.changes).toEqual(['c download', 'a download', 'c install', 'a install']);
+});
+
+it('stops at a failed installation, and repeats it with refreshed lists when resumed', async () => {
+  const cluster = new FakeCluster();
+  cluster.onChange = (change) => change === 'b install' && 'postinst failed';
+  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow("Node 'b': postinst failed");
+  expect(readRun(cluster.store)).toMatchObject({ state: 'failed', nodes: [{ step: 'install' }] });
+  await expect(cluster.start()).rejects.toThrow('Another cluster update is unfinished');
+  cluster.onChange = () => undefined;
+  cluster.changes.length = 0;
+  await cluster.resume();
+  expect(cluster.changes).toEqual(['b refresh', 'b download', ...nodeB.slice(1)]);
+});
+
+it.each([
+  ['c download', downloads],
+  ['b migrate to c', [...downloads, 'b migrate to c']],
+])('changes nothing more after "%s" has failed', async (failing, changes) => {
+  const cluster = new FakeCluster();
+  cluster.onChange = (change) => change === failing && 'broken';
+  await expect(cluster.start()).rejects.toThrow('broken');
+  expect(cluster.changes).toEqual(changes);
+});
+
+it.each([
+  ['the new kernel is incomplete', 'b install', 'b', { bootProblem: 'no initramfs' }, 'no initramfs'],
+  ['another node has failed', 'b install', 'c', { online: 0 }, 'would lose its quorum'],
+  ['the node does not come back', 'b reboot', 'b', { online: 0 }, 'has not finished its reboot'],
+  ['a storage does not come back', 'b reboot', 'b', { storage: 0 }, "storage 'nfs' is not active"],
+])('stops if %s', async (_title, last, node, fault, error) => {
+  const cluster = new FakeCluster();
+  cluster.onChange = (change) => change === last && Object.assign(cluster.node(node), fault);
+  await expect(cluster.start()).rejects.toThrow(error);
+  expect(cluster.changes.at(-1)).toBe(last);
+});
+
+it('does not start with another plan than the confirmed one, or if a reboot would cost the quorum', async () => {
+  const cluster = new FakeCluster();
+  await expect(cluster.start({ digest: 'other' })).rejects.toThrow('have changed');
+  cluster.node('c').online = 0;
+  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow('would lose its quorum');
+  expect(readRun(cluster.store)).toBeUndefined();
+});
+
+it.each([
+  ['canceled', (cluster: FakeCluster) => cancelRun(cluster.store, 'root@pam')],
+  ['stopped', (cluster: FakeCluster) => cluster.abort.abort()],
+])('does not reboot the node once the update is %s', async (state, end) => {
+  const cluster = new FakeCluster();
+  cluster.onChange = (change) => change === 'b install' && end(cluster);
+  await expect(cluster.start()).rejects.toThrow();
+  expect(cluster.changes.at(-1)).toBe('b install');
+  expect(readRun(cluster.store)?.state).toBe(state);
+});

@@ -1,0 +1,151 @@
+/** The steps that update one node. Each step can be repeated, so an update resumes at the step that it recorded last. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
+import { nodePower } from '@ryokan/api/methods/node/node-power.ts';
+import { nodeAptReadiness, nodeAptStatus, nodeAptUpgrade } from '@ryokan/api/methods/node/packages.ts';
+import { nodeStorageList } from '@ryokan/api/methods/storage/storage.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
+import { brokenPackages } from '../install.ts';
+import { onNode, type RunContext, waitUntilClear } from './context.ts';
+import { bringBack, drain, waitForTasks } from './guest-moves.ts';
+import { hasPackageWork, needsReboot, quorumObstacle } from './plan.ts';
+import { type NodeProgress, nowSeconds, type Step } from './record.ts';
+
+/** systemd forces a reboot after 30 minutes, and a server's firmware needs several more. */
+export const rebootTimeoutSeconds = 40 * 60;
+/** Ceph needs time to recover from the previous node's reboot. */
+const spareTimeoutSeconds = 30 * 60;
+const verifyTimeoutSeconds = 10 * 60;
+
+/** Resolves to the next step, or to `pause` if the coordinator is about to reboot. */
+type StepFunction = (context: RunContext, progress: NodeProgress) => Promise<Step | 'pause'>;
+
+export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
+  async waiting(context, progress) {
+    const { client, task, run } = context;
+    const { node } = progress;
+    const status = await client.get(node, nodeAptStatus, { node });
+    if (!hasPackageWork(status) && !needsReboot(status, run.options)) return 'done';
+    await waitUntilSpare(context, node);
+    const { interfaces } = await client.get(node, nodeAptReadiness, { node });
+    progress.expected = { interfaces, storages: await activeStorages(context, node) };
+    task.log(onNode(node, msg('updates.stepDrain')`moving its guests away`));
+    return 'drain';
+  },
+
+  async drain(context, progress) {
+    await drain(context, progress);
+    return 'install';
+  },
+
+  async install(context, progress) {
+    const { client, task, run } = context;
+    const { node, digest } = progress;
+    if (progress.installTask === undefined) {
+      // A resumed update may find guests on the node again.
+      await drain(context, progress);
+      const params = { node, digest, 'allow-removals': run.options['allow-removals'] === true };
+      progress.installTask = await client.send(node, nodeAptUpgrade, params);
+      await context.save();
+    }
+    task.log(
+      onNode(node, msg('updates.stepInstall')`installing the updates in the task ${progress.installTask}`),
+    );
+    await client.waitForTask(progress.installTask);
+    return 'reboot';
+  },
+
+  async reboot(context, progress) {
+    const { client, task, run, self } = context;
+    const { node } = progress;
+    const currentBoot = async () => (await client.getOnce(node, nodeAptReadiness, { node }))['boot-id'];
+    if (!progress.reboot) {
+      if (!needsReboot(await client.get(node, nodeAptStatus, { node }), run.options)) return 'verify';
+      await requestReboot(context, progress);
+      if (node === self) return 'pause';
+    }
+    const { bootId, time = 0 } = progress.reboot ?? {};
+    const notBack = msg('updates.notBack')`the node has not finished its reboot`;
+    await client.waitUntilClear(rebootTimeoutSeconds - (nowSeconds() - time), async () =>
+      (await currentBoot().catch(() => bootId)) === bootId ? notBack : undefined,
+    );
+    progress.rebooted = true;
+    task.log(onNode(node, msg('updates.stepBack')`it has rebooted`));
+    return 'verify';
+  },
+
+  async verify(context, progress) {
+    await waitUntilClear(context, verifyTimeoutSeconds, () => missingPart(context, progress));
+    const { node } = progress;
+    const status = await context.client.get(node, nodeAptStatus, { node });
+    if (status.broken.length > 0) throw new RyokanError('failed', brokenPackages(status.broken));
+    if (status['reboot-required'])
+      context.task.warn(
+        onNode(node, msg('updates.rebootRequired')`A reboot is required to complete an update`),
+      );
+    // The node starts its "Start at boot" guests in a task.
+    if (progress.rebooted) await waitForTasks(context, node);
+    context.task.log(onNode(node, msg('updates.stepReturn')`verified; bringing its guests back`));
+    return 'return';
+  },
+
+  async return(context, progress) {
+    await bringBack(context, progress);
+    return 'done';
+  },
+};
+
+async function requestReboot(context: RunContext, progress: NodeProgress): Promise<void> {
+  const { client, task } = context;
+  const { node } = progress;
+  const readiness = await client.get(node, nodeAptReadiness, { node });
+  const problem = textIn(readiness, 'boot-problem');
+  if (problem) throw new RyokanError('state', problem);
+  await waitUntilSpare(context, node);
+  // The installation took time, during which a guest or a backup may have started.
+  await drain(context, progress);
+  progress.reboot = { bootId: readiness['boot-id'], time: nowSeconds() };
+  await context.save();
+  task.log(onNode(node, msg('updates.stepReboot')`rebooting`));
+  await client.send(node, nodePower, { node, command: 'reboot' }).catch((error: unknown) => {
+    // The shutdown may have cut off the response. Only a refusal proves that the node does not reboot.
+    if (error instanceof RyokanError && error.code === 'failed') throw error;
+  });
+}
+
+/** Waits until the cluster and Ceph can do without the node. */
+async function waitUntilSpare(context: RunContext, node: string): Promise<void> {
+  if (context.run.options.reboot === 'never') return;
+  await waitUntilClear(
+    context,
+    spareTimeoutSeconds,
+    async () =>
+      (await quorumObstacle(context, node)) ??
+      textIn(await context.client.getOnce(node, nodeAptReadiness, { node }), 'ceph-problem'),
+  );
+}
+
+async function activeStorages({ client }: RunContext, node: string): Promise<string[]> {
+  return (await client.get(node, nodeStorageList, { node }))
+    .filter(({ active }) => active)
+    .map(({ storage }) => storage);
+}
+
+/** Returns what the node has not regained yet. */
+async function missingPart(
+  context: RunContext,
+  { node, expected }: NodeProgress,
+): Promise<AnyText | undefined> {
+  const { client } = context;
+  const { quorate, members } = await client.getOnce(node, clusterHealth, {});
+  if (!quorate || members.some(({ name, online }) => name === node && !online))
+    return msg('updates.notInCluster')`the node has not rejoined the cluster`;
+  const { interfaces } = await client.getOnce(node, nodeAptReadiness, { node });
+  const lostInterface = expected?.interfaces.find((name) => !interfaces.includes(name));
+  if (lostInterface) return msg('updates.lostInterface')`the network interface ${lostInterface} is missing`;
+  // A storage that was disabled or removed in the meantime is no longer expected.
+  const lostStorage = (await client.getOnce(node, nodeStorageList, { node })).find(
+    ({ storage, enabled, active }) => enabled && !active && expected?.storages.includes(storage),
+  );
+  return lostStorage && msg('updates.lostStorage')`the storage '${lostStorage.storage}' is not active`;
+}

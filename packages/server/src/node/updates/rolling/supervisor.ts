@@ -1,0 +1,93 @@
+/** Continues a cluster update whose task is gone, because the coordinator has rebooted or the worker has died. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { clusterUpdateResume } from '@ryokan/api/methods/cluster/cluster-update.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { quorumLoss } from '../../../cluster/quorum.ts';
+import { wasRestoredAfter } from '../../../config-store/documents/restore-time.ts';
+import { isShuttingDown } from '../../../ha/kept-running.ts';
+import { bootId } from '../../../network/host/trial/state.ts';
+import type { Services } from '../../services.ts';
+import { changeRun, currentNode, nowSeconds, readRun, requireUnfinished, type UpdateRun } from './record.ts';
+import { announceEnd } from './run.ts';
+import { rebootTimeoutSeconds } from './steps.ts';
+
+const checkIntervalMs = 5000;
+const maxTakeovers = 3;
+
+const hasActiveTask = ({ tasks }: Pick<Services, 'tasks'>): boolean =>
+  tasks.list({ source: 'active', typefilter: 'clusterupdate' }).rows.length > 0;
+
+const awaitsOwnReboot = (run: UpdateRun): boolean => {
+  const { step, reboot } = currentNode(run) ?? {};
+  return (
+    step === 'reboot' && reboot?.bootId === bootId() && nowSeconds() - reboot.time < rebootTimeoutSeconds
+  );
+};
+
+/** A running update can only be taken over from a coordinator that is offline. */
+export async function assertResumable(
+  run: UpdateRun | undefined,
+  ping: (node: string) => Promise<unknown>,
+): Promise<void> {
+  const { state, coordinator } = requireUnfinished(run);
+  if (
+    state === 'running' &&
+    (await ping(coordinator).then(
+      () => true,
+      () => false,
+    ))
+  )
+    throw new RyokanError(
+      'state',
+      msg('updates.stillRuns')`The cluster update is still running on node '${coordinator}'`,
+    );
+}
+
+export async function superviseOnce(services: Services): Promise<void> {
+  const { store, settings, paths, tasks, membership } = services;
+  const orphanedRun = () => {
+    const run = readRun(store);
+    const isMine = run?.state === 'running' && run.coordinator === settings.node;
+    return isMine && !hasActiveTask(services) && !awaitsOwnReboot(run) && !isShuttingDown(paths)
+      ? run
+      : undefined;
+  };
+  if (!orphanedRun() || quorumLoss(paths)) return;
+  // Another node may have taken over while this one was down.
+  await membership.catchUp();
+  const run = orphanedRun();
+  if (!run) return;
+  const refusal = resumeRefusal(services, run);
+  if (refusal === undefined) return void (await tasks.start(clusterUpdateResume, {}, run.user));
+  const failed: UpdateRun = { ...run, state: 'failed', failure: withTexts({ error: refusal }) };
+  await changeRun(store, settings.node, (stored) => (stored && stored.upid !== run.upid ? stored : failed));
+  await announceEnd(services, failed);
+}
+
+function resumeRefusal({ store, membership }: Services, run: UpdateRun): AnyText | undefined {
+  if (!membership.members || wasRestoredAfter(store, run.updated))
+    return msg(
+      'updates.recordOutdated',
+    )`The configuration was restored, or the node left the cluster, during the update`;
+  if (run.takeovers >= maxTakeovers)
+    return msg('updates.diesRepeatedly')`The task of the update was interrupted repeatedly`;
+  return undefined;
+}
+
+/** Returns a function that stops the supervision. */
+export function superviseClusterUpdate(services: Services): () => void {
+  let isBusy = false;
+  let lastProblem = '';
+  const check = async () => {
+    if (isBusy) return;
+    isBusy = true;
+    await superviseOnce(services).catch((err: unknown) => {
+      if (String(err) !== lastProblem)
+        services.log.warn({ err }, 'a cluster update could not be continued yet');
+      lastProblem = String(err);
+    });
+    isBusy = false;
+  };
+  const timer = setInterval(check, checkIntervalMs).unref();
+  return () => clearInterval(timer);
+}

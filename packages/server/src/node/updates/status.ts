@@ -1,0 +1,57 @@
+/** Builds the summaries of a node that the Updates page and a cluster update read. */
+import { textOf } from '@ryokan/api/errors.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { nodeAptReadiness, nodeAptStatus } from '@ryokan/api/methods/node/packages.ts';
+import { type AnyText, withTexts } from '@ryokan/api/text.ts';
+import { readDirOrEmpty } from '../../host/files.ts';
+import { bootId } from '../../network/host/trial/state.ts';
+import { assertPowerControlAvailable } from '../power.ts';
+import type { Services } from '../services.ts';
+import { readOnlyReason } from './apt.ts';
+import { isInstalling } from './install.ts';
+import { machinePackages } from './packages.ts';
+import { bootProblem, cephProblem, rebootReasons } from './reboot.ts';
+import { readRefreshState } from './refresh.ts';
+
+export type UpdateStatus = ResultOf<typeof nodeAptStatus>;
+export type Readiness = ResultOf<typeof nodeAptReadiness>;
+
+export async function updateStatus(services: Services): Promise<UpdateStatus> {
+  const { updates, removals, held, broken, digest } = await machinePackages.plan();
+  const { refreshed, error } = readRefreshState(services.paths);
+  const reboot = rebootReasons();
+  return {
+    updates: updates.length,
+    security: updates.filter(({ Security }) => Security).length,
+    removals: [...removals],
+    held: [...held],
+    broken: [...broken],
+    digest,
+    installing: isInstalling(services.paths) ? 1 : 0,
+    'reboot-required': reboot ? 1 : 0,
+    'reboot-packages': reboot ?? [],
+    ...(refreshed === undefined ? {} : { 'last-refresh': refreshed }),
+    ...withTexts({ 'refresh-error': error, 'read-only': readOnlyReason(services) }),
+  };
+}
+
+export async function readiness(services: Services): Promise<Readiness> {
+  return {
+    'boot-id': bootId(),
+    interfaces: readDirOrEmpty('/sys/class/net').filter((name) => /^(?:vmbr|bond)\d+$/.test(name)),
+    ...withTexts({
+      'power-problem': powerProblem(services),
+      'boot-problem': bootProblem(),
+      'ceph-problem': readOnlyReason(services) ? undefined : await cephProblem(),
+    }),
+  };
+}
+
+function powerProblem(services: Services): AnyText | undefined {
+  try {
+    assertPowerControlAvailable(services);
+    return undefined;
+  } catch (error) {
+    return textOf(error);
+  }
+}

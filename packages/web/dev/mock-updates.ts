@@ -1,0 +1,112 @@
+/** Mock server routes for updates, repositories and cluster updates. */
+import { ok, type Route } from './mock-reply.ts';
+
+const hoursAgo = (hours: number): number => Math.floor(Date.now() / 1000) - hours * 3600;
+
+const updates = [
+  ['libssl3t64', 'Secure Sockets Layer toolkit - shared libraries', '3.5.1-1', '3.5.1-1+deb13u1', 1],
+  ['linux-image-amd64', 'Linux for 64-bit PCs (meta-package)', '6.12.43-1', '6.12.48-1', 1],
+  ['tzdata', 'time zone and daylight-saving time data', '2025b-4', '2025b-4+deb13u1', 0],
+].map(([Package, Title, OldVersion, Version, Security]) => {
+  return { Package, Title, OldVersion, Version, Security, Origin: 'Debian', Arch: 'amd64' };
+});
+
+const repository = (suite: string, Enabled: number) => ({
+  Types: ['deb'],
+  URIs: ['http://deb.debian.org/debian'],
+  Suites: [suite],
+  Components: ['main', 'contrib'],
+  FileType: 'sources',
+  Enabled,
+});
+
+const path = '/etc/apt/sources.list.d/debian.sources';
+const guests = [
+  { vmid: 100, type: 'qemu', action: 'migrate', target: 'pve2' },
+  { vmid: 200, type: 'lxc', action: 'restart', target: 'pve2' },
+];
+const planned = {
+  skip: 0,
+  updates: 3,
+  security: 2,
+  removals: [],
+  'reboot-required': 0,
+  guests,
+  blockers: [],
+};
+
+export const updateRoutes: readonly Route[] = [
+  ['GET /nodes/[^/]+/apt/update', () => ok(updates)],
+  [
+    'GET /nodes/[^/]+/apt/status',
+    () =>
+      ok({
+        updates: 3,
+        security: 2,
+        removals: [],
+        held: [],
+        broken: [],
+        digest: 'a1',
+        installing: 0,
+        'reboot-required': 1,
+        'reboot-packages': ['dbus'],
+        'last-refresh': hoursAgo(7),
+      }),
+  ],
+  [
+    'GET /nodes/[^/]+/apt/(?:changelog|termlog)',
+    () => ok('tzdata (2025b-4+deb13u1) trixie; urgency=medium\n'),
+  ],
+  ['GET /nodes/[^/]+/apt/transaction-changelogs', () => ok([])],
+  [
+    'GET /nodes/[^/]+/apt/history',
+    () =>
+      ok([
+        {
+          'start-time': hoursAgo(50),
+          'start-index': 0,
+          'end-time': hoursAgo(50) + 20,
+          comment: 'Ryokan: admin@pve',
+          packages: [
+            { action: 'upgrade', package: 'dbus', 'old-version': '1.16.2-1', 'new-version': '1.16.2-2' },
+          ],
+        },
+      ]),
+  ],
+  [
+    'GET /nodes/[^/]+/apt/repositories',
+    () =>
+      ok({
+        digest: 'b2',
+        files: [{ path, repositories: [repository('trixie', 1), repository('trixie-backports', 0)] }],
+        errors: [],
+        infos: [],
+        'standard-repos': [
+          { handle: 'debian', name: 'Debian', status: 1 },
+          { handle: 'debian-security', name: 'Debian Security' },
+        ],
+      }),
+  ],
+  [
+    'GET /cluster/update',
+    () =>
+      ok({
+        state: 'done',
+        coordinator: 'pve1',
+        user: 'admin@pve',
+        starttime: hoursAgo(50),
+        nodes: ['pve2', 'pve1'].map((node) => ({ node, step: 'done', rebooted: 1, maintenance: 0, guests })),
+      }),
+  ],
+  [
+    'GET /cluster/update/plan',
+    () =>
+      ok({
+        digest: 'c3',
+        nodes: [
+          { ...planned, node: 'pve2', skip: 1, guests: [] },
+          { ...planned, node: 'pve1', blockers: ['Guest 105 cannot migrate: it uses hostpci0 of this node'] },
+        ],
+      }),
+  ],
+];

@@ -1,0 +1,88 @@
+/** Japanese messages about package updates, repositories and cluster updates. */
+export const updates = {
+  'updates.sharesMachine':
+    'ノード「{0}」はマシンをほかのノードと共有しているため (データが通常のフォルダにありません)、パッケージを管理しません。マシン上で apt を使用してください。',
+  'updates.available': '利用可能なアップデート: {0} 件',
+  'updates.refreshFailed': 'パッケージリストを更新できませんでした: {0}',
+  'updates.alreadyInstalling':
+    'ノード「{0}」はすでにアップデートをインストールしています。完了するまでお待ちください。',
+  'updates.removesEssential':
+    'このアップデートは Ryokan に必要なパッケージを削除します: {0}。リポジトリを確認してください。',
+  'updates.removesPackages':
+    'このアップデートは次のパッケージを削除します: {0}。許可する場合は allow-removals オプションを指定してください。',
+  'updates.changed':
+    '一覧の表示後に、利用可能なアップデートが変わりました。内容を確認してからやり直してください。',
+  'updates.nothingToInstall': 'インストールするアップデートはありません。',
+  'updates.installing':
+    'アップデートをインストールしています。タスクを停止してもインストールは続行されます。',
+  'updates.installFailed': 'apt でアップデートをインストールできませんでした。タスクログを確認してください。',
+  'updates.rebootToFinish': 'アップデートを完了するには、ノードを再起動してください。',
+  'updates.broken':
+    '次のパッケージのインストールが完了していません: {0}。ログに示された原因を解消してから、もう一度インストールしてください。',
+  'updates.kernelIncomplete':
+    'カーネル {0} に {1} がありません。再起動する前に、/boot の空き容量と dkms status を確認してください。',
+  'updates.cephNotReady': 'Ceph は現在このノードの停止に耐えられません: {0}',
+  'updates.unknownHandle': '不明なリポジトリです。次のいずれかを指定してください: {0}',
+  'updates.notDebian':
+    'このマシンは Debian のリリースではありません。/etc/apt のファイルを直接編集してください。',
+  'updates.noRepository': '「{1}」のインデックス {0} にリポジトリはありません。',
+  'updates.noTransaction': 'apt のログに、{0} に開始されたトランザクションはありません。',
+  'updates.noChangelog': 'パッケージ「{0}」の変更履歴はインストールされていません。',
+  'updates.changelogFailed': '「{0}」の変更履歴をダウンロードできませんでした: {1}',
+  'updates.recordDamaged':
+    'クラスタアップデートの記録が破損しています。ryokan cluster update cancel を実行してください。',
+  'updates.noRun': '未完了のクラスタアップデートはありません。',
+  'updates.runExists':
+    '未完了のクラスタアップデートがあります。ryokan cluster update status で確認し、再開またはキャンセルしてください。',
+  'updates.timedOut': '{0} 秒待ちましたが解消されませんでした: {1}',
+  'updates.usesLocal': 'このノードの {0} を使用しています',
+  'updates.noTarget': '実行できるノードがほかにありません',
+  'updates.noMemory': '空きメモリが十分なノードがほかにありません',
+  'updates.guestStuck':
+    'ゲスト {0} をマイグレーションできません: {1}。原因を解消するか、ゲストをシャットダウンするか、shutdown-guests オプションを指定してください。',
+  'updates.noCluster':
+    'クラスタアップデートには 2 台以上のノードが必要です。代わりに pvenode updates install を実行してください。',
+  'updates.quorumNeeded':
+    'ノード「{0}」の再起動中にクォーラムが失われます。ほかのノードを起動するか、ウィットネスを追加してください。',
+  'updates.nodeUnknown':
+    'ノードに問い合わせできませんでした。オフラインか、古いリリースの可能性があります: {0}',
+  'updates.onNode': 'ノード「{0}」: {1}',
+  'updates.waiting': '待機中: {0}',
+  'updates.taskRunning': 'ノード「{1}」でタスク {0} が実行中です',
+  'updates.stillRunning': '次のゲストがまだノード上で実行中です: {0}',
+  'updates.maintenancePending': 'HA がまだメンテナンスモードを切り替えていません',
+  'updates.staysInMaintenance': 'ノード「{0}」はメンテナンスモードのため、ゲストは戻りません。',
+  'updates.startsGuest': 'ゲスト {0} を起動しています',
+  'updates.stopsGuest': 'ゲスト {0} をシャットダウンしています',
+  'updates.haMoves': 'HA による {0} のマイグレーションを待っています',
+  'updates.haStuck': 'HA は {0} をマイグレーションしませんでした。ha-manager status を確認してください。',
+  'updates.stepDrain': 'ゲストを退避しています',
+  'updates.stepInstall': 'タスク {0} でアップデートをインストールしています',
+  'updates.stepReboot': '再起動しています',
+  'updates.notBack': 'ノードの再起動が完了していません',
+  'updates.stepBack': '再起動が完了しました',
+  'updates.stepReturn': '検証が完了しました。ゲストを戻しています',
+  'updates.notInCluster': 'ノードがクラスタに復帰していません',
+  'updates.lostInterface': 'ネットワークインターフェース {0} がありません',
+  'updates.lostStorage': 'ストレージ「{0}」がアクティブではありません',
+  'updates.continuesLater': '再起動後、新しいタスクがアップデートを続行します。',
+  'updates.clusterDone': 'クラスタアップデートが完了しました。',
+  'updates.takenOver': 'クラスタアップデートはキャンセルされたか、別のタスクで再開されました。',
+  'updates.downloads': '{0} でアップデートをダウンロードしています',
+  'updates.stillRuns': 'クラスタアップデートはノード「{0}」でまだ実行中です。',
+  'updates.recordOutdated': 'アップデート中に設定がリストアされたか、ノードがクラスタを離脱しました。',
+  'updates.diesRepeatedly': 'アップデートのタスクが繰り返し異常終了しました。',
+  'updates.securityPending': '未適用のセキュリティアップデートが {0} 件あります。',
+  'updates.installRemedy':
+    'pvenode updates install を実行してください。クラスタでは ryokan cluster update を使用します。',
+  'updates.historyRemedy': 'インストール時の出力は、ノードの「アップデート」ページの履歴で確認できます。',
+  'updates.listsOutdated':
+    'パッケージリストがないか古いため、セキュリティアップデートを見落とす可能性があります。',
+  'updates.refreshRemedy': 'リポジトリを確認し、pvenode updates refresh を実行してください。',
+  'updates.rebootRequired': 'アップデートを完了するには再起動が必要です。',
+  'updates.rebootRemedy':
+    'ノードを再起動してください。クラスタでは、ryokan cluster update が先にゲストを退避します。',
+  'updates.runUnfinished': 'クラスタアップデートが途中で停止しています。',
+  'updates.resumeRemedy':
+    'ryokan cluster update resume または ryokan cluster update cancel を実行してください。',
+};
