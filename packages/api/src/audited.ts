@@ -43,7 +43,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'scopes',
     'sync_attributes',
   ],
-  ...['author', 'match-calendar', 'match-field', 'match-severity'],
+  ...['author', 'expression', 'match-calendar', 'match-field', 'match-severity', 'server'],
   ...['dest', 'dport', 'icmp-type', 'iface', 'log_ratelimit', 'macro', 'proto', 'source', 'sport'],
   ...['checksum', 'digest', 'force-cpu', 'machine', 'next-id', 'searchdomain', 'stateuri', 'target-digest'],
   ...['is_mountpoint', 'ostemplate', 'path', 'target', 'targetstorage', 'template', 'tmpfilename', 'volume'],

@@ -1,21 +1,8 @@
-/** Mock server routes for backup jobs, guest backup status and notifications. */
+/** Mock server routes for backup jobs and guest backup status. */
 import { fail, ok, type Route } from './mock-reply.ts';
 
 const now = () => Math.floor(Date.now() / 1000);
 const day = 86_400;
-
-const smtp = {
-  name: 'office',
-  type: 'smtp',
-  origin: 'user-created',
-  comment: 'IT department',
-  server: 'mail.example.com',
-  'from-address': 'pve1@example.com',
-  mailto: ['it@example.com'],
-  mode: 'starttls',
-  username: 'ryokan',
-};
-const root = { name: 'mail-to-root', type: 'sendmail', origin: 'builtin', comment: 'Email to root@pam' };
 
 export const backupRoutes: Route[] = [
   [
@@ -99,11 +86,5 @@ export const backupRoutes: Route[] = [
       ok(
         'name: web\n#qmdump#map:scsi0:drive-scsi0:local:qcow2:\n#qmdump#map:scsi1:drive-scsi1:local:qcow2:\n',
       ),
-  ],
-  ['GET /cluster/notifications/targets', () => ok([smtp, root])],
-  ['GET /cluster/notifications/endpoints/smtp/office', () => ok(smtp)],
-  [
-    'GET /cluster/notifications/matchers',
-    () => ok([{ name: 'default-matcher', origin: 'builtin', target: ['mail-to-root', 'office'] }]),
   ],
 ];

@@ -12,6 +12,7 @@ import { haRoutes } from './mock-ha.ts';
 import { logRoutes } from './mock-logs.ts';
 import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
+import { notificationRoutes } from './mock-notifications.ts';
 import { fail, ok, type Params, type Reply } from './mock-reply.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
@@ -24,6 +25,7 @@ const routes = [
   ...backupRoutes,
   ...metricRoutes,
   ...certificateRoutes,
+  ...notificationRoutes,
   ...clusterRoutes,
   ...haRoutes,
   ...logRoutes,

@@ -187,6 +187,16 @@ export const pages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  {
+    name: 'datacenter-notifications-matcher',
+    path: '/datacenter/notifications?part=matchers',
+    act: async (page) => {
+      await page.locator('.ry-toolbar-actions button').first().click();
+      await page.locator('.ry-rule button').last().click();
+      await settle(page);
+    },
+  },
+  { name: 'datacenter-notifications-history', path: '/datacenter/notifications?part=history' },
   { name: 'datacenter-metrics', path: '/datacenter/metrics' },
   { name: 'datacenter-metrics-prometheus', path: '/datacenter/metrics?part=prometheus' },
   {

@@ -187,7 +187,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'who is told of a backup, and what has no effect': 'mailto performance',
   'text on the console of a guest that the caller may restore': 'marker screen-marker',
   'administrators of notifications':
-    'mailto-user author from-address match-severity match-field match-calendar',
+    'mailto-user author from-address match-severity match-field match-calendar expression header body secret webhook-url',
   'administrators of metric servers':
     'api-path-prefix organization token otel-headers otel-path otel-resource-attributes',
   'a batch of root@pam, whose commands are authorized one by one': 'commands',

@@ -12,8 +12,15 @@ import type { Member, Members } from './members-document.ts';
  * - `guest-uid`: the node accepts `uid` and `rtime` in the `meta` key of a guest config.
  * - `replica-set-aside`: the node sets its former disks of a guest aside before it receives a replica of that guest.
  * - `later-members`: the node starts a guest whose disks or network devices have members that it does not know.
+ * - `http-notifications`: the node sends to webhook and Gotify targets, and evaluates the `expression` of a matcher.
  */
-export const ownFeatures = ['news', 'guest-uid', 'replica-set-aside', 'later-members'] as const;
+export const ownFeatures = [
+  'news',
+  'guest-uid',
+  'replica-set-aside',
+  'later-members',
+  'http-notifications',
+] as const;
 
 /**
  * The `apiversion` that a joining node states. Its features are unknown until it is a member, and older clusters

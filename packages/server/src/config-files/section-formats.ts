@@ -3,7 +3,13 @@ import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { realmSyncJobCreate } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster/cluster-mapping.ts';
 import { metricServerFields } from '@ryokan/api/methods/cluster/metric-servers.ts';
-import { matchers, sendmailTargets, smtpTargets } from '@ryokan/api/methods/cluster/notifications.ts';
+import {
+  gotifyTargets,
+  matchers,
+  sendmailTargets,
+  smtpTargets,
+  webhookTargets,
+} from '@ryokan/api/methods/cluster/notifications.ts';
 import { haGroupCreate, haResourceCreate, haRuleCreate } from '@ryokan/api/methods/ha/ha.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -23,7 +29,7 @@ import { mappingPath } from '../guests/core/mappings.ts';
 import { haPaths } from '../ha/configuration.ts';
 import { reachKey, statusCfg } from '../metrics/exporters/config.ts';
 import { notificationsCfg } from '../notifications/config.ts';
-import { parseFieldRule, parseTimes, severities } from '../notifications/match.ts';
+import { parseExpression, parseFieldRule, parseTimes, severities } from '../notifications/match.ts';
 import { storageConfigPath, storageSyntax } from '../storage/storage-config.ts';
 import { jobsCfg } from '../tasks/jobs.ts';
 import type { Fields } from './option-problems.ts';
@@ -59,6 +65,7 @@ const mapping = (method: { readonly params: TObject }): SectionFormat => ({
 const notificationFields = (method: { readonly params: TObject }): Fields => ({
   ...fieldsOf(method),
   origin: text,
+  'url-reach': text,
 });
 
 const realmOptions: Fields = { ...realmFields, ...fixedRealmFields, 'url-reach': text };
@@ -128,9 +135,12 @@ export const sectionFormats: ReadonlyMap<string, SectionFormat> = new Map<string
       types: {
         sendmail: { fields: notificationFields(sendmailTargets.create) },
         smtp: { fields: notificationFields(smtpTargets.create), required: ['server'] },
+        gotify: { fields: notificationFields(gotifyTargets.create), required: ['server'] },
+        webhook: { fields: notificationFields(webhookTargets.create), required: ['url'] },
         matcher: {
           fields: notificationFields(matchers.create),
           syntaxChecks: {
+            expression: (value) => parseExpression(value) !== undefined,
             'match-field': (value) => parseFieldRule(value) !== undefined,
             'match-calendar': (value) => parseTimes(value) !== undefined,
             'match-severity': (value) =>

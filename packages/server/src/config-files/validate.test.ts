@@ -78,8 +78,8 @@ test.each([
   ['jobs.cfg', `${dailyJob}\tfrom-the-future 1\n`, "does not know the option 'from-the-future'"],
   [
     'notifications.cfg',
-    'gotify: phone\n\tserver https://push.example.com\n',
-    "does not know the type 'gotify'",
+    'pager: phone\n\tserver https://push.example.com\n',
+    "does not know the type 'pager'",
   ],
   ['user.cfg', 'role:Old:VM.Audit,VM.Fly:\n', 'unknown privilege VM.Fly'],
   [vm, 'from-the-future: 1\n', "line 1: this version does not know the option 'from-the-future'"],

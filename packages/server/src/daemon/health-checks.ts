@@ -18,6 +18,7 @@ import { certificateCheck } from '../node/certificates/health.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
 import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
+import { notificationDeliveryCheck, notificationTargetsCheck } from '../notifications/health.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 
@@ -55,5 +56,7 @@ export function healthChecksOf(
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),
     nodeDefaultsCheck,
+    notificationTargetsCheck(store),
+    notificationDeliveryCheck(store, paths.root),
   ];
 }

@@ -1,23 +1,24 @@
 /**
  * Reads and writes `notifications.cfg`, which holds targets (`smtp: office`, `sendmail: mail-to-root`) and
- * matchers in the Proxmox VE format. List-valued keys have one line per value. Passwords are stored in
+ * matchers in the Proxmox VE format. List-valued keys have one line per value. Secrets are stored in
  * `priv/notifications.cfg` under the same section headers.
  */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { configDigest } from '../config-store/digest.ts';
 import {
-  changeSections,
+  formatSections,
   parseSections,
   type Section,
   sectionValue,
 } from '../config-store/documents/section-document.ts';
-import type { ConfigStore } from '../config-store/store.ts';
+import { type ConfigStore, update } from '../config-store/store.ts';
+import type { EgressPolicy } from '../host/net/egress-policy.ts';
 
 export const notificationsCfg = 'notifications.cfg';
 export const notificationSecrets = 'priv/notifications.cfg';
 
-export const targetTypes = ['sendmail', 'smtp'] as const;
-export type TargetType = (typeof targetTypes)[number];
+export const defaultMatcher = 'default-matcher';
 
 /** Built-in target and matcher, which exist even without a config file. */
 const builtins: readonly Section[] = [
@@ -31,7 +32,7 @@ const builtins: readonly Section[] = [
   },
   {
     type: 'matcher',
-    id: 'default-matcher',
+    id: defaultMatcher,
     lines: [
       ['comment', 'Everything to mail-to-root'],
       ['mode', 'all'],
@@ -81,44 +82,59 @@ export function requireSection(store: ConfigStore, type: string | undefined, id:
   );
 }
 
-export function passwordOf(store: ConfigStore, { type, id }: Section): string | undefined {
+export const isEnabled = (section: Section): boolean => sectionValue(section, 'disable') !== '1';
+
+/** Returns the private part of a target, which has no lines if the target has no secrets. */
+export function secretsOf(store: ConfigStore, target: Section): Section {
   const sections = parseSections(store.get(notificationSecrets)?.text ?? '');
-  const secret = sections.find((section) => section.type === type && section.id === id);
-  return secret && sectionValue(secret, 'password');
+  return sections.find((section) => isSame(section, target)) ?? { ...target, lines: [] };
 }
 
-/** Replaces a section with the result of `edit`, or removes the section if `edit` returns undefined. */
-export async function writeSection(
-  store: ConfigStore,
-  { type, id }: Pick<Section, 'type' | 'id'>,
-  author: string,
-  edit: (current: Section | undefined) => Section | undefined,
-  digest?: string,
-): Promise<void> {
-  await changeSections(store, notificationsCfg, { author, digest }, (sections) => {
-    const current = withBuiltins(sections).find(
-      (candidate) => candidate.type === type && candidate.id === id,
-    );
-    const section = edit(current);
-    return [
-      ...sections.filter((existing) => existing.type !== type || existing.id !== id),
-      ...(section && originOf(section) !== 'builtin' ? [section] : []),
-    ];
-  });
+/**
+ * Ryokan-specific key with the egress policy of the user who last changed the target's request. It is enforced
+ * on every delivery, because DNS may resolve the name differently by then.
+ */
+export const reachKey = 'url-reach';
+
+export function reachOf(target: Section): EgressPolicy {
+  const reach = sectionValue(target, reachKey);
+  return reach === undefined || reach === 'any' ? 'any' : reach === 'network' ? 'network' : 'public';
 }
 
-/** Stores the password of a target, or removes it if `password` is undefined. */
-export async function writePassword(
+export interface SectionsEdit {
+  /** New versions of sections. The first one is the subject of the edit. Omit it to remove that section. */
+  readonly sections: readonly Section[];
+  /** The lines of the subject's private part. */
+  readonly secrets: Section['lines'];
+}
+
+/**
+ * Changes a section and its secrets in one transaction. `edit` receives all sections, including the built-in
+ * ones, and runs again after a concurrent change.
+ */
+export async function editSections(
   store: ConfigStore,
-  { type, id }: Pick<Section, 'type' | 'id'>,
-  author: string,
-  password: string | undefined,
+  subject: Section,
+  { author, digest }: { readonly author: string; readonly digest?: string | undefined },
+  edit: (sections: readonly Section[]) => SectionsEdit,
 ): Promise<void> {
-  if (password === undefined && store.get(notificationSecrets) === undefined) return;
-  await changeSections(store, notificationSecrets, { author }, (sections) => [
-    ...sections.filter((section) => section.type !== type || section.id !== id),
-    ...(password === undefined
-      ? []
-      : [{ ...(type === undefined ? {} : { type }), id, lines: [['password', password] as const] }]),
-  ]);
+  let secrets: Section['lines'] = [];
+  const editText = (text = '') => {
+    if (digest !== undefined && digest !== configDigest(text)) throw digestMismatch();
+    const stored = parseSections(text);
+    const result = edit(withBuiltins(stored));
+    secrets = result.secrets;
+    const replaced = [subject, ...result.sections];
+    const kept = stored.filter((section) => !replaced.some((other) => isSame(section, other)));
+    const changed = result.sections.filter((section) => originOf(section) !== 'builtin');
+    return formatSections([...kept, ...changed], text);
+  };
+  const relatedWrites = () => {
+    if (JSON.stringify(secrets) === JSON.stringify(secretsOf(store, subject).lines)) return [];
+    const text = store.get(notificationSecrets)?.text ?? '';
+    const others = parseSections(text).filter((section) => !isSame(section, subject));
+    const own = secrets.length === 0 ? [] : [{ ...subject, lines: secrets }];
+    return [{ path: notificationSecrets, text: formatSections([...others, ...own], text) }];
+  };
+  await update(store, notificationsCfg, editText, { author, relatedWrites });
 }

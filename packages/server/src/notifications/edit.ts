@@ -1,25 +1,52 @@
 /** Creates, changes and removes notification targets and matchers. */
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withValues } from '../config-store/documents/section-document.ts';
+import { hasFeature } from '../cluster/features.ts';
+import { readMembers } from '../cluster/members-document.ts';
+import {
+  type Section,
+  sectionValue,
+  sectionValues,
+  withValues,
+} from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { notificationSections, requireSection, writePassword, writeSection } from './config.ts';
-import { parseFieldRule, parseTimes, severities } from './match.ts';
+import { type EgressPolicy, egressConnectOptions } from '../host/net/egress-policy.ts';
+import { defaultMatcher, editSections, reachKey, requireSection, secretsOf } from './config.ts';
+import { isHttpTarget, requestOf, resolveSecrets } from './http-request.ts';
+import { parseExpression, parseFieldRule, parseTimes, severities } from './match.ts';
+import { testEvent } from './send.ts';
 
 export type Values = Readonly<Record<string, unknown>>;
 
+export interface Editor {
+  readonly author: string;
+  /** Limits the addresses that the author may configure. */
+  readonly reach: EgressPolicy;
+}
+
+/** With `subscribe`, the default matcher also notifies the new target. */
 export async function createSection(
   store: ConfigStore,
   type: string,
   name: string,
   values: Values,
-  author: string,
+  editor: Editor & { readonly subscribe?: boolean },
 ): Promise<void> {
-  const isTaken = notificationSections(store).some(
-    (section) => section.id === name && (section.type === 'matcher') === (type === 'matcher'),
-  );
-  if (isTaken) throw new ParameterError({ name: msg('notification.exists')`'${name}' already exists` });
-  await write(store, type, name, values, author);
+  const empty = { type, id: name, lines: [] };
+  await editSections(store, empty, editor, (sections) => {
+    const isTaken = sections.some(
+      (section) => section.id === name && (section.type === 'matcher') === (type === 'matcher'),
+    );
+    if (isTaken) throw new ParameterError({ name: msg('notification.exists')`'${name}' already exists` });
+    if (isHttpTarget(empty)) assertClusterSupport(store);
+    const { section, secrets } = applyValues(store, empty, empty, values, editor.reach);
+    const matchers = sections
+      .filter((other) => editor.subscribe && other.type === 'matcher' && other.id === defaultMatcher)
+      .map((matcher) =>
+        withValues(matcher, { target: [...new Set([...sectionValues(matcher, 'target'), name])] }),
+      );
+    return { sections: [section, ...matchers], secrets };
+  });
 }
 
 interface SectionChange {
@@ -33,11 +60,15 @@ export async function updateSection(
   type: string,
   name: string,
   { values, removed, digest }: SectionChange,
-  author: string,
+  { author, reach }: Editor,
 ): Promise<void> {
-  requireSection(store, type, name);
-  const without = Object.fromEntries(removed.map((key) => [key, undefined]));
-  await write(store, type, name, { ...without, ...values }, author, digest);
+  if (removed.includes(reachKey) && reach !== 'any') throw forbidden('/nodes', ['Sys.Modify']);
+  const changes = { ...Object.fromEntries(removed.map((key) => [key, undefined])), ...values };
+  await editSections(store, { type, id: name, lines: [] }, { author, digest }, () => {
+    const current = requireSection(store, type, name);
+    const { section, secrets } = applyValues(store, current, secretsOf(store, current), changes, reach);
+    return { sections: [section], secrets };
+  });
 }
 
 export async function removeSection(
@@ -46,29 +77,68 @@ export async function removeSection(
   name: string,
   author: string,
 ): Promise<void> {
-  const section = requireSection(store, type, name);
-  await writeSection(store, section, author, () => undefined);
-  await writePassword(store, section, author, undefined);
+  await editSections(store, requireSection(store, type, name), { author }, () => ({
+    sections: [],
+    secrets: [],
+  }));
 }
 
-async function write(
+const secretKeys: readonly string[] = ['password', 'token', 'secret'];
+/** A secret or a header can redirect a request as much as the URL can. */
+const requestKeys: readonly string[] = ['server', 'url', 'method', 'header', 'body', 'secret'];
+const flatRuleKeys = ['match-severity', 'match-field', 'match-calendar', 'mode', 'invert-match'];
+
+/** Returns the validated public and private parts of a section after a change. */
+function applyValues(
   store: ConfigStore,
-  type: string,
-  id: string,
+  current: Section,
+  currentSecrets: Section,
   values: Values,
-  author: string,
-  digest?: string,
-) {
-  const { password, ...rest } = values as Values & { readonly password?: string };
-  assertValidMatchRules(rest);
-  await writeSection(
-    store,
-    { type, id },
-    author,
-    (present) => withValues(present ?? { type, id, lines: [] }, linesOf(rest)),
-    digest,
+  reach: EgressPolicy,
+): { readonly section: Section; readonly secrets: Section['lines'] } {
+  assertValidMatchRules(values);
+  const lines = linesOf(values);
+  if (lines.secret) lines.secret = resolveSecrets(lines.secret, sectionValues(currentSecrets, 'secret'));
+  const part = (isSecret: boolean) =>
+    Object.fromEntries(Object.entries(lines).filter(([key]) => secretKeys.includes(key) === isSecret));
+  const section = withValues(current, part(false));
+  const secrets = withValues(currentSecrets, part(true));
+  if (values.expression !== undefined) assertClusterSupport(store);
+  const flatKey = flatRuleKeys.find((key) => sectionValue(section, key) !== undefined);
+  if (flatKey !== undefined && sectionValue(section, 'expression') !== undefined) {
+    throw new ParameterError({
+      expression: msg(
+        'notification.expressionAndRules',
+      )`an expression cannot be combined with '${flatKey}'. Delete one of the two options`,
+    });
+  }
+  const requestText = (...parts: Section[]) =>
+    JSON.stringify(requestKeys.map((key) => parts.flatMap((source) => sectionValues(source, key))));
+  const isSameRequest = requestText(section, secrets) === requestText(current, currentSecrets);
+  if (!isHttpTarget(section) || (isSameRequest && !Object.hasOwn(values, 'token')))
+    return { section, secrets: secrets.lines };
+  // Report a broken template or a blocked address now, instead of when the first backup fails.
+  const { url } = requestOf(section, secrets, testEvent(section.id, 'node'));
+  if (isSameRequest) return { section, secrets: secrets.lines };
+  egressConnectOptions(new URL(url).hostname, reach);
+  return {
+    section: withValues(section, { [reachKey]: reach === 'any' ? undefined : [reach] }),
+    secrets: secrets.lines,
+  };
+}
+
+/** An older node would fail to deliver to an HTTP target, and would treat an expression as matching everything. */
+function assertClusterSupport(store: ConfigStore): void {
+  const older = Object.entries(readMembers(store)?.nodes ?? {})
+    .filter(([, member]) => !hasFeature(member, 'http-notifications'))
+    .map(([name]) => name);
+  if (older.length === 0) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'notification.olderNodes',
+    )`Webhooks, Gotify and matcher expressions need a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
   );
-  if (Object.hasOwn(values, 'password')) await writePassword(store, { type, id }, author, password);
 }
 
 /** Converts values to config lines. An array produces one line per element. */
@@ -98,5 +168,11 @@ function assertValidMatchRules(values: Values): void {
     'warning,error',
   );
   each('match-field', (text) => parseFieldRule(text) !== undefined, 'exact:type=vzdump');
+  if (typeof values.expression === 'string' && parseExpression(values.expression) === undefined) {
+    const example = '{"not":{"match":{"type":"severity","severities":["info"]}}}';
+    throw new ParameterError({
+      expression: msg('notification.badExpression')`the expression is not valid. Example: ${example}`,
+    });
+  }
   each('match-calendar', (text) => parseTimes(text) !== undefined, 'mon..fri 9:00-17:00');
 }

@@ -1,9 +1,11 @@
 /** Pure functions that evaluate matchers to decide which targets are notified of an event. */
+
+import { type Severity, severities } from '@ryokan/api/methods/cluster/notification-rules.ts';
 import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
+import { isEnabled } from './config.ts';
 
-export const severities = ['info', 'notice', 'warning', 'error', 'unknown'] as const;
-export type Severity = (typeof severities)[number];
+export { type Severity, severities };
 
 export interface NotificationEvent {
   readonly severity: Severity;
@@ -17,7 +19,6 @@ export interface NotificationEvent {
 
 /** Returns the names of the enabled targets that should receive the event, without duplicates. */
 export function targetsOf(sections: readonly Section[], event: NotificationEvent): string[] {
-  const isEnabled = (section: Section) => sectionValue(section, 'disable') !== '1';
   const matching = sections.filter(
     (candidate) => candidate.type === 'matcher' && isEnabled(candidate) && matches(candidate, event),
   );
@@ -28,6 +29,9 @@ export function targetsOf(sections: readonly Section[], event: NotificationEvent
 }
 
 function matches(matcher: Section, event: NotificationEvent): boolean {
+  const expression = sectionValue(matcher, 'expression');
+  // A damaged expression matches everything, because a surplus notification does less harm than a lost one.
+  if (expression !== undefined) return parseExpression(expression)?.(event) ?? true;
   const rules = [
     ...sectionValues(matcher, 'match-severity').map((text) => text.split(/[,;\s]+/).includes(event.severity)),
     ...sectionValues(matcher, 'match-field').map((text) => matchesField(text, event.fields)),
@@ -88,3 +92,56 @@ export function parseTimes(text: string): ((time: Date) => boolean) | undefined 
 }
 
 const isWithin = (text: string, time: number): boolean => parseTimes(text)?.(new Date(time)) === true;
+
+type Predicate = (event: NotificationEvent) => boolean;
+
+const maxDepth = 16;
+
+/** Parses the JSON form of a `MatcherExpression`. Returns undefined if any part of it is invalid. */
+export function parseExpression(text: string): Predicate | undefined {
+  try {
+    return compile(JSON.parse(text), 0);
+  } catch {
+    return undefined;
+  }
+}
+
+function compile(node: object, depth: number): Predicate {
+  const [[key, value] = [], ...others] = Object.entries(node);
+  if (others.length > 0 || depth > maxDepth) throw new Error('invalid expression');
+  if (key === 'constant' && typeof value === 'boolean') return () => value;
+  if (key === 'match') return compileRule(value);
+  if (key === 'not') {
+    const inner = compile(value, depth + 1);
+    return (event) => !inner(event);
+  }
+  if (!Array.isArray(value)) throw new Error('invalid expression');
+  const parts = value.map((part) => compile(part, depth + 1));
+  if (key === 'all-of') return (event) => parts.every((part) => part(event));
+  if (key === 'any-of') return (event) => parts.some((part) => part(event));
+  if (key === 'one-of') return (event) => parts.filter((part) => part(event)).length === 1;
+  throw new Error('invalid expression');
+}
+
+const isTexts = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.every((item) => typeof item === 'string');
+
+function compileRule(rule: Readonly<Record<string, unknown>>): Predicate {
+  const { type, field, regex, values, schedule, severities: wanted } = rule;
+  const known: readonly string[] = severities;
+  if (type === 'severity' && isTexts(wanted) && wanted.every((severity) => known.includes(severity)))
+    return (event) => wanted.includes(event.severity);
+  if (type === 'calendar' && typeof schedule === 'string' && parseTimes(schedule))
+    return (event) => isWithin(schedule, event.time);
+  if (type === 'field' && typeof field === 'string' && field !== '') {
+    const test = (accepts: (value: string) => boolean): Predicate => {
+      return ({ fields }) => Object.hasOwn(fields, field) && accepts(fields[field] ?? '');
+    };
+    if (regex === undefined && isTexts(values)) return test((value) => values.includes(value));
+    if (values === undefined && typeof regex === 'string') {
+      const pattern = new RegExp(regex, 'u');
+      return test((value) => pattern.test(value));
+    }
+  }
+  throw new Error('invalid rule');
+}

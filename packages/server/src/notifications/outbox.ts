@@ -1,67 +1,93 @@
 /**
- * Queue of outgoing notifications. Any process on the node can add a notification, and the daemon sends it.
- * If the mail server is down, delivery is retried for up to two days.
+ * Queues and delivers notifications. Any process on the node can add one, and the daemon sends it. A temporary
+ * failure is retried at growing intervals for up to two days. Every outcome goes into the history (history.ts).
  */
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { messageOf } from '@ryokan/api/errors.ts';
+import { rm } from 'node:fs/promises';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { writeFileAtomic } from '../host/files.ts';
 import type { Logger } from '../host/log.ts';
-import { guarded } from '../host/unexpected-errors.ts';
-import { notificationSections, requireSection } from './config.ts';
+import {
+  isEnabled,
+  notificationSecrets,
+  notificationSections,
+  notificationsCfg,
+  requireSection,
+} from './config.ts';
+import { DeliveryError, type Failure } from './delivery-error.ts';
+import { recordDelivery, requeueFailed } from './history.ts';
 import { type NotificationEvent, targetsOf } from './match.ts';
-import { sendEvent } from './send.ts';
+import {
+  type Queue,
+  type QueuedNotification,
+  queuePath,
+  readQueue,
+  targetName,
+  writeQueued,
+} from './queue.ts';
+import { sendEvent, testEvent } from './send.ts';
 
-interface QueuedNotification {
-  /** Name of a configured target, or an ad hoc target that is not in the config. */
-  readonly target: string | Section;
-  readonly event: NotificationEvent;
-}
-
-/**
- * Polling interval of the outbox, in ms. The next constant is the maximum time for which delivery is retried,
- * also in ms.
- */
 const pollIntervalMs = 20_000;
+const maxDelayMs = 15 * 60_000;
 const maxRetryAgeMs = 48 * 3600_000;
 
-const folderOf = (root: string): string => join(root, 'outbox');
+/** `paths.root` is the data directory of the node. */
+interface Sender {
+  readonly store: ConfigStore;
+  readonly paths: { readonly root: string };
+}
 
-/**
- * Queues the event for every target selected by a matcher. `paths.root` is the data directory of the node.
- */
-export async function notify(
-  { store, paths }: { readonly store: ConfigStore; readonly paths: { readonly root: string } },
-  event: NotificationEvent,
-): Promise<void> {
+/** The running outbox of this process, by data directory. */
+const openOutboxes = new Map<string, Outbox>();
+
+/** Queues the event for every target selected by a matcher. */
+export async function notify({ store, paths }: Sender, event: NotificationEvent): Promise<void> {
   for (const target of targetsOf(notificationSections(store), event))
-    await enqueue(paths.root, { target, event });
+    await writeQueued(paths.root, { target, event });
+  void openOutboxes.get(paths.root)?.flush();
 }
 
 /** Queues the event for delivery to the given addresses through the local sendmail program. */
 export async function notifyAddresses(
-  { paths }: { readonly paths: { readonly root: string } },
+  { paths }: Pick<Sender, 'paths'>,
   mailto: readonly string[],
   event: NotificationEvent,
 ): Promise<void> {
   const lines = mailto.map((address) => ['mailto', address] as const);
-  await enqueue(paths.root, { target: { type: 'sendmail', id: 'mailto', lines }, event });
+  await writeQueued(paths.root, { target: { type: 'sendmail', id: 'mailto', lines }, event });
 }
 
-async function enqueue(root: string, notification: QueuedNotification): Promise<void> {
-  const folder = folderOf(root);
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await writeFileAtomic(join(folder, `${randomUUID()}.json`), JSON.stringify(notification), { mode: 0o600 });
+export async function retryDelivery(root: string, id: string): Promise<void> {
+  await requeueFailed(root, id);
+  void openOutboxes.get(root)?.flush();
+}
+
+/** Sends a test message once, bypassing the queue, and records the outcome. */
+export async function sendTest({ store, paths }: Sender, target: Section, node: string): Promise<void> {
+  const notification = { target: target.id, event: testEvent(target.id, node), attempts: 1 };
+  // The caller needs the result of the test, even if the history cannot be written.
+  const record = (result: QueuedNotification, status: 'delivered' | 'failed') =>
+    recordDelivery(paths.root, randomUUID(), result, status, Date.now()).catch(() => {});
+  try {
+    await sendEvent(store, target, notification.event);
+  } catch (error) {
+    await record({ ...notification, lastError: withTexts({ error: textOf(error) }) }, 'failed');
+    throw error;
+  }
+  await record(notification, 'delivered');
 }
 
 export class Outbox {
-  private timer: NodeJS.Timeout | undefined;
-  private isBusy = false;
-  /** Paths of the messages whose delivery failure has already been logged. */
-  private readonly reported = new Set<string>();
+  private stops: (() => void)[] = [];
+  /** Targets with a delivery in progress. Each target has its own lane, so that a slow one delays no other. */
+  private readonly busy = new Set<string>();
+  /** Until when each target is left alone after a temporary failure. */
+  private readonly pausedUntil = new Map<string, number>();
+  /** IDs of the notifications that have been tried since the start or the last change of the configuration. */
+  private readonly tried = new Set<string>();
+  private readonly reportedUnreadable = new Set<string>();
 
   constructor(
     private readonly store: ConfigStore,
@@ -71,50 +97,150 @@ export class Outbox {
   ) {}
 
   open(): void {
-    const poll = guarded('the outbox', () => void this.flush());
-    this.timer = setInterval(poll, pollIntervalMs);
-    poll();
+    const timer = setInterval(() => void this.flush(), pollIntervalMs);
+    const retryAll = () => {
+      this.pausedUntil.clear();
+      this.tried.clear();
+      void this.flush();
+    };
+    const watches = [notificationsCfg, notificationSecrets].map((path) => this.store.watch(path, retryAll));
+    this.stops = [() => clearInterval(timer), () => openOutboxes.delete(this.root), ...watches];
+    openOutboxes.set(this.root, this);
+    void this.flush();
   }
 
   close(): void {
-    clearInterval(this.timer);
+    for (const stop of this.stops.splice(0)) stop();
   }
 
-  /** Makes one delivery attempt for each queued message. */
+  /** Makes a delivery attempt for each queued message that is due. Never rejects. */
   async flush(now = Date.now()): Promise<void> {
-    if (this.isBusy) return;
-    this.isBusy = true;
     try {
-      const folder = folderOf(this.root);
-      const names = await readdir(folder).catch(() => []);
-      for (const name of names) if (/^[\w-]+\.json$/.test(name)) await this.deliver(join(folder, name), now);
+      const { entries, unreadable } = await readQueue(this.root);
+      for (const { id, reason } of unreadable.filter(({ id }) => !this.reportedUnreadable.has(id))) {
+        this.reportedUnreadable.add(id);
+        this.log.error({ path: queuePath(this.root, id), reason }, 'a queued notification cannot be read');
+      }
+      const due = entries.filter((entry) => this.isDue(entry, now));
+      const targets = new Set(due.map(({ notification }) => targetName(notification)));
+      await Promise.all([...targets].map((target) => this.drain(target, now)));
     } catch (err) {
-      this.log.error({ err }, 'the outbox cannot be read');
-    } finally {
-      this.isBusy = false;
+      this.log.error({ err }, 'the outbox cannot be processed');
     }
   }
 
-  private async deliver(path: string, now: number): Promise<void> {
-    const { target, event } = JSON.parse(await readFile(path, 'utf8')) as QueuedNotification;
+  private isDue({ id, notification }: Queue['entries'][number], now: number): boolean {
+    return !this.tried.has(id) || hasPassed(notification.nextAttempt, now);
+  }
+
+  private async drain(target: string, now: number): Promise<void> {
+    if (this.busy.has(target) || !hasPassed(this.pausedUntil.get(target), now)) return;
+    this.busy.add(target);
     try {
-      const section = typeof target === 'string' ? requireSection(this.store, undefined, target) : target;
-      await this.send(this.store, section, event);
-      this.reported.delete(path);
-      await rm(path, { force: true });
-    } catch (error) {
-      const isExpired = now - event.time > maxRetryAgeMs;
-      const logFields = {
-        target: typeof target === 'string' ? target : target.id,
-        subject: event.subject,
-        problem: messageOf(error),
-      };
-      if (isExpired) this.log.error(logFields, 'a notification could not be sent and is dropped');
-      else if (!this.reported.has(path)) this.log.warn(logFields, 'a notification waits for its target');
-      this.reported.add(path);
-      if (!isExpired) return;
-      this.reported.delete(path);
-      await rm(path, { force: true });
+      // The queue is read again inside the lane, because an earlier list may include what has just been sent.
+      const handled = new Set<string>();
+      for (;;) {
+        const due = (await readQueue(this.root)).entries.filter(
+          (entry) =>
+            targetName(entry.notification) === target && !handled.has(entry.id) && this.isDue(entry, now),
+        );
+        if (due.length === 0) return;
+        for (const { id, notification } of due) {
+          handled.add(id);
+          if (!(await this.deliver(id, notification, now))) return;
+        }
+      }
+    } finally {
+      this.busy.delete(target);
     }
+  }
+
+  /** Returns false if the target is unavailable for now. */
+  private async deliver(id: string, queued: QueuedNotification, now: number): Promise<boolean> {
+    const notification = { ...queued, attempts: (queued.attempts ?? 0) + 1 };
+    this.tried.add(id);
+    try {
+      await this.send(this.store, this.sectionOf(queued), queued.event, queued.recipients);
+    } catch (error) {
+      return this.handleFailure(id, notification, error, now);
+    }
+    await this.finish(id, notification, 'delivered', now);
+    return true;
+  }
+
+  private sectionOf({ target }: QueuedNotification): Section {
+    if (typeof target !== 'string') return target;
+    const section = requireSection(this.store, undefined, target);
+    if (isEnabled(section)) return section;
+    throw new DeliveryError(msg('notification.targetDisabled')`the target '${target}' is disabled`, {
+      isPermanent: true,
+    });
+  }
+
+  private async handleFailure(
+    id: string,
+    attempted: QueuedNotification & { readonly attempts: number },
+    error: unknown,
+    now: number,
+  ): Promise<boolean> {
+    const failure: Failure =
+      error instanceof DeliveryError
+        ? error.failure
+        : { isPermanent: error instanceof RyokanError && error.code === 'not-found' };
+    const { isPermanent, retryAfterMs = 0, refused = [], deferred = [] } = failure;
+    const { event, attempts, requeued = event.time } = attempted;
+    const target = targetName(attempted);
+    const failedFor = (recipients: readonly string[]): QueuedNotification => ({
+      ...attempted,
+      lastError: withTexts({ error: textOf(error) }),
+      ...(recipients.length === 0 ? {} : { recipients }),
+    });
+    const logFields = { target, subject: event.subject, problem: messageOf(error) };
+    if (isPermanent || now - requeued > maxRetryAgeMs) {
+      this.log.error(logFields, 'a notification could not be delivered');
+      await this.finish(id, failedFor([...refused, ...deferred]), 'failed', now);
+      return true;
+    }
+    if (attempts === 1) this.log.warn(logFields, 'a notification waits for its target');
+    const delayMs = Math.min(Math.max(pollIntervalMs * 2 ** (attempts - 1), retryAfterMs), maxDelayMs);
+    await writeQueued(this.root, { ...failedFor(deferred), nextAttempt: now + delayMs }, id);
+    if (refused.length > 0) await this.record(randomUUID(), failedFor(refused), 'failed', now);
+    // A server that defers single recipients still accepts the other messages.
+    if (deferred.length > 0) return true;
+    this.pausedUntil.set(target, now + Math.min(Math.max(retryAfterMs, pollIntervalMs / 2), maxDelayMs));
+    return false;
+  }
+
+  /** A delivered message leaves the queue even if the history cannot be written. A failed one stays. */
+  private async finish(
+    id: string,
+    notification: QueuedNotification,
+    status: Outcome,
+    now: number,
+  ): Promise<void> {
+    if (!(await this.record(id, notification, status, now)) && status === 'failed') return;
+    await rm(queuePath(this.root, id), { force: true });
+    this.tried.delete(id);
+  }
+
+  private record(
+    id: string,
+    notification: QueuedNotification,
+    status: Outcome,
+    now: number,
+  ): Promise<boolean> {
+    return recordDelivery(this.root, id, notification, status, now).then(
+      () => true,
+      (err: unknown) => {
+        this.log.error({ err }, 'the notification history cannot be written');
+        return false;
+      },
+    );
   }
 }
+
+type Outcome = 'delivered' | 'failed';
+
+/** A time further ahead than any delay means that the clock was set back. */
+const hasPassed = (time: number | undefined, now: number): boolean =>
+  time === undefined || time <= now || time - now > 2 * maxDelayMs;

@@ -11,6 +11,7 @@ import type { haRules } from './en/ha-rules.ts';
 import type { hostNetwork } from './en/host-network.ts';
 import type { logs } from './en/logs.ts';
 import type { metrics } from './en/metrics.ts';
+import type { notifications } from './en/notifications.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
 import type { storages } from './en/storages.ts';
@@ -27,6 +28,7 @@ export type Dictionary = typeof en &
   typeof realms &
   typeof metrics &
   typeof certificates &
+  typeof notifications &
   typeof account &
   typeof cluster &
   typeof storages &
@@ -43,6 +45,7 @@ export const allParts = [
   'realms',
   'metrics',
   'certificates',
+  'notifications',
   'account',
   'cluster',
   'storages',
@@ -65,6 +68,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     metrics: async () => (await import('./en/metrics.ts')).metrics,
     certificates: async () => (await import('./en/certificates.ts')).certificates,
     updates: async () => (await import('./en/updates.ts')).updates,
+    notifications: async () => (await import('./en/notifications.ts')).notifications,
     account: async () => (await import('./en/account.ts')).account,
     cluster: async () => ({
       ...(await import('./en/cluster.ts')).cluster,
@@ -84,6 +88,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     metrics: async () => (await import('./ja/metrics.ts')).metrics,
     certificates: async () => (await import('./ja/certificates.ts')).certificates,
     updates: async () => (await import('./ja/updates.ts')).updates,
+    notifications: async () => (await import('./ja/notifications.ts')).notifications,
     account: async () => (await import('./ja/account.ts')).account,
     cluster: async () => ({
       ...(await import('./ja/cluster.ts')).cluster,

@@ -1,16 +1,14 @@
-/** API methods for notification targets (email) and for the matchers that route events to them. */
+/** API methods for notification targets and for the matchers that route events to them. */
 import { defineMethod } from '../../method.ts';
-import { Bit, Digest, Enum, Format, Null, type TObject, Type } from '../../schema/types.ts';
+import { Bit, Digest, Enum, Format, Null, Texts, type TObject, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const aclPath = '/mapping/notifications';
-const audits = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
+export const audits = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
 const uses = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
-const modifies = { perm: aclPath, privs: ['Mapping.Modify'] } as const;
-/**
- * Configuring a mail server requires additional privileges, because the node then connects to that server.
- */
-const connects = {
+export const modifies = { perm: aclPath, privs: ['Mapping.Modify'] } as const;
+/** Configuring a target requires additional privileges, because the node then connects to its server. */
+export const connects = {
   and: [
     modifies,
     {
@@ -21,6 +19,9 @@ const connects = {
     },
   ],
 } as const;
+
+export const targetTypes = ['sendmail', 'smtp', 'gotify', 'webhook'] as const;
+export type TargetType = (typeof targetTypes)[number];
 
 const name = () => Format('pve-configid', { maxLength: 64, description: 'Name of the target or matcher.' });
 const common = {
@@ -70,6 +71,28 @@ const smtpOptions = {
   ),
 };
 
+const gotifyOptions = {
+  server: Type.String({ maxLength: 1024, description: 'URL of the Gotify server.' }),
+  token: Type.String({ secret: true, maxLength: 512, description: 'Application token. Stored separately.' }),
+};
+
+const pairs = (options: object) => Optional(Type.Array(Type.String({ maxLength: 8192 }), options));
+const webhookOptions = {
+  url: Type.String({ confidential: true, maxLength: 4096, description: 'URL, as a template.' }),
+  method: Enum(['post', 'put', 'get'], { description: 'HTTP method.' }),
+  header: pairs({
+    confidential: true,
+    description: 'HTTP headers as `name=NAME,value=BASE64`. The values are templates.',
+  }),
+  body: Optional(
+    Type.String({ confidential: true, maxLength: 32_768, description: 'Body template, in base64.' }),
+  ),
+  secret: pairs({
+    secret: true,
+    description: 'Secrets for the templates as `name=NAME,value=BASE64`. `name=NAME` keeps the stored value.',
+  }),
+};
+
 const texts = (description: string) =>
   Optional(Type.Array(Type.String({ maxLength: 1024 }), { description }));
 const matcherOptions = {
@@ -81,6 +104,13 @@ const matcherOptions = {
   'match-severity': texts('Comma-separated severities: info, notice, warning, error, unknown.'),
   'match-field': texts('`exact:type=vzdump,replication` or `regex:hostname=^pve`.'),
   'match-calendar': texts('Times: mon..fri 9-17.'),
+  expression: Optional(
+    Type.String({
+      maxLength: 16_384,
+      description:
+        'Nested rules in JSON. Cannot be combined with `mode`, `invert-match` or the `match-` options.',
+    }),
+  ),
 };
 
 const origin = { origin: Enum(['user-created', 'builtin', 'modified-builtin']) };
@@ -90,7 +120,7 @@ const row = { name: Type.String(), comment: Optional(Type.String()), disable: Op
 const openObject = { additionalProperties: true };
 
 function methodsOf<Create extends TObject, Update extends TObject>(
-  kind: 'sendmail' | 'smtp' | 'matcher',
+  kind: TargetType | 'matcher',
   label: string,
   create: Create,
   update: Update,
@@ -171,6 +201,29 @@ export const smtpTargets = methodsOf(
   Type.Object({ ...base, ...smtpOptions, server: server(), 'from-address': fromAddress }),
   Type.Object({ ...base, ...smtpOptions, ...change }),
 );
+export const gotifyTargets = methodsOf(
+  'gotify',
+  'Gotify target',
+  Type.Object({ ...base, ...gotifyOptions }),
+  Type.Object({
+    ...base,
+    server: Optional(gotifyOptions.server),
+    token: Optional(gotifyOptions.token),
+    ...change,
+  }),
+);
+export const webhookTargets = methodsOf(
+  'webhook',
+  'webhook target',
+  Type.Object({ ...base, ...webhookOptions }),
+  Type.Object({
+    ...base,
+    ...webhookOptions,
+    url: Optional(webhookOptions.url),
+    method: Optional(webhookOptions.method),
+    ...change,
+  }),
+);
 export const matchers = methodsOf(
   'matcher',
   'matcher',
@@ -204,8 +257,19 @@ export const notificationTargets = defineMethod({
   path: '/cluster/notifications/targets',
   description: 'Lists all targets.',
   params: Type.Object({}),
-  returns: Type.Array(Type.Object({ ...row, ...origin, type: Enum(['sendmail', 'smtp']) })),
+  returns: Type.Array(
+    Type.Object({
+      ...row,
+      ...origin,
+      type: Enum(targetTypes),
+      problem: Optional(
+        Type.String({ description: 'Why this node cannot use the target (Ryokan extension).' }),
+      ),
+      texts: Texts(),
+    }),
+  ),
   permission: uses,
+  cli: { command: 'ryokan notification list', columns: ['name', 'type', 'disable', 'problem', 'comment'] },
 });
 
 export const notificationTest = defineMethod({
@@ -216,6 +280,7 @@ export const notificationTest = defineMethod({
   params: Type.Object({ name: name() }),
   returns: Null(),
   permission: uses,
+  cli: { command: 'ryokan notification test', args: ['name'] },
 });
 
 export const matcherFields = defineMethod({

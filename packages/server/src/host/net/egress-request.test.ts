@@ -1,7 +1,11 @@
 /** Tests outgoing requests against a server on the loopback interface, which also acts as the proxy. */
+
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { createServer as createTlsServer } from 'node:https';
+import { type AddressInfo, connect } from 'node:net';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { run } from '../process/exec.ts';
 import { egressRequest } from './egress-request.ts';
 
 let received: { url: string | undefined; headers: IncomingHttpHeaders; body: string }[] = [];
@@ -69,4 +73,47 @@ test('logs in to the proxy, and asks it for a tunnel for HTTPS', async () => {
     { url: `http://${mapped}/hook`, headers: { ...headers, host: mapped } },
     { url: mapped, headers },
   ]);
+});
+
+test('verifies the certificate of the server, directly and through a tunnel', async () => {
+  const folder = await mkdtemp('/tmp/ryokan-egress-');
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const [key, cert] = [`${folder}/key`, `${folder}/cert`];
+  await run('openssl', [
+    ...[
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
+      '-nodes',
+      '-subj',
+      '/CN=test',
+    ],
+    ...['-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', key, '-out', cert],
+  ]);
+  const secure = createTlsServer({ key: await readFile(key), cert: await readFile(cert) }, (_, response) =>
+    response.end('ok'),
+  );
+  const portOf = (listener: { address(): unknown }) => (listener.address() as AddressInfo).port;
+  const tunnel = createServer().on('connect', (_, client) => {
+    const upstream = connect(portOf(secure), '127.0.0.1').on('error', () => client.destroy());
+    client.on('error', () => upstream.destroy()).write('HTTP/1.1 200 OK\r\n\r\n');
+    client.pipe(upstream).pipe(client);
+  });
+  for (const listener of [secure, tunnel]) {
+    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));
+    onTestFinished(() => void listener.close());
+  }
+  const direct = `https://127.0.0.1:${portOf(secure)}/`;
+  await expect(egressRequest(direct, post)).rejects.toThrow('could not be verified');
+  vi.stubEnv('SSL_CERT_FILE', cert);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect((await egressRequest(direct, post)).body).toBe('ok');
+  // The certificate is trusted now, but does not name this spelling of the address.
+  const tunneled = direct.replace('127.0.0.1', '[::ffff:7f00:1]');
+  const proxied = { ...post, proxy: `http://127.0.0.1:${portOf(tunnel)}` };
+  await expect(egressRequest(tunneled, proxied)).rejects.toThrow('ALTNAME');
+  expect((await egressRequest(tunneled, { ...proxied, verifyCertificates: false })).body).toBe('ok');
 });

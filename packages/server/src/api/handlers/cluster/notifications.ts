@@ -1,6 +1,7 @@
 /** Handlers for notification targets and matchers. */
 import {
   endpointIndex,
+  gotifyTargets,
   matcherFields,
   matcherFieldValues,
   matchers,
@@ -9,45 +10,60 @@ import {
   notificationTest,
   sendmailTargets,
   smtpTargets,
+  targetTypes,
+  webhookTargets,
 } from '@ryokan/api/methods/cluster/notifications.ts';
+import { withTexts } from '@ryokan/api/text.ts';
 import { type Section, sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import {
   notificationSections,
   notificationsCfg,
   originOf,
   requireSection,
-  targetTypes,
+  secretsOf,
 } from '../../../notifications/config.ts';
 import { createSection, removeSection, updateSection, type Values } from '../../../notifications/edit.ts';
-import { sendEvent } from '../../../notifications/send.ts';
+import { secretNames } from '../../../notifications/http-request.ts';
+import { sendTest } from '../../../notifications/outbox.ts';
+import { targetProblem } from '../../../notifications/send.ts';
 import { jobs } from '../../../tasks/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { urlReach } from '../../policy/url-policy.ts';
+import { notificationExtensionHandlers } from './notification-extensions.ts';
 
 export function notificationHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings } = services;
+  const editor = (author: string) => ({ author, reach: urlReach(services, author) });
+  const withSecretNames = (section: Section) => {
+    const secret = secretNames(secretsOf(store, section));
+    return { ...formatSection(section), ...(secret.length === 0 ? {} : { secret }) };
+  };
+  notificationExtensionHandlers(table, services);
   table.on(notificationIndex, () => childrenOf(notificationIndex, 'name'));
   table.on(endpointIndex, () => childrenOf(endpointIndex, 'name'));
   const kinds = [
     ['sendmail', sendmailTargets],
     ['smtp', smtpTargets],
+    ['gotify', gotifyTargets],
+    ['webhook', webhookTargets],
     ['matcher', matchers],
   ] as const;
   for (const [type, methods] of kinds) {
     table.on(methods.list, () =>
       notificationSections(store, type).map((section) => ({
-        ...formatSection(section),
+        ...withSecretNames(section),
         origin: originOf(section),
       })),
     );
     table.on(methods.get, ({ name }) => ({
-      ...formatSection(requireSection(store, type, name)),
+      ...withSecretNames(requireSection(store, type, name)),
       digest: sectionsDigest(store, notificationsCfg),
     }));
     table.on(methods.create, async (params, call) => {
       const { name, ...values } = params as Values & { readonly name: string };
-      await createSection(store, type, name, values, call.user);
+      await createSection(store, type, name, values, editor(call.user));
       return null;
     });
     table.on(methods.update, async (params, call) => {
@@ -61,7 +77,7 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
         readonly digest?: string;
         readonly delete?: readonly string[];
       };
-      await updateSection(store, type, name, { values, removed, digest }, call.user);
+      await updateSection(store, type, name, { values, removed, digest }, editor(call.user));
       return null;
     });
     table.on(methods.remove, async ({ name }, call) => {
@@ -84,27 +100,18 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
           origin: originOf(section),
           ...(comment === undefined ? {} : { comment }),
           ...(disable === undefined ? {} : { disable }),
+          ...withTexts({ problem: targetProblem(store, section) }),
         };
       }),
     ),
   );
   table.on(notificationTest, async ({ name }) => {
-    const target = requireSection(store, undefined, name);
-    await sendEvent(store, target, {
-      severity: 'info',
-      time: Date.now(),
-      fields: { type: 'test', hostname: settings.node },
-      subject: 'Test notification',
-      text: `This is a test of the notification target '${name}', sent by node '${settings.node}'.\n`,
-    });
+    await sendTest(services, requireSection(store, undefined, name), settings.node);
     return null;
   });
   table.on(matcherFields, () => ['type', 'hostname', 'job-id'].map((name) => ({ name })));
   table.on(matcherFieldValues, () => [
-    ...['vzdump', 'replication', 'fencing', 'package-updates', 'cluster-update', 'acme'].map((value) => ({
-      field: 'type',
-      value,
-    })),
+    ...eventTypes.map((value) => ({ field: 'type', value })),
     ...Object.keys(services.membership.members?.nodes ?? { [settings.node]: true }).map((value) => ({
       field: 'hostname',
       value,
@@ -113,10 +120,22 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
   ]);
 }
 
+const eventTypes = [
+  'vzdump',
+  'replication',
+  'fencing',
+  'package-updates',
+  'cluster-update',
+  'acme',
+  'health',
+  'health-summary',
+];
+
 const lists: ReadonlySet<string> = new Set([
   'mailto',
   'mailto-user',
   'target',
+  'header',
   'match-severity',
   'match-field',
   'match-calendar',

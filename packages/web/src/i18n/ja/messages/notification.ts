@@ -1,4 +1,4 @@
-/** Japanese messages about email notifications. */
+/** Japanese messages about notifications. */
 export const notification = {
   'notification.badRule': '「{0}」は有効なルールではありません。例: {1}',
   'notification.exists': '「{0}」はすでに存在します',
@@ -6,4 +6,39 @@ export const notification = {
   'notification.noRecipient':
     'ターゲット「{0}」にメールアドレスがありません。ターゲットか、指定されたユーザーに入力してください。',
   'notification.notSent': '「{0}」によるメールを送信できませんでした: {1}',
+  'notification.badBase64': '値が有効な base64 ではありません',
+  'notification.badExpression': '式が正しくありません。例: {0}',
+  'notification.badPair': '値は name=NAME,value=BASE64 の形式で指定してください',
+  'notification.badTag': 'テンプレートの「{0}」に誤りがあります',
+  'notification.badUrl': '値が有効な HTTP または HTTPS の URL ではありません',
+  'notification.expressionAndRules':
+    '式と「{0}」は同時に指定できません。どちらかのオプションを削除してください',
+  'notification.historyUnavailable': 'ノード「{0}」の履歴を読み取れません: {1}',
+  'notification.httpStatus': 'サーバがステータス {0} を返しました',
+  'notification.invalidTarget': 'ターゲット「{0}」の設定に誤りがあります: {1}',
+  'notification.matcherTargetMissing': 'マッチャーが、存在しないターゲット「{0}」を指定しています',
+  'notification.noFailedDelivery': '失敗した配信「{0}」は、このノードに存在しません',
+  'notification.noSendmail':
+    'ターゲット「{0}」に必要なプログラム {1} が、このノードにインストールされていません',
+  'notification.noTarget': '有効なターゲットを持つマッチャーがないため、通知は送信されません。',
+  'notification.noToken': 'トークンが必要です',
+  'notification.olderNodes':
+    'Webhook、Gotify、マッチャーの式には、新しいバージョンの Ryokan が必要です。先に次のノードを更新してください: {0}',
+  'notification.recipientsRefused': '「{0}」のメールサーバが、次の宛先を受け付けませんでした: {1}',
+  'notification.requestFailed': '「{0}」に通知できませんでした: {1}',
+  'notification.secretTwice': 'シークレット「{0}」が重複しています',
+  'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません',
+  'notification.targetDisabled': 'ターゲット「{0}」は無効になっています',
+  'notification.targetRemedy':
+    '「データセンター → 通知」でメールサーバか Webhook を追加し、動作しないターゲットは修正するか無効にしてください。',
+  'notification.targetUnusable': 'ターゲット「{0}」に通知を送信できません。',
+  'notification.templateTooLarge': 'テンプレートの出力が大きすぎます',
+  'notification.undelivered':
+    '「{0}」への通知が {1} 件配信されていません。「データセンター → 通知」の履歴を確認してください。',
+  'notification.undeliveredRemedy':
+    'ターゲットかそのサーバを修正してから、失敗した通知を履歴から再送してください。',
+  'notification.unknownType': 'ターゲット「{0}」の種類「{1}」には、このバージョンは対応していません',
+  'notification.unreadable': '送信待ちの通知 {0} を読み取れません: {1}',
+  'notification.unreadableFinding': '送信待ちの通知に、読み取れないため送信されないものがあります。',
+  'notification.unreadableRemedy': 'ファイルの内容を確認してから削除してください。',
 };

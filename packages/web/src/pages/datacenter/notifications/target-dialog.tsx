@@ -1,170 +1,128 @@
-import {
-  matchers,
-  notificationTargets,
-  sendmailTargets,
-  smtpTargets,
-} from '@ryokan/api/methods/cluster/notifications.ts';
+import type { Method } from '@ryokan/api/method.ts';
+import { presetCreate } from '@ryokan/api/methods/cluster/notification-extensions.ts';
+import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
-import { Loading } from '../../../components/feedback/loading.tsx';
-import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { type Key, useT } from '../../../i18n/index.ts';
-import { type Target, targetsOf } from './targets.ts';
-
-const modes = {
-  tls: 'notification.mode.tls',
-  starttls: 'notification.mode.starttls',
-  insecure: 'notification.mode.insecure',
-} as const satisfies Record<string, Key>;
-type Mode = keyof typeof modes;
-
-/** Name of the default matcher, which routes all notifications until other matchers are added. */
-const defaultMatcherName = 'default-matcher';
+import { useT } from '../../../i18n/index.ts';
+import { WithStored } from './stored-options.tsx';
+import { defaultMatcher, setSubscribed } from './subscription.ts';
+import { TargetFields } from './target-fields.tsx';
+import {
+  changeOf,
+  draftOf,
+  isComplete,
+  isPreset,
+  kindNames,
+  type Options,
+  optionsOf,
+  type Target,
+  type TargetDraft,
+  type TargetKind,
+  targetMethods,
+  targetsOf,
+} from './targets.ts';
 
 interface Props {
-  readonly target?: Target;
+  readonly target: Target | undefined;
   readonly onClose: () => void;
 }
 
-/** Dialog for adding or editing a notification target. Loads the current values before showing the form. */
 export function TargetDialog({ target, onClose }: Props) {
+  const t = useT();
   const name = target?.name ?? '';
-  const methods = target?.type === 'sendmail' ? sendmailTargets : smtpTargets;
-  const { data } = useCall(methods.get, { name }, { enabled: target !== undefined, staleTime: 0 });
-  const { data: rules } = useCall(matchers.list, {});
-  if ((target && !data) || !rules) return <Loading />;
-  const present = (data ?? {}) as Readonly<Record<string, unknown>>;
-  const rule = rules.find((matcher) => matcher.name === defaultMatcherName);
+  const answer = useCall(
+    targetMethods[target?.type ?? 'smtp'].get,
+    { name },
+    { enabled: target !== undefined, staleTime: 0 },
+  );
+  if (!target) return <Form target={undefined} stored={{}} onClose={onClose} />;
   return (
-    <Form
-      present={present}
-      onClose={onClose}
-      {...(target ? { target } : {})}
-      listening={rule ? targetsOf(rule) : []}
-    />
+    <WithStored title={t('notification.editTitle', { name })} answer={answer} onClose={onClose}>
+      {(stored) => <Form target={target} stored={stored} onClose={onClose} />}
+    </WithStored>
   );
 }
 
-function Form(
-  props: Props & {
-    readonly present: Readonly<Record<string, unknown>>;
-    /** Names of the targets that receive all notifications. */
-    readonly listening: readonly string[];
-  },
-) {
+function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Options }) {
   const t = useT();
-  const { target, present, listening: subscribedTargets, onClose } = props;
-  const text = (key: string) => String(present[key] ?? '');
-  const [name, setName] = useState(target?.name ?? '');
-  const [server, setServer] = useState(text('server'));
-  const [mode, setMode] = useState<Mode>((present.mode as Mode | undefined) ?? 'tls');
-  const [port, setPort] = useState(text('port'));
-  const [username, setUsername] = useState(text('username'));
-  const [password, setPassword] = useState('');
-  const [from, setFrom] = useState(text('from-address'));
-  const [mailto, setMailto] = useState(((present.mailto as string[] | undefined) ?? []).join(', '));
-  const [subscribed, setSubscribed] = useState(target ? subscribedTargets.includes(target.name) : true);
-  const isSmtp = target?.type !== 'sendmail';
-  const addresses = mailto.split(/[,;\s]+/).filter(Boolean);
+  // The digest has to be the one that the draft started from.
+  const [stored] = useState(loaded);
+  const { data: rules = [] } = useCall(matchers.list, {});
+  const [kind, setKind] = useState<TargetKind>(target?.type ?? 'smtp');
+  const [draft, setDraft] = useState(() => draftOf(stored));
+  const [subscribed, chooseSubscribed] = useState(target ? undefined : true);
+  const change = (changes: Partial<TargetDraft>) => setDraft((current) => ({ ...current, ...changes }));
+  const { name, comment, token } = draft;
+  const isSubscribed =
+    subscribed ?? rules.some((rule) => rule.name === defaultMatcher && targetsOf(rule).includes(name));
   const save = async () => {
-    const removed = Object.entries({ port, username, mailto: addresses.join(), 'from-address': from })
-      .filter(([key, value]) => value === '' && present[key] !== undefined)
-      .map(([key]) => key);
-    const values = {
-      name,
-      ...(addresses.length > 0 ? { mailto: addresses } : {}),
-      ...(target && removed.length > 0 ? { delete: removed } : {}),
-    };
-    if (isSmtp) {
-      const login = { ...(username ? { username } : {}), ...(password ? { password } : {}) };
-      const smtp = { ...values, server, mode, 'from-address': from, ...(port ? { port: Number(port) } : {}) };
-      await api.call(target ? smtpTargets.update : smtpTargets.create, { ...smtp, ...login });
-    } else await api.call(sendmailTargets.update, { ...values, ...(from ? { 'from-address': from } : {}) });
-    if (subscribed !== subscribedTargets.includes(name)) {
-      const others = subscribedTargets.filter((other) => other !== name);
-      const next = subscribed ? [...others, name] : others;
-      const change = next.length > 0 ? { target: next } : { delete: ['target'] };
-      await api.call(matchers.update, { name: defaultMatcherName, ...change });
+    if (isPreset(kind)) {
+      const optional = { ...(comment ? { comment } : {}), ...(kind === 'ntfy' && token ? { token } : {}) };
+      await api.call(presetCreate, {
+        preset: kind,
+        name,
+        'webhook-url': draft.url,
+        subscribe: isSubscribed,
+        ...optional,
+      });
+    } else {
+      const method: Method = targetMethods[kind][target ? 'update' : 'create'];
+      await api.call(method, { name, ...changeOf(optionsOf(kind, draft), stored) });
+      if (subscribed !== undefined) await setSubscribed(defaultMatcher, name, subscribed);
     }
-    await invalidate(notificationTargets, matchers.list);
   };
   return (
     <FormDialog
       title={target ? t('notification.editTitle', { name }) : t('notification.add')}
-      submit={t(target ? 'action.save' : 'backupJob.submit')}
-      ready={name !== '' && (!isSmtp || (server !== '' && from !== '' && addresses.length > 0))}
+      submit={t(target ? 'action.save' : 'notification.submit')}
+      ready={isComplete(kind, draft, !target)}
+      wide={kind === 'webhook'}
       onClose={onClose}
-      onSubmit={save}
+      onSubmit={() => save().finally(() => invalidate(notificationTargets, matchers.list))}
     >
       {target ? null : (
-        <TextField id="name" label={t('column.name')} required value={name} onChange={setName} />
-      )}
-      <TextField
-        id="mailto"
-        label={t('notification.mailto')}
-        help={t('notification.mailtoHelp')}
-        required={isSmtp}
-        value={mailto}
-        onChange={setMailto}
-      />
-      <TextField id="from" label={t('notification.from')} required={isSmtp} value={from} onChange={setFrom} />
-      {isSmtp ? (
-        <>
+        <div className="ry-form-grid">
+          <SelectField
+            id="type"
+            label={t('notification.type')}
+            value={kind}
+            onChange={(value) => setKind(value as TargetKind)}
+            choices={Object.entries(kindNames(t)).map(([value, label]) => ({ value, label }))}
+          />
           <TextField
-            id="server"
-            label={t('notification.server')}
-            placeholder="mail.example.com"
+            id="name"
+            label={t('column.name')}
             required
-            mono
-            value={server}
-            onChange={setServer}
+            value={name}
+            onChange={(value) => change({ name: value })}
           />
-          <div className="ry-form-grid">
-            <SelectField
-              id="mode"
-              label={t('notification.encryption')}
-              value={mode}
-              onChange={(value) => setMode(value as Mode)}
-              choices={(Object.keys(modes) as Mode[]).map((option) => ({
-                value: option,
-                label: t(modes[option]),
-              }))}
-            />
-            <NumberField
-              id="port"
-              label={t('notification.port')}
-              placeholder={{ tls: '465', starttls: '587', insecure: '25' }[mode]}
-              min={1}
-              max={65_535}
-              value={port}
-              onChange={setPort}
-            />
-          </div>
-          <TextField
-            id="username"
-            label={t('notification.username')}
-            value={username}
-            onChange={setUsername}
-          />
-          <TextField
-            id="password"
-            type="password"
-            label={t('notification.password')}
-            {...(present.username ? { help: t('notification.passwordHelp') } : {})}
-            value={password}
-            onChange={setPassword}
-          />
-        </>
-      ) : null}
+        </div>
+      )}
+      <TargetFields kind={kind} draft={draft} isNew={!target} change={change} />
+      <TextField
+        id="comment"
+        label={t('access.comment')}
+        value={comment}
+        onChange={(value) => change({ comment: value })}
+      />
       <CheckField
         id="listens"
         label={t('notification.everything')}
         help={t('notification.everythingHelp')}
-        value={subscribed}
-        onChange={setSubscribed}
+        value={isSubscribed}
+        onChange={chooseSubscribed}
       />
+      {target ? (
+        <CheckField
+          id="enabled"
+          label={t('access.enabled')}
+          value={draft.enabled}
+          onChange={(enabled) => change({ enabled })}
+        />
+      ) : null}
     </FormDialog>
   );
 }

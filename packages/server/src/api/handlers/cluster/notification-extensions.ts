@@ -1,0 +1,89 @@
+/** Handlers for webhook presets and the delivery history. */
+import { textOf } from '@ryokan/api/errors.ts';
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import {
+  nodeNotifications,
+  notificationHistory,
+  notificationRetry,
+  presetCreate,
+} from '@ryokan/api/methods/cluster/notification-extensions.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import { callNode } from '../../../cluster/rpc/node-calls.ts';
+import { createSection } from '../../../notifications/edit.ts';
+import { listDeliveries, requireFailed } from '../../../notifications/history.ts';
+import { retryDelivery } from '../../../notifications/outbox.ts';
+import { presetValues } from '../../../notifications/presets.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { urlReach } from '../../policy/url-policy.ts';
+
+type Filter = ParamsOf<typeof notificationHistory>;
+type Rows = ResultOf<typeof notificationHistory>;
+
+const peerTimeoutMs = 5000;
+
+export function notificationExtensionHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store, settings, paths, membership } = services;
+  table.on(presetCreate, async (params, call) => {
+    const { preset, name, token, comment, subscribe = true } = params;
+    const values = { ...presetValues(preset, params['webhook-url'], token), comment };
+    const editor = { author: call.user, reach: urlReach(services, call.user), subscribe };
+    await createSection(store, 'webhook', name, values, editor);
+    return null;
+  });
+
+  const local = async (filter: Filter): Promise<Rows> =>
+    select(
+      (await listDeliveries(paths.root)).map((delivery) => ({ ...delivery, node: settings.node })),
+      filter,
+    );
+  const remote = (node: string, filter: Filter, user: string): Promise<Rows> => {
+    const query = new URLSearchParams(
+      Object.entries(filter).map(([key, value]): [string, string] => [key, String(value)]),
+    );
+    const request = { method: 'GET', path: `/nodes/${node}/notifications?${query}`, user } as const;
+    return callNode<Rows>(services, node, request, AbortSignal.timeout(peerTimeoutMs));
+  };
+  table.on(nodeNotifications, local);
+  table.on(notificationHistory, async (filter, call) => {
+    const nodes = Object.keys(membership.members?.nodes ?? { [settings.node]: true });
+    const lists = nodes.map((node) =>
+      (node === settings.node ? local(filter) : remote(node, filter, call.user)).catch((error: unknown) => [
+        unknownRow(node, error),
+      ]),
+    );
+    return select((await Promise.all(lists)).flat(), filter);
+  });
+  table.on(
+    notificationRetry,
+    async ({ id }) => {
+      await retryDelivery(paths.root, id);
+      return null;
+    },
+    { plan: async ({ id }) => void (await requireFailed(paths.root, id)) },
+  );
+}
+
+/** Entries that cannot be read pass every filter, because they might match. */
+const select = (rows: Rows, { target, status, limit = 100 }: Filter): Rows =>
+  rows
+    .filter(
+      (row) =>
+        row.status === 'unknown' ||
+        ((target ?? row.target) === row.target && (status ?? row.status) === row.status),
+    )
+    .sort((a, b) => b.time - a.time)
+    .slice(0, limit);
+
+const unknownRow = (node: string, error: unknown): Rows[number] => ({
+  id: node,
+  node,
+  status: 'unknown',
+  time: Math.floor(Date.now() / 1000),
+  attempts: 0,
+  ...withTexts({
+    error: msg(
+      'notification.historyUnavailable',
+    )`cannot read the history of node '${node}': ${textOf(error)}`,
+  }),
+});

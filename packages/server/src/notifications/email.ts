@@ -1,0 +1,135 @@
+/** Sends an event to a target by email. */
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../access/access-documents.ts';
+import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { secretsOf } from './config.ts';
+import { DeliveryError } from './delivery-error.ts';
+import type { NotificationEvent } from './match.ts';
+
+/** Default SMTP port for each encryption mode. */
+const ports: Readonly<Record<string, number>> = { insecure: 25, starttls: 587, tls: 465 };
+/** Timeout for each step of the SMTP exchange, in ms. */
+const smtpTimeoutMs = 30_000;
+
+const sendmailPath = '/usr/sbin/sendmail';
+/** Exit codes of sendmail for a wrong call, address or configuration. See sysexits.h. */
+const permanentExit = /exited with code (?:64|65|67|68|77|78)$/;
+
+/** Returns the reason why this node cannot send email through the target, if that is known without trying. */
+export function emailProblem(store: ConfigStore, target: Section): Text | undefined {
+  if (target.type === 'sendmail' && !existsSync(sendmailPath)) {
+    return msg(
+      'notification.noSendmail',
+    )`the target '${target.id}' needs the program ${sendmailPath}, which is not installed on this node`;
+  }
+  if (recipientsOf(store, target).length > 0) return undefined;
+  return msg(
+    'notification.noRecipient',
+  )`the target '${target.id}' has no email address: enter one there, or at the user that it names`;
+}
+
+/** Rejects with a DeliveryError unless the mail server or sendmail accepts the email for every recipient. */
+export async function sendEmail(
+  store: ConfigStore,
+  target: Section,
+  event: NotificationEvent,
+  to: readonly string[] = recipientsOf(store, target),
+): Promise<void> {
+  const problem = emailProblem(store, target);
+  if (problem) throw new DeliveryError(problem, { isPermanent: true });
+  const name = sectionValue(target, 'author') ?? `Ryokan - ${hostname()}`;
+  const address = sectionValue(target, 'from-address') ?? `root@${hostname()}`;
+  const mail = {
+    from: { name, address },
+    to: [...to],
+    subject: event.subject,
+    text: event.text,
+    date: new Date(event.time),
+    // Event content is plain text and must never cause a file or URL to be fetched and attached.
+    disableFileAccess: true,
+    disableUrlAccess: true,
+    headers: { 'Auto-Submitted': 'auto-generated' },
+  };
+  const transport = await transportOf(store, target);
+  let rejections: readonly MailError[];
+  try {
+    rejections = ((await transport.sendMail(mail)) as MailError).rejectedErrors ?? [];
+  } catch (cause) {
+    const error = cause as MailError;
+    if (!error.rejectedErrors?.length) {
+      throw new DeliveryError(
+        msg('notification.notSent')`the email by '${target.id}' could not be sent: ${textOf(cause)}`,
+        { isPermanent: isPermanent(error) || permanentExit.test(messageOf(cause)) },
+      );
+    }
+    rejections = error.rejectedErrors;
+  } finally {
+    transport.close();
+  }
+  if (rejections.length > 0) throw rejectionError(target, rejections);
+}
+
+/** The members that nodemailer adds to its errors and results. */
+interface MailError {
+  readonly responseCode?: number;
+  readonly response?: string;
+  readonly recipient?: string;
+  readonly rejectedErrors?: readonly MailError[];
+}
+
+const isPermanent = ({ responseCode = 0 }: MailError): boolean => responseCode >= 500;
+
+function rejectionError(target: Section, rejections: readonly MailError[]): DeliveryError {
+  const addresses = (errors: readonly MailError[]) => errors.flatMap(({ recipient }) => recipient ?? []);
+  const deferred = addresses(rejections.filter((error) => !isPermanent(error)));
+  const list = rejections.map(({ recipient, response = '' }) => `${recipient} (${response.slice(0, 200)})`);
+  return new DeliveryError(
+    msg(
+      'notification.recipientsRefused',
+    )`the mail server of '${target.id}' did not accept these recipients: ${list.join(', ')}`,
+    { isPermanent: deferred.length === 0, refused: addresses(rejections.filter(isPermanent)), deferred },
+  );
+}
+
+/**
+ * Creates the mail transport for a target. Imports nodemailer lazily because it is large and most nodes
+ * rarely send email.
+ */
+async function transportOf(store: ConfigStore, target: Section) {
+  const { createTransport } = await import('nodemailer');
+  if (target.type === 'sendmail')
+    return createTransport({ sendmail: true, path: sendmailPath, newline: 'unix' });
+  const mode = sectionValue(target, 'mode') ?? 'tls';
+  const user = sectionValue(target, 'username');
+  return createTransport({
+    host: sectionValue(target, 'server') ?? '',
+    port: Number(sectionValue(target, 'port') ?? ports[mode]),
+    secure: mode === 'tls',
+    requireTLS: mode === 'starttls',
+    ignoreTLS: mode === 'insecure',
+    ...(user === undefined
+      ? {}
+      : { auth: { user, pass: sectionValue(secretsOf(store, target), 'password') ?? '' } }),
+    connectionTimeout: smtpTimeoutMs,
+    greetingTimeout: smtpTimeoutMs,
+    socketTimeout: smtpTimeoutMs,
+  });
+}
+
+/**
+ * Returns the recipient addresses of a target, without duplicates. A name without a domain refers to a local
+ * user on the node.
+ */
+export function recipientsOf(store: ConfigStore, target: Section): string[] {
+  const { users } = readUserConfig(store);
+  const userAddresses = sectionValues(target, 'mailto-user').flatMap((id) => {
+    const email = users.get(id)?.email;
+    // Fall back to the local root mailbox, which exists on every system.
+    return email ? [email] : id === 'root@pam' && target.type === 'sendmail' ? ['root'] : [];
+  });
+  return [...new Set([...sectionValues(target, 'mailto'), ...userAddresses])];
+}
