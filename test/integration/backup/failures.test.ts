@@ -4,6 +4,7 @@
  *
  * @module-tag safety
  */
+import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -167,6 +168,20 @@ test('cleans up after a killed backup worker', async () => {
   const upid = await startSlowBackup();
   await killWorker(upid);
   await admin.waitForTask(upid);
+  await expectUnharmed();
+});
+
+test('keeps the restarted guest running when a backup in the mode stop is interrupted', async () => {
+  const console = node.guestSocket(420, 'serial0');
+  const upid = await begin({ mode: 'stop', bwlimit: 20 });
+  // QMP cannot be polled here, because the first QEMU exits meanwhile.
+  const exportSocket = node.guestSocket(420, 'nbd');
+  await waitFor(() => existsSync(exportSocket), { timeout: 120, what: 'the disk held for the backup' });
+  await waitForTinyGuestBoot(console);
+  await inGuest(console, 'echo unsaved >/tmp/work');
+  await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('interrupted by signal');
+  expect(await inGuest(console, 'cat /tmp/work')).toBe('unsaved');
   await expectUnharmed();
 });
 

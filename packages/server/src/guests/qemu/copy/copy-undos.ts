@@ -37,7 +37,7 @@ import { abortMirror, endJob, type Mirror } from './block-jobs.ts';
  * list of node names.
  */
 export const endMirrorUndo = 'qemu.end-mirror';
-/** Resumes a VM that was paused temporarily. Arguments: `{ vmid }`. */
+/** Resumes a VM that was paused temporarily or started paused. Arguments: `{ vmid }`. */
 export const resumeUndo = 'qemu.resume';
 /**
  * Resolves an interrupted live disk move according to QEMU's state. If the disk has switched to the new
@@ -59,7 +59,7 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
       if (hasUnrecordedDiskSwitch(services.paths, Number(args.vmid))) await context.catchUp();
       await settleSwitchInProgress(services, Number(args.vmid), qmp);
       const { status } = await qmp.execute<{ status: string }>('query-status');
-      if (status === 'paused') await qmp.execute('cont');
+      if (status === 'paused' || status === 'prelaunch') await qmp.execute('cont');
     }),
   );
   undos.onLocal(settleMoveUndo, (args, context) =>

@@ -80,7 +80,7 @@ export async function readVm(
   const copiesFirst = await needsDiskCopies(services, vmid);
   if (restart && !copiesFirst && !startChangesDisks(services, vmid)) {
     task.log(msg('backup.startsAgainEarly')`starting the guest again; its backup goes on`);
-    await startVm(services, vmid, { skiplock: true, paused: true }, task);
+    await restartPaused(services, vmid, task);
   }
   if (!isRunning(services.paths, vmid)) return write(fromVolume);
   const held = disks.filter(({ key }) => key !== 'tpmstate0');
@@ -112,6 +112,22 @@ export async function readVm(
       }
     }),
   );
+}
+
+/**
+ * Starts the VM paused. The undo steps of a start kill QEMU, so the task only gets them if the start fails. Otherwise a
+ * backup that fails later would cut the power of a guest that is in service again.
+ */
+async function restartPaused(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  const steps: Parameters<TaskContext['undo']>[] = [];
+  const undo: TaskContext['undo'] = (...step) => void steps.push(step);
+  task.undo(resumeUndo, { vmid });
+  try {
+    await startVm(services, vmid, { skiplock: true, paused: true }, { ...task, undo });
+  } catch (error) {
+    for (const step of steps) task.undo(...step);
+    throw error;
+  }
 }
 
 /** Returns true if the VM would start with other disks or disk options than those that the backup was planned for. */
