@@ -142,6 +142,16 @@ test.skipIf(!victoria)('the metrics of an outage arrive over HTTP once the serve
   expect(JSON.stringify([responses, audit.stdout, await node.daemonLog()])).not.toContain(options.token);
 });
 
+test.skipIf(!victoria)('an untrusted certificate is accepted only without verification', async () => {
+  const pki = join(node.dataDir, 'pki');
+  const tls = ['-tls', `-tlsCertFile=${pki}/node.pem`, `-tlsKeyFile=${pki}/node.key`];
+  const { port } = await started(startVictoria(victoria, await freePort(), ...tls));
+  const options = { type: 'influxdb', port, influxdbproto: 'https' };
+  await expect(addServer('tls', options)).rejects.toThrow('could not be verified');
+  await addServer('tls', { ...options, 'verify-certificate': 0 });
+  await waitForState('tls', 'ok');
+});
+
 test.skipIf(!carbon).each(['tcp', 'udp'])('Graphite stores the metrics over %s', async (proto) => {
   const server = await started(startCarbon(carbon));
   await addServer('carbon', { type: 'graphite', port: server.port, proto, path: 'proxmox.office' });
@@ -190,7 +200,7 @@ test.skipIf(!prometheus)('Prometheus scrapes the node with the configuration in 
   expect(
     await value('count(ALERTS{alertname="RyokanBackupTooOld"} * on (id) pve_guest_info{name="123"})'),
   ).toBe(1);
-  expect(await value('count(ryokan_health_findings)')).toBe(4);
+  expect(await value('ryokan_health_finding{check="initial-password",muted="0"}')).toBe(1);
 });
 
 test('a scrape omits the guests that the token cannot view', async () => {

@@ -143,12 +143,13 @@ batch-timeout = "100ms"
 }
 
 /** VictoriaMetrics, which has the write API of InfluxDB 2. Debian has no InfluxDB 2. */
-export const startVictoria = (root: string, port: number): Promise<Receiver> =>
+export const startVictoria = (root: string, port: number, ...options: string[]): Promise<Receiver> =>
   start(port, {
     command: [
       join(root, 'usr/bin/victoria-metrics'),
       `-httpListenAddr=127.0.0.1:${port}`,
       '-storageDataPath=data',
+      ...options,
     ],
   });
 
