@@ -84,7 +84,7 @@ function deliveryFindings(store: ConfigStore, deliveries: readonly Delivery[], n
   if (!unreadable) return findings;
   const text = msg(
     'notification.unreadableFinding',
-  )`A queued notification cannot be read and will not be sent.`;
+  )`A queued notification or the delivery history cannot be read.`;
   const remedy = msg('notification.unreadableRemedy')`Inspect the file, then delete it.`;
   return [
     ...findings,

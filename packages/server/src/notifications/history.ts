@@ -4,7 +4,7 @@
  */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeNotifications } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
@@ -60,13 +60,17 @@ function readHistory(root: string): Delivery[] {
 /** Returns the unreadable files, then the pending deliveries, then the finished ones. */
 export async function listDeliveries(root: string): Promise<Delivery[]> {
   const { entries, unreadable } = await readQueue(root);
-  const finished = readHistory(root);
+  const files = unreadable.map(({ id, reason }) => ({ id, path: queuePath(root, id), reason }));
+  let finished: Delivery[] = [];
+  try {
+    finished = readHistory(root);
+  } catch (error) {
+    files.push({ id: 'history', path: historyPath(root), reason: messageOf(error) });
+  }
   const queued = new Set(entries.map(({ id }) => id));
   return [
-    ...unreadable.map(({ id, reason }): Delivery => {
-      const error = msg(
-        'notification.unreadable',
-      )`cannot read the queued notification ${queuePath(root, id)}: ${reason}`;
+    ...files.map(({ id, path, reason }): Delivery => {
+      const error = msg('notification.unreadable')`cannot read ${path}: ${reason}`;
       return { id, status: 'unknown', time: seconds(Date.now()), attempts: 0, ...withTexts({ error }) };
     }),
     ...entries.map(({ id, notification }) => deliveryOf(id, notification, 'pending')).reverse(),

@@ -137,6 +137,7 @@ test('delivers past unreadable files and a damaged history, and reports the file
     'notifications/history.json': '[',
   }))
     await writeFile(join(bed.root, name), text);
+  expect(await bed.history()).toContainEqual(expect.objectContaining({ id: 'history', status: 'unknown' }));
   await bed.notify();
   await bed.flush();
   expect(server.received).toHaveLength(1);

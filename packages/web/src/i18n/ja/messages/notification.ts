@@ -38,7 +38,7 @@ export const notification = {
   'notification.undeliveredRemedy':
     'ターゲットかそのサーバを修正してから、失敗した通知を履歴から再送してください。',
   'notification.unknownType': 'ターゲット「{0}」の種類「{1}」には、このバージョンは対応していません',
-  'notification.unreadable': '送信待ちの通知 {0} を読み取れません: {1}',
-  'notification.unreadableFinding': '送信待ちの通知に、読み取れないため送信されないものがあります。',
+  'notification.unreadable': '{0} を読み取れません: {1}',
+  'notification.unreadableFinding': '送信待ちの通知、または配信履歴を読み取れません。',
   'notification.unreadableRemedy': 'ファイルの内容を確認してから削除してください。',
 };
