@@ -120,7 +120,7 @@ test('pages, filters, searches and follows a journal of a million lines', async 
   await expect(journal({ startcursor: 'nonsense' })).rejects.toThrow('Failed to read the system log');
   const { data: report } = await get<string>('report', {});
   expect(report).toContain('quorum: yes');
-  process.stderr.write(`${report.match(/^#.*\nERROR.*/gm)?.join('\n')}\n`);
+  expect(report).not.toMatch(/^ERROR: /m);
 }, 900_000);
 
 test('marks a reboot between the entries', async () => {

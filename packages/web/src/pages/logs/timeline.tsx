@@ -137,7 +137,9 @@ function Entry({ entry }: { entry: TimelineEntry }) {
           changes.length > 0 && lines
         )}
       </div>
-      <span className="ry-subtle">{[user, node].filter(Boolean).join(', ')}</span>
+      <span className="ry-subtle" lang="en">
+        {[user, node].filter(Boolean).join(', ')}
+      </span>
     </li>
   );
 }
