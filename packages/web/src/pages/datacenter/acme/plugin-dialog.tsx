@@ -73,7 +73,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
               : t('certs.credentialsHelp')}
             {fields.map(([name, { description }]) => (
               <div key={name}>
-                <span className="ry-id">{name}</span> {description}
+                <span className="ry-id">{name}</span>: {description}
               </div>
             ))}
           </>

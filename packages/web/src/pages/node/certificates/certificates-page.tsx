@@ -1,6 +1,8 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
+import { acmeAccountList } from '@ryokan/api/methods/cluster/acme.ts';
 import { certificateRemove, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
+import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
 import { useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -9,6 +11,7 @@ import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { Loading } from '../../../components/feedback/loading.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { useNow } from '../../../util/use-now.ts';
@@ -24,6 +27,11 @@ export default function CertificatesPage({ node }: NodeTabProps) {
   const t = useT();
   const can = useCan();
   const answer = useCall(nodeCertificates, { node });
+  const showsAcme = can('/', 'Sys.Audit');
+  // The ACME panel would move the panel below it if its data arrived later.
+  const config = useCall(nodeConfigGet, { node }, { enabled: showsAcme });
+  const accounts = useCall(acmeAccountList, {});
+  if (showsAcme && !(config.isFetched && accounts.isFetched)) return <Loading />;
   return (
     <Loaded answer={answer}>
       {(rows) => {
@@ -32,7 +40,7 @@ export default function CertificatesPage({ node }: NodeTabProps) {
         return (
           <div className="ry-summary ry-certificates">
             <CustomPanel node={node} custom={custom} />
-            {can('/', 'Sys.Audit') ? <AcmePanel node={node} source={custom?.source} /> : null}
+            {showsAcme ? <AcmePanel node={node} source={custom?.source} /> : null}
             <Panel title={t('certs.own')}>
               <p>{t('certs.ownBody')}</p>
               {own ? <CertificateFacts certificate={own} /> : null}
