@@ -161,7 +161,7 @@ describe.skipIf(typeof programs === 'string')(
       await expect(register('n', ...args)).rejects.toThrow('not accepted');
       await register('y', ...args);
       await acme('account', 'update', 'default', '--contact', 'b@example.org');
-      await acme('account', 'update', 'default');
+      await acme('account', 'update');
       const { stdout } = await acme('account', 'info', 'default', '--output-format', 'json');
       expect(JSON.parse(stdout)).toMatchObject({ directory, account: { contact: ['mailto:b@example.org'] } });
       expect(stdout).not.toContain('PRIVATE');

@@ -23,6 +23,8 @@ export async function certificateParams(
     );
   if (words === 'pvenode cert set') return readFiles(['certificates', 'key'], 'utf8');
   if (/^pvenode acme plugin (add|set)$/.test(words)) return readFiles(['data'], 'base64');
+  if (/^pvenode acme account (info|update|deactivate)$/.test(words))
+    return { name: params.name ?? 'default' };
   if (words === 'pvenode acme account register' && params.tos_url === undefined)
     return askForConsent(session, params);
   return {};

@@ -145,7 +145,7 @@ export const acmeAccountGet = defineMethod({
   verb: 'GET',
   path: accountPath,
   description: 'An ACME account, without its key.',
-  params: Type.Object({ name }),
+  params: Type.Object({ name: Optional(name) }),
   returns: Type.Object({
     account: Optional(anyObject),
     directory: Optional(Type.String()),
@@ -161,7 +161,7 @@ export const acmeAccountUpdate = defineMethod({
   verb: 'PUT',
   path: accountPath,
   description: 'Changes the contact of an ACME account. Without a contact, refreshes the stored details.',
-  params: Type.Object({ name, contact: Optional(contact) }),
+  params: Type.Object({ name: Optional(name), contact: Optional(contact) }),
   returns: Type.String(),
   permission: rootOnly,
   task: { type: 'acmerefresh', id: 'name', when: { param: 'contact', type: 'acmeupdate' } },
@@ -174,7 +174,7 @@ export const acmeAccountDeactivate = defineMethod({
   path: accountPath,
   description: 'Deactivates an ACME account permanently and removes it.',
   params: Type.Object({
-    name,
+    name: Optional(name),
     force: Optional(
       Type.Boolean({
         default: false,

@@ -52,7 +52,7 @@ export const nodeCertificates = defineMethod({
   returns: Type.Array(certificateInfo),
   permission: { user: 'all' },
   proxyTo: 'node',
-  cli: { command: 'pvenode cert info' },
+  cli: { command: 'pvenode cert info', columns: ['filename', 'subject', 'notafter', 'fingerprint'] },
 });
 
 export const certificateUpload = defineMethod({

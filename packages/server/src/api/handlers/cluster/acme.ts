@@ -66,7 +66,7 @@ export function acmeHandlers(table: HandlerTable, services: Services): void {
 
 function accountHandlers(table: HandlerTable, store: ConfigStore): void {
   table.on(acmeAccountList, () => accountNames(store).map((name) => ({ name })));
-  table.on(acmeAccountGet, ({ name }) => {
+  table.on(acmeAccountGet, ({ name = defaultAcmeAccount }) => {
     const { account, directory, location, tos } = requireAccount(store, name);
     return { account, directory, location, ...(tos ? { tos } : {}) };
   });
@@ -78,11 +78,11 @@ function accountHandlers(table: HandlerTable, store: ConfigStore): void {
     run: (params, task) => registerAccount(store, params, task),
   });
   table.onTask(acmeAccountUpdate, {
-    check: ({ name }) => void requireAccount(store, name),
+    check: ({ name = defaultAcmeAccount }) => void requireAccount(store, name),
     run: (params, task) => updateAccount(store, params, task),
   });
   table.onTask(acmeAccountDeactivate, {
-    check: ({ name }) => assertAccountExists(store, name),
+    check: ({ name = defaultAcmeAccount }) => assertAccountExists(store, name),
     run: (params, task) => deactivateAccount(store, params, task),
   });
 }

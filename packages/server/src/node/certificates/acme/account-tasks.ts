@@ -52,7 +52,7 @@ export async function registerAccount(
 
 export async function updateAccount(
   store: ConfigStore,
-  { name, contact }: ParamsOf<typeof acmeAccountUpdate>,
+  { name = defaultAcmeAccount, contact }: ParamsOf<typeof acmeAccountUpdate>,
   task: TaskContext,
 ): Promise<void> {
   const stored = requireAccount(store, name);
@@ -66,7 +66,7 @@ export async function updateAccount(
 
 export async function deactivateAccount(
   store: ConfigStore,
-  { name, force }: ParamsOf<typeof acmeAccountDeactivate>,
+  { name = defaultAcmeAccount, force }: ParamsOf<typeof acmeAccountDeactivate>,
   task: TaskContext,
 ): Promise<void> {
   try {
