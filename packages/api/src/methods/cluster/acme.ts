@@ -1,7 +1,7 @@
 /** API methods for ACME accounts and challenge plugins, which all nodes of a cluster share. */
 import { defineMethod } from '../../method.ts';
-import { defaultAcmeAccount } from '../../schema/acme.ts';
 import { Bit, Digest, Enum, Format, Null, Type } from '../../schema/types.ts';
+import { defaultAcmeAccount } from '../node/acme-options.ts';
 
 const Optional = Type.Optional;
 const anyUser = { user: 'all' } as const;

@@ -1,8 +1,8 @@
 /** API methods for node options. */
 import { defineMethod } from '../../method.ts';
-import { acmeDomainKeys, acmeNodeOptions } from '../../schema/acme.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
+import { acmeDomainKeys, acmeNodeOptions } from './acme-options.ts';
 
 const Optional = Type.Optional;
 

@@ -6,7 +6,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { messageOf, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { readTextIfPresent, syncFolder, writeFileAtomic } from '../../host/files.ts';
@@ -52,7 +52,7 @@ export function parseWebCertificate(
     createSecureContext(pair);
   } catch (error) {
     throw new ParameterError({
-      certificates: msg('certificate.unusable')`the certificate cannot be used for TLS: ${messageOf(error)}`,
+      certificates: msg('certificate.unusable')`the certificate cannot be used for TLS: ${textOf(error)}`,
     });
   }
   return { ...pair, leaf, source };

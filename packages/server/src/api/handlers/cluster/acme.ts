@@ -16,7 +16,7 @@ import {
   acmePluginUpdate,
   acmeTerms,
 } from '@ryokan/api/methods/cluster/acme.ts';
-import { defaultAcmeAccount } from '@ryokan/api/schema/acme.ts';
+import { defaultAcmeAccount } from '@ryokan/api/methods/node/acme-options.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import {
   deactivateAccount,

@@ -6,7 +6,7 @@ import type {
   acmeAccountRegister,
   acmeAccountUpdate,
 } from '@ryokan/api/methods/cluster/acme.ts';
-import { defaultAcmeAccount } from '@ryokan/api/schema/acme.ts';
+import { defaultAcmeAccount } from '@ryokan/api/methods/node/acme-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { createKey } from '../../../cluster/pki/issuing.ts';

@@ -1,5 +1,5 @@
 /** Connects the `acme-client` library to the node's HTTP client. Only workers may call this: its settings are global. */
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Client, ClientOptions } from 'acme-client';
 import type { ConfigStore } from '../../../config-store/store.ts';
@@ -39,7 +39,8 @@ export async function withAcmeClient<T>(
       status,
       statusText,
       headers: Object.fromEntries(plainHeaders),
-      data: parseJsonObject(body) ?? body,
+      // The library puts the whole body of an error page into its message.
+      data: parseJsonObject(body) ?? (status < 400 ? body : body.slice(0, 500)),
       config,
     };
   };
@@ -58,11 +59,9 @@ export async function withAcmeClient<T>(
     return await Promise.race([work(client), rejectOnAbort(signal)]);
   } catch (cause) {
     if (cause instanceof RyokanError || signal.aborted) throw cause;
-    throw new RyokanError(
-      'failed',
-      msg('certificate.refused')`The ACME request failed: ${messageOf(cause).slice(0, 500)}`,
-      { cause },
-    );
+    throw new RyokanError('failed', msg('certificate.refused')`The ACME request failed: ${textOf(cause)}`, {
+      cause,
+    });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Responds to HTTP challenges (RFC 8555, section 8.3). Port 80 is open only during a validation. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 /** `responses` maps each token to its key authorization. Returns a function that closes the port. */
@@ -21,7 +21,7 @@ export async function serveHttpChallenges(responses: ReadonlyMap<string, string>
       'state',
       msg(
         'certificate.portInUse',
-      )`Cannot listen on port 80 for the HTTP challenge: ${messageOf(cause)}. Stop the program that uses the port, or use a DNS plugin`,
+      )`Cannot listen on port 80 for the HTTP challenge: ${textOf(cause)}. Stop the program that uses the port, or use a DNS plugin`,
       { cause },
     );
   }

@@ -2,7 +2,7 @@
  * Transfers the ACME accounts and plugins of a joining node, so that its certificate is still renewed. If the cluster
  * has another one of the same name, the node's gets the suffix `-NODE`.
  */
-import { defaultAcmeAccount, standalonePlugin } from '@ryokan/api/schema/acme.ts';
+import { defaultAcmeAccount, standalonePlugin } from '@ryokan/api/methods/node/acme-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { nodeOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import { formatSections, parseSections } from '../../../config-store/documents/section-document.ts';

@@ -6,7 +6,7 @@ import {
   acmeFields,
   defaultAcmeAccount,
   standalonePlugin,
-} from '@ryokan/api/schema/acme.ts';
+} from '@ryokan/api/methods/node/acme-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { TObject } from '@ryokan/api/schema/types.ts';

@@ -1,6 +1,6 @@
 /** Obtains a certificate from an ACME server (RFC 8555, section 7.4). */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Authorization } from 'acme-client';
 import { createKey } from '../../../cluster/pki/issuing.ts';
@@ -81,7 +81,7 @@ async function validateDomain(
         )`Check that the domain resolves to this node and that all firewalls allow port 80`;
     throw new RyokanError(
       'failed',
-      msg('certificate.validationFailed')`Failed to validate ${domain}: ${messageOf(cause)}. ${advice}`,
+      msg('certificate.validationFailed')`Failed to validate ${domain}: ${textOf(cause)}. ${advice}`,
       { cause },
     );
   } finally {

@@ -2,7 +2,7 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { acmePluginCreate, acmePluginUpdate } from '@ryokan/api/methods/cluster/acme.ts';
-import { standalonePlugin } from '@ryokan/api/schema/acme.ts';
+import { standalonePlugin } from '@ryokan/api/methods/node/acme-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {

@@ -5,7 +5,7 @@ import {
   acmeDirectories,
   acmeMeta,
 } from '@ryokan/api/methods/cluster/acme.ts';
-import { defaultAcmeAccount } from '@ryokan/api/schema/acme.ts';
+import { defaultAcmeAccount } from '@ryokan/api/methods/node/acme-options.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';

@@ -1,8 +1,8 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { acmePluginList } from '@ryokan/api/methods/cluster/acme.ts';
+import { acmeDomainKeys, standalonePlugin } from '@ryokan/api/methods/node/acme-options.ts';
 import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
-import { acmeDomainKeys, standalonePlugin } from '@ryokan/api/schema/acme.ts';
 import { Fragment, useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';

@@ -1,5 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { acmeAccountList } from '@ryokan/api/methods/cluster/acme.ts';
+import { standalonePlugin } from '@ryokan/api/methods/node/acme-options.ts';
 import {
   certificateOrder,
   certificateRenew,
@@ -7,7 +8,6 @@ import {
   nodeCertificates,
 } from '@ryokan/api/methods/node/certificates.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
-import { standalonePlugin } from '@ryokan/api/schema/acme.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useCan } from '../../../api/privileges.ts';

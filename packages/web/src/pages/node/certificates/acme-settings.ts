@@ -1,13 +1,13 @@
 /** Converts between the ACME options of a node's config and the list of domains that the page edits. */
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
-import type { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import {
   acmeDomainFields,
   acmeDomainKeys,
   acmeFields,
   defaultAcmeAccount,
   standalonePlugin,
-} from '@ryokan/api/schema/acme.ts';
+} from '@ryokan/api/methods/node/acme-options.ts';
+import type { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 

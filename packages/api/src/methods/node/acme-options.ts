@@ -1,8 +1,9 @@
 /** The ACME options of a node's config. */
-import { msg } from '../text.ts';
-import { defineFormat, notValid } from './formats.ts';
-import { PropertyString } from './property-string.ts';
-import { Format, family, Type } from './types.ts';
+
+import { defineFormat, notValid } from '../../schema/formats.ts';
+import { PropertyString } from '../../schema/property-string.ts';
+import { Format, family, Type } from '../../schema/types.ts';
+import { msg } from '../../text.ts';
 
 const Optional = Type.Optional;
 
