@@ -184,7 +184,12 @@ const optionFields = {
         'Lifetime in seconds of the HTTP header Strict-Transport-Security, with which browsers accept only TLS with a trusted certificate. 0 revokes it; without a value, the header is not sent.',
     }),
   ),
-  http_proxy: Optional(Type.String({ pattern: 'https?://.*', description: 'HTTP proxy for downloads.' })),
+  http_proxy: Optional(
+    Type.String({
+      pattern: 'https?://.*',
+      description: 'HTTP proxy for file downloads, apt, ACME and webhooks.',
+    }),
+  ),
   mac_prefix: Optional(Type.String({ pattern: '[0-9A-Fa-f][02468aceACE](:[0-9A-Fa-f]{2}){0,2}:?' })),
   'next-id': Optional(
     Type.String({

@@ -57,7 +57,7 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
   request.signal?.addEventListener('abort', abort);
   try {
     request.signal?.throwIfAborted();
-    return await exchange(await open(url, request, controller.signal), request);
+    return await exchange(await openRequest(url, request, controller.signal), request);
   } catch (cause) {
     if (request.signal?.aborted) throw cause;
     if (controller.signal.aborted) {
@@ -75,7 +75,12 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
   }
 }
 
-async function open(url: URL, request: EgressRequest, signal: AbortSignal): Promise<ClientRequest> {
+/** Opens the request, directly or through the proxy. The caller sends it with `end` and limits its time. */
+export async function openRequest(
+  url: URL,
+  request: EgressRequest,
+  signal: AbortSignal,
+): Promise<ClientRequest> {
   const { method, body = '', reach, verifyCertificates = true } = request;
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
   const isTls = url.protocol === 'https:';

@@ -133,7 +133,8 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
   // Avoid the spool directory, which belongs to the gateway user and is not accessible from a sandbox.
   const index = stagingPath(services.paths.run);
   const [compressed, signature] = [`${index}.gz`, `${index}.asc`];
-  const limits = { idleTimeoutMs, ...(signal ? { signal } : {}) };
+  const proxy = datacenterOption(services.store, 'http_proxy');
+  const limits = { idleTimeoutMs, proxy, ...(signal ? { signal } : {}) };
   try {
     const isCompressed = url.endsWith('.gz');
     await download(url, { target: isCompressed ? compressed : index, maxBytes: maxIndexBytes, ...limits });

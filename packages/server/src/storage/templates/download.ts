@@ -2,6 +2,7 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { assertFileChecksum, type ExpectedChecksum } from '../uploads/checksum.ts';
@@ -109,7 +110,8 @@ export async function downloadImage(
   image: ImageName,
   task: TaskContext,
 ): Promise<void> {
-  const { url, sha256 } = await currentImage(image, services.paths.run, task.signal);
+  const proxy = datacenterOption(services.store, 'http_proxy');
+  const { url, sha256 } = await currentImage(image, services.paths.run, task.signal, proxy);
   const file = { storage, content: 'vztmpl', filename: template } as const;
   await fetchUrl(services, { ...file, url, checksum: sha256, 'checksum-algorithm': 'sha256' }, 'any', task);
 }

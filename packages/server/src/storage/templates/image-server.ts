@@ -21,11 +21,12 @@ export async function currentImage(
   { server, distribution, release, architecture }: ImageName,
   scratch: string,
   signal: AbortSignal,
+  proxy?: string,
 ): Promise<{ readonly url: string; readonly sha256: string }> {
   const lines = async (url: string) => {
     const target = stagingPath(scratch);
     try {
-      await download(url, { target, maxBytes: maxListBytes, signal });
+      await download(url, { target, maxBytes: maxListBytes, signal, proxy });
       return (await readFile(target, 'utf8')).split('\n');
     } finally {
       await rm(target, { force: true });

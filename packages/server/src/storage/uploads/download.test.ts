@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { run } from '../../host/process/exec.ts';
 import { download, queryUrl } from './download.ts';
 import { type DownloadServer, file, sha256, startDownloadServer } from './download-testbed.ts';
@@ -40,6 +42,16 @@ describe('download', () => {
       expect(seen).toContain(file.length);
     },
   );
+
+  it('sends its request to the HTTP proxy', async () => {
+    const proxy = createServer(({ url }, response) => response.end(url)).listen(0, '127.0.0.1');
+    onTestFinished(() => void proxy.close());
+    await once(proxy, 'listening');
+    const target = join(folder, 'file');
+    const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    await download('http://mirror.invalid/a.iso', { target, maxBytes: 100, proxy: address });
+    expect(await readFile(target, 'utf8')).toBe('http://mirror.invalid/a.iso');
+  });
 
   it.each([
     ['/missing', /responded with '404 Not Found' to http/],

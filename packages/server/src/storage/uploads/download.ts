@@ -4,14 +4,14 @@
  */
 import type { Hash } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { type IncomingMessage, request as requestHttp } from 'node:http';
-import { request as requestHttps } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { Transform, type TransformCallback } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
-import { type EgressPolicy, egressConnectOptions } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
+import { openRequest } from '../../host/net/egress-request.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { asDiskFullError } from './staging.ts';
 
@@ -24,6 +24,8 @@ export interface FetchOptions {
    * allowed.
    */
   readonly reach?: EgressPolicy;
+  /** The datacenter option `http_proxy`. */
+  readonly proxy?: string | undefined;
   /** Idle timeout in ms. Defaults to one minute. */
   readonly idleTimeoutMs?: number;
 }
@@ -179,30 +181,32 @@ function parseUrl(text: string, base?: URL): URL {
 }
 
 async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Promise<IncomingMessage> {
-  const { verifyCertificates = true, signal, idleTimeoutMs = 60_000, reach = 'any' } = options;
-  const reached = egressConnectOptions(url.hostname, reach);
-  const request = url.protocol === 'https:' ? requestHttps : requestHttp;
-  return new Promise((resolve, reject) => {
-    const outgoing = request(url, {
-      method,
-      agent: false,
-      ...reached,
-      timeout: idleTimeoutMs,
-      rejectUnauthorized: verifyCertificates,
-      ...(signal ? { signal } : {}),
-      headers: { 'user-agent': 'Ryokan', accept: '*/*', 'accept-encoding': 'identity' },
+  const { verifyCertificates, signal, idleTimeoutMs = 60_000, reach = 'any', proxy } = options;
+  const headers = { accept: '*/*', 'accept-encoding': 'identity' };
+  const timeout = Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' });
+  const controller = new AbortController();
+  const timer = setTimeout(() => controller.abort(), idleTimeoutMs);
+  // Once the response has begun, the caller's signal ends it through the stream.
+  const abort = () => controller.abort();
+  signal?.addEventListener('abort', abort);
+  try {
+    signal?.throwIfAborted();
+    const outgoing = await openRequest(
+      url,
+      { method, headers, reach, proxy, verifyCertificates },
+      controller.signal,
+    );
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      outgoing.on('error', reject).on('response', resolve).end();
     });
-    let incoming: IncomingMessage | undefined;
-    outgoing.on('timeout', () => {
-      (incoming ?? outgoing).destroy(Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' }));
-    });
-    outgoing.on('error', reject);
-    outgoing.on('response', (response) => {
-      incoming = response;
-      resolve(response);
-    });
-    outgoing.end();
-  });
+    outgoing.setTimeout(idleTimeoutMs, () => response.destroy(timeout));
+    return response;
+  } catch (error) {
+    throw controller.signal.aborted && !signal?.aborted ? timeout : error;
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', abort);
+  }
 }
 
 const unknownHost = msg('storage.serverUnknown')`the name of the server cannot be resolved`;

@@ -7,6 +7,8 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
 import { type FileContent, formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -27,6 +29,7 @@ export type DownloadParams = Omit<ParamsOf<typeof storageDownload>, 'node'>;
 
 /** Services needed for uploads and downloads. */
 export interface IncomingServices {
+  readonly store: ConfigStore;
   readonly storage: StorageManager;
   readonly paths: DataPaths;
 }
@@ -158,7 +161,7 @@ export async function receiveUpload(
 
 /** Runs the download task. */
 export async function fetchUrl(
-  { storage, paths }: IncomingServices,
+  { storage, paths, store }: IncomingServices,
   params: DownloadParams,
   reach: EgressPolicy,
   task: TaskContext,
@@ -179,6 +182,7 @@ export async function fetchUrl(
       maxBytes: available,
       signal: task.signal,
       reach,
+      proxy: datacenterOption(store, 'http_proxy'),
       verifyCertificates: params['verify-certificates'] ?? true,
       ...(hash ? { hash } : {}),
       onStart: (finalUrl, total) => logStart(task, url, finalUrl, total),

@@ -19,6 +19,7 @@ import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schem
 import { msg } from '@ryokan/api/text.ts';
 import { liveRestoreArchives } from '../../../backup/guest-state.ts';
 import { latestWithLostChunks } from '../../../backup/retention/lost-chunks.ts';
+import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
@@ -294,7 +295,14 @@ function incomingHandlers(table: HandlerTable, services: Services): void {
   table.on(queryUrlMetadata, async ({ url, 'verify-certificates': verifyCertificates = true }, call) => {
     try {
       const reach = urlReach(services, call.user);
-      return await queryUrl(url, { verifyCertificates, signal: call.signal, idleTimeoutMs: 20_000, reach });
+      const proxy = datacenterOption(services.store, 'http_proxy');
+      return await queryUrl(url, {
+        verifyCertificates,
+        signal: call.signal,
+        idleTimeoutMs: 20_000,
+        reach,
+        proxy,
+      });
     } catch (error) {
       if (error instanceof RyokanError && error.code !== 'forbidden')
         throw new ParameterError({ url: error.message });
