@@ -13,6 +13,7 @@ import { clone } from './clone.ts';
 import { cluster } from './cluster.ts';
 import { fastifyRole } from './fastify-server.ts';
 import { firstPaint } from './first-paint.ts';
+import { health } from './health.ts';
 import { http } from './http.ts';
 import { idle } from './idle.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
@@ -48,6 +49,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'start-up': startUp,
   'first-paint': firstPaint,
   cluster,
+  health,
   scale,
   scrape,
 };

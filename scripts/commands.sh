@@ -41,7 +41,8 @@ Ryokan, a virtualization platform for Debian.
                              Stops the node. Guests keep running unless you add --guests, which shuts them down first
                              and stops those that are still running after the timeout (120 s)
   ./ryokan status [--data DIR] [--output-format text|json]
-                             Shows whether the node is running. Exit code: 0 if it is running, 3 if not
+                             Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command
+                             'doctor' lists the problems of all nodes
   sudo ./ryokan restore-config [FILE] [--data DIR] [--list] [--cluster]
                              Restores a backup of the configuration, by default the newest. Stop the node first. Backups
                              are created daily and before upgrades, in DIR/config-backups. In a cluster, the node then

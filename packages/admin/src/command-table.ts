@@ -73,7 +73,8 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'status [--data DIR] [--output-format text|json]',
-          description: 'Shows whether the node is running. Exit code: 0 if it is running, 3 if not',
+          description:
+            "Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command 'doctor' lists the problems of all nodes",
         },
       ],
       ifNotBuilt: 'not-running',

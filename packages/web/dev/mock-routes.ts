@@ -9,6 +9,7 @@ import type { MockData } from './mock-data.ts';
 import { deviceRoutes } from './mock-devices.ts';
 import { guestRoutes } from './mock-guests.ts';
 import { haRoutes } from './mock-ha.ts';
+import { healthRoutes } from './mock-health.ts';
 import { logRoutes } from './mock-logs.ts';
 import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
@@ -30,6 +31,7 @@ const routes = [
   ...haRoutes,
   ...logRoutes,
   ...updateRoutes,
+  ...healthRoutes,
   ...storageRoutes,
   ...systemRoutes,
   ...guestRoutes,

@@ -83,6 +83,18 @@ const onDevice = (key: string, what: 'edit' | 'menu' | number) => async (page: P
 export const pages: readonly PageScenario[] = [
   { name: 'login', path: '/login', loggedOut: true },
   { name: 'datacenter-summary', path: '/datacenter/summary' },
+  { name: 'datacenter-health', path: '/datacenter/health' },
+  { name: 'datacenter-health-checks', path: '/datacenter/health?part=checks' },
+  { name: 'datacenter-health-history', path: '/datacenter/health?part=history' },
+  {
+    name: 'datacenter-health-details',
+    path: '/datacenter/health',
+    mockOnly: true,
+    act: async (page) => {
+      await page.locator('.ry-finding-link').first().click();
+      await settle(page);
+    },
+  },
   { name: 'datacenter-search', path: '/datacenter/search' },
   { name: 'datacenter-cluster', path: '/datacenter/cluster' },
   { name: 'datacenter-ha', path: '/datacenter/ha' },

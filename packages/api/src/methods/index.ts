@@ -12,6 +12,7 @@ export * from './cluster/cluster.ts';
 export * from './cluster/acme.ts';
 export * from './cluster/cluster-config.ts';
 export * from './cluster/cluster-health.ts';
+export * from './cluster/health.ts';
 export * from './cluster/cluster-jobs.ts';
 export * from './cluster/cluster-mapping.ts';
 export * from './cluster/metric-servers.ts';

@@ -18,6 +18,7 @@ import { importCommands } from './import-commands.ts';
 import { logCommands } from './log-commands.ts';
 import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
+import { doctorCommand } from './operations/doctor.ts';
 import { pruneCommand } from './prune-command.ts';
 import { replicationCommands } from './replication-commands.ts';
 import { restoreCommands } from './restore-commands.ts';
@@ -217,6 +218,7 @@ export const localCommands: readonly LocalCommand[] = [
   ...logCommands,
   taskFollow,
   versionCommand,
+  doctorCommand,
   eventsCommand,
   completionCommand,
 ];

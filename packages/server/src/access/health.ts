@@ -10,6 +10,7 @@ export const initialPasswordCheck = (store: ConfigStore, paths: DataPaths): Heal
   async run() {
     if (!(await hasInitialPassword(store, paths))) return [];
     const text = msg('node.initialPassword')`The password of admin@pve is still the initial one. Change it.`;
-    return [finding('initial-password', 'warning', text)];
+    const remedy = msg('health.passwordRemedy')`Run 'pveum passwd admin@pve'.`;
+    return [finding('initial-password', 'warning', text, { remedy, isShared: true })];
   },
 });

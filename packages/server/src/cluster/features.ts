@@ -13,6 +13,7 @@ import type { Member, Members } from './members-document.ts';
  * - `replica-set-aside`: the node sets its former disks of a guest aside before it receives a replica of that guest.
  * - `later-members`: the node starts a guest whose disks or network devices have members that it does not know.
  * - `http-notifications`: the node sends to webhook and Gotify targets, and evaluates the `expression` of a matcher.
+ * - `health`: the node reports the results of its health checks to its peers.
  */
 export const ownFeatures = [
   'news',
@@ -20,6 +21,7 @@ export const ownFeatures = [
   'replica-set-aside',
   'later-members',
   'http-notifications',
+  'health',
 ] as const;
 
 /**

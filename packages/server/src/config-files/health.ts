@@ -33,5 +33,6 @@ function findingsOf({ path, text }: Doc): Finding[] {
   const message = msg(
     'config.fileHasProblems',
   )`Some lines of the configuration file '${path}' do not take effect. Correct or remove them: ${describeProblems(problems)}`;
-  return [finding(`file-${path}`, 'warning', message)];
+  const remedy = msg('health.fileRemedy')`Edit ${`/etc/pve/${path}`}.`;
+  return [finding(`file-${path}`, 'warning', message, { remedy, isShared: true })];
 }

@@ -24,7 +24,6 @@ import { SpaceWatch } from '../host/space-reserve.ts';
 import { FirewallWatch } from '../network/firewall/watch.ts';
 import { NodeAccelerator } from '../node/accelerator.ts';
 import { WebCertificateService } from '../node/certificates/service.ts';
-import { HealthMonitor } from '../node/health/monitor.ts';
 import { AccessLog } from '../node/logs/access-log.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
@@ -34,6 +33,7 @@ import { migrateToRelativePaths } from '../storage/relative-paths.ts';
 import { TaskManager } from '../tasks/task-manager.ts';
 import { type Core, createCore, type TaskParts } from './composition.ts';
 import { healthChecksOf } from './health-checks.ts';
+import { createHealthMonitor } from './health-monitor.ts';
 import { createLiveState, type LiveState } from './live-state.ts';
 
 export interface Daemon {
@@ -98,7 +98,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,
   });
-  const health = new HealthMonitor(() => services.healthChecks, settings.node);
+  const health = createHealthMonitor(core.services, () => services);
   const services: QemuDaemonServices & LxcDaemonServices = {
     ...core.services,
     quorum,

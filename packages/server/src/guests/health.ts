@@ -7,10 +7,15 @@ import { type UseToReview, usesToReview } from './legacy-approvals.ts';
 
 export const guestConfigCheck = (guests: Pick<GuestIndex, 'all'>): HealthCheck => ({
   id: 'guest-configs',
+  scope: 'cluster',
   run: () =>
-    [...guests.all()].flatMap(({ vmid, error }) =>
-      error ? [finding(`guest-${vmid}`, 'danger', error)] : [],
-    ),
+    [...guests.all()].flatMap(({ vmid, error }) => {
+      if (!error) return [];
+      const remedy = msg(
+        'health.guestConfigRemedy',
+      )`Correct the configuration file of the guest in /etc/pve, or restore the guest from a backup.`;
+      return finding(`guest-${vmid}`, 'danger', error, { remedy, subject: `guest/${vmid}` });
+    }),
 });
 
 export const pendingReviewsCheck = (services: GuestServices): HealthCheck => ({
@@ -33,5 +38,5 @@ function reviewWarning({ kind, id, paths, approve }: UseToReview): Finding {
         'approval.reviewHookscript',
       )`The hook script '${id}' runs as root, but root@pam has not approved it yet. Review it, then approve it as root on the node: ${approve}`,
   }[kind]();
-  return finding(`review-${kind}-${id}`, 'warning', text);
+  return finding(`review-${kind}-${id}`, 'warning', text, { remedy: approve, isShared: true });
 }

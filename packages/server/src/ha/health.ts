@@ -1,6 +1,11 @@
-/** Health check that reports why this node cannot run HA guests. */
+/** Health checks for high availability: this node's protection, each guest's failover, and the spare memory. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { msg } from '@ryokan/api/text.ts';
-import { finding, type HealthCheck } from '../host/health-check.ts';
+import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { readableSize } from '../util/readable-size.ts';
+import { vmidOf } from './configuration.ts';
+import { FailoverOutlook } from './failover-outlook.ts';
+import type { HaClusterState } from './forecast.ts';
 import type { HighAvailability } from './service.ts';
 
 export const haProtectionCheck = ({ env }: HighAvailability): HealthCheck => ({
@@ -8,6 +13,108 @@ export const haProtectionCheck = ({ env }: HighAvailability): HealthCheck => ({
   run() {
     const { blockingReason } = env.protection;
     if (blockingReason === undefined) return [];
-    return [finding('ha', 'warning', msg('node.noHa')`HA guests cannot run on this node: ${blockingReason}`)];
+    const text = msg('node.noHa')`HA guests cannot run on this node: ${blockingReason}`;
+    const remedy = msg('health.haRemedy')`Remove the cause. 'ha-manager status' shows the present state.`;
+    return [finding('ha', 'warning', text, { remedy })];
   },
 });
+
+/** Number of guests that are checked without yielding to other work. */
+const guestsPerTurn = 25;
+
+/** `stateForFailure` returns the state in which to evaluate the failure of a node. */
+export const failoverCheck = (stateForFailure: () => Promise<HaClusterState>): HealthCheck => ({
+  id: 'ha-failover',
+  scope: 'cluster',
+  intervalMs: 60_000,
+  async run() {
+    const present = await stateForFailure();
+    const started = [...present.configuration.services.values()].filter(({ state }) => state === 'started');
+    // On a single node, HA only restarts guests.
+    if (started.length === 0 || present.nodes.length < 2) return [];
+    const outlook = new FailoverOutlook(present);
+    const findings: Finding[] = [];
+    for (const [index, { sid }] of started.entries()) {
+      if (index % guestsPerTurn === guestsPerTurn - 1) await nextTurn();
+      const evidence = outlook.unprotectedReason(sid);
+      if (evidence === undefined) continue;
+      const vmid = vmidOf(sid);
+      const hasFailed = present.managerStatus?.value.service_status[sid]?.state === 'error';
+      findings.push(
+        finding(
+          `failover-${vmid}`,
+          hasFailed ? 'danger' : 'warning',
+          msg('health.noFailover')`HA guest ${vmid} cannot fail over to another node.`,
+          {
+            subject: `guest/${vmid}`,
+            evidence,
+            remedy: msg('health.haRemedy')`Remove the cause. 'ha-manager status' shows the present state.`,
+          },
+        ),
+      );
+    }
+    return findings;
+  },
+});
+
+type CapacityState = Pick<HaClusterState, 'configuration' | 'load' | 'nodes'>;
+
+/**
+ * Checks the loss of each node, because the node with the most memory is not always the hardest to replace. As in
+ * the forecast of a failure, a guest needs all of its configured memory.
+ */
+export const capacityCheck = (state: () => CapacityState): HealthCheck => ({
+  id: 'capacity',
+  scope: 'cluster',
+  intervalMs: 60_000,
+  run() {
+    const present = state();
+    const isHa = (sid: string) => present.configuration.services.get(sid)?.state === 'started';
+    const ofHa = worstShortfall(present, isHa);
+    const shortfall = ofHa ?? worstShortfall(present, () => true);
+    if (!shortfall) return [];
+    const { node, needed, free, unplaced } = shortfall;
+    const text = ofHa
+      ? msg(
+          'health.noHaCapacity',
+        )`If node '${node}' fails, the other nodes lack the memory for its HA guests.`
+      : msg(
+          'health.noCapacity',
+        )`If node '${node}' fails, the other nodes lack the memory for all of its guests.`;
+    return [
+      finding('capacity', ofHa ? 'warning' : 'info', text, {
+        evidence: msg(
+          'health.capacityEvidence',
+        )`The guests need ${readableSize(needed)}, and the other nodes have ${readableSize(free)} unallocated. Guests with ${readableSize(unplaced)} fit on no node.`,
+        remedy: msg('health.capacityRemedy')`Add memory or a node, or reduce the memory of guests.`,
+      }),
+    ];
+  },
+});
+
+function worstShortfall({ load, nodes }: CapacityState, mustMove: (sid: string) => boolean) {
+  const online = nodes.filter((node) => node.online).map(({ name }) => name);
+  if (online.length < 2) return undefined;
+  const running = [...load.guests].filter(([, guest]) => guest.running);
+  const unallocated = new Map(online.map((name) => [name, load.nodes.get(name)?.size.memory ?? 0]));
+  for (const [, { node, size }] of running) unallocated.set(node, (unallocated.get(node) ?? 0) - size.memory);
+  const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
+  const shortfalls = online.map((node) => {
+    const room = online
+      .filter((other) => other !== node)
+      .map((other) => Math.max(0, unallocated.get(other) ?? 0));
+    const sizes = running.flatMap(([sid, guest]) =>
+      guest.node === node && mustMove(sid) ? guest.size.memory : [],
+    );
+    const free = sum(room);
+    let unplaced = 0;
+    // Best fit, largest guest first.
+    for (const size of sizes.sort((a, b) => b - a)) {
+      const at = room.sort((a, b) => a - b).findIndex((bytes) => bytes >= size);
+      if (at < 0) unplaced += size;
+      else room[at] = (room[at] ?? 0) - size;
+    }
+    return { node, needed: sum(sizes), free, unplaced };
+  });
+  return shortfalls.filter(({ unplaced }) => unplaced > 0).sort((a, b) => b.unplaced - a.unplaced)[0];
+}

@@ -1,4 +1,5 @@
 /** The interface through which a module reports problems that an administrator should know about or fix. */
+import { createHash } from 'node:crypto';
 import { type AnyText, type TextsByProperty, withTexts } from '@ryokan/api/text.ts';
 
 /** The object that a finding is about, such as `guest/100` or `storage/local`. */
@@ -20,6 +21,8 @@ export interface Finding {
   readonly remedy?: string;
   /** Absent if the finding is about the node or the cluster as a whole. */
   readonly subject?: Subject;
+  /** Set if several nodes can see the same problem, as with a shared storage. It is then listed once. */
+  readonly shared?: 0 | 1;
   readonly texts?: TextsByProperty;
   /** ID of the API method that fixes the problem. */
   readonly action?: string;
@@ -45,16 +48,28 @@ export interface FindingDetails {
   readonly evidence?: AnyText | undefined;
   readonly remedy?: AnyText | undefined;
   readonly subject?: Subject | undefined;
+  readonly isShared?: boolean;
 }
 
 export const finding = (
   id: string,
   severity: Finding['severity'],
   text: AnyText,
-  { evidence, remedy, subject }: FindingDetails = {},
+  { evidence, remedy, subject, isShared }: FindingDetails = {},
 ): Finding => ({
   id,
   severity,
   ...(subject === undefined ? {} : { subject }),
+  ...(isShared ? { shared: 1 } : {}),
   ...withTexts({ text, evidence, remedy }),
 });
+
+/** Returns a number for the ID of a finding that only its text identifies. */
+export const textNumber = (text: AnyText): number =>
+  createHash('sha256').update(String(text)).digest().readUInt32BE(0);
+
+const maxListed = 30;
+
+/** Formats a list for the evidence of a finding, and cuts off a long one. */
+export const listOf = (items: readonly (string | number)[]): string =>
+  items.slice(0, maxListed).join(', ') + (items.length > maxListed ? `, ... (${items.length})` : '');

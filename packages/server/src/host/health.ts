@@ -13,17 +13,20 @@ export const diskSpaceCheck = (space: () => NodeSpace, folder: string): HealthCh
 export const unexpectedErrorsCheck: HealthCheck = { id: 'unexpected-errors', run: unexpectedWarnings };
 
 function spaceWarnings({ free, onReserve }: NodeSpace, folder: string): Finding[] {
+  const remedy = msg(
+    'health.diskSpaceRemedy',
+  )`To see what takes the space, run 'du -xh --max-depth=2 ${folder}'.`;
   if (onReserve) {
     const text = msg(
       'node.diskFull',
     )`The file system of ${folder} is full (${readableSize(free)} free). Guests whose disks grow are paused, and changes may fail. Delete ISO images, templates or unused disks, or enlarge the file system.`;
-    return [finding('disk-full', 'danger', text)];
+    return [finding('disk-full', 'danger', text, { remedy })];
   }
   if (free >= lowSpaceBytes) return [];
   const text = msg(
     'node.diskNearlyFull',
   )`The file system of ${folder} has only ${readableSize(free)} free. Delete ISO images, templates or unused disks, or enlarge the file system.`;
-  return [finding('disk-nearly-full', 'warning', text)];
+  return [finding('disk-nearly-full', 'warning', text, { remedy })];
 }
 
 function unexpectedWarnings(): Finding[] {
@@ -32,5 +35,8 @@ function unexpectedWarnings(): Finding[] {
   const text = msg(
     'node.unexpectedErrors',
   )`Unexpected errors since the start of the node: ${count}. The last one: ${last.message} (${last.where}). Each ended only its own operation; the daemon's log has the details.`;
-  return [finding('unexpected-errors', 'warning', text)];
+  const remedy = msg(
+    'health.errorsRemedy',
+  )`Report the error with the daemon's log. A restart of the daemon resets the count.`;
+  return [finding('unexpected-errors', 'warning', text, { remedy })];
 }

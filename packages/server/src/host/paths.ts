@@ -14,6 +14,7 @@
  *     reserve                 32 MiB that are released for the databases when the disk is full
  *     backup-runs/            scheduled backups in progress, so that a crash can be reported
  *     drivers/                external storage drivers
+ *     health/                 open findings of the health checks, and their history
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/

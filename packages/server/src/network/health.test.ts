@@ -25,5 +25,7 @@ test('reports the firewall problems of a change that was made just before', asyn
   await seen;
   const findings = await firewallCheck(paths, watch).run();
   await watch.close();
-  expect(findings).toMatchObject([{ id: 'firewall-0', text: expect.stringContaining('invalid rule') }]);
+  expect(findings).toMatchObject([
+    { id: expect.stringMatching(/^firewall-\d+$/), text: expect.stringContaining('invalid rule') },
+  ]);
 });

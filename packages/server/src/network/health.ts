@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { type Finding, finding, type HealthCheck, textNumber } from '../host/health-check.ts';
 import { isBridge } from './bridge.ts';
 import { type FirewallHost, type FirewallState, firewallState } from './firewall/guard.ts';
 import type { FirewallWatch } from './firewall/watch.ts';
@@ -14,7 +14,10 @@ export const bridgeCheck: HealthCheck = {
     const text = msg(
       'node.noBridge',
     )`There is no bridge for guests. A NAT bridge gives them a private network without changing the network of the host.`;
-    return [{ ...finding('no-bridge', 'info', text), action: nodeNatBridge.id }];
+    const remedy = msg(
+      'health.bridgeRemedy',
+    )`Add a bridge to the network of the node, or run 'ryokan nat-bridge create'.`;
+    return [{ ...finding('no-bridge', 'info', text, { remedy }), action: nodeNatBridge.id }];
   },
 };
 
@@ -34,10 +37,15 @@ function firewallWarnings({ failure, problems, log }: FirewallState): Finding[] 
           ({ text }) => msg('firewall.skipped')`Firewall: skipped, all other rules are in effect: ${text}`,
         )
       : [msg('firewall.problem')`Firewall: ${failure}`];
+  const remedy = msg(
+    'health.firewallRemedy',
+  )`Remove the cause, then check the rules with 'pve-firewall compile'.`;
+  const isShared = failure === undefined;
   return [
-    ...texts.map((text, i) => finding(`firewall-${i}`, 'danger', text)),
+    // `pve-firewall` recognizes these findings by the form of their ID.
+    ...texts.map((text) => finding(`firewall-${textNumber(text)}`, 'danger', text, { remedy, isShared })),
     ...(log === undefined
       ? []
-      : [finding('firewall-log', 'warning', msg('firewall.problem')`Firewall: ${log}`)]),
+      : [finding('firewall-log', 'warning', msg('firewall.problem')`Firewall: ${log}`, { remedy })]),
   ];
 }

@@ -89,6 +89,9 @@ export const acceleratorCheck = (node: NodeAccelerator): HealthCheck => ({
     const text = msg(
       'node.noKvm',
     )`KVM is not available: guests are emulated (TCG) and run many times slower. ${reason}`;
-    return [finding('no-kvm', 'warning', text)];
+    const remedy = msg(
+      'health.kvmRemedy',
+    )`Turn on virtualization in the firmware, or nested virtualization on the host. Then run 'ryokan accelerator auto'.`;
+    return [finding('no-kvm', 'warning', text, { remedy })];
   },
 });

@@ -26,3 +26,15 @@ test('warns when storage or thin pool metadata usage reaches 80 % and estimates 
     expect.stringMatching(/^warning: .*used 85 % of its metadata.*--poolmetadatasize \+1G pve\/data$/),
   ]);
 });
+
+test('warns below 80 % if the storage will be full within two weeks, and lists a shared storage once', async () => {
+  const findingsAt = (growth: number) => {
+    const points = [0, 1, 2, 3].map((i) => ({ time: i * day, total: 100, used: 30 + i * growth }));
+    const configs = () => [{ storage: 'nas', type: 'dir', properties: { shared: '1' } }];
+    return storageUsageCheck({ configs }, () => points).run();
+  };
+  expect(await findingsAt(1)).toEqual([]);
+  expect(await findingsAt(10)).toMatchObject([
+    { id: 'storage-nas', severity: 'warning', shared: 1, text: expect.stringContaining('in about 4 days') },
+  ]);
+});

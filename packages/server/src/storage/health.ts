@@ -1,9 +1,11 @@
-/** Health check for storages that are filling up. Guests on a full thin pool lose writes. */
+/** Health checks for storages that are unavailable or filling up. Guests on a full thin pool lose writes. */
 import { daysUntilFull } from '@ryokan/api/forecast.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { readableSize } from '../util/readable-size.ts';
 import type { StorageConfig } from './driver.ts';
 import type { StorageManager } from './manager.ts';
+import { isForNode, isShared } from './storage-config.ts';
 
 /** Returns a storage's measurements (`time`, `total`, `used`, `metadata`) in a time frame, oldest first. */
 export type UsageHistory = (
@@ -13,6 +15,8 @@ export type UsageHistory = (
 
 /** Used fraction of a storage at which a warning is shown. */
 const nearlyFull = 0.8;
+/** A storage that will be full within this many days gets a warning at any level. */
+const soonDays = 14;
 
 export const storageUsageCheck = (
   storage: Pick<StorageManager, 'configs'>,
@@ -22,15 +26,17 @@ export const storageUsageCheck = (
   run: () => storage.configs().flatMap((config) => usageWarnings(config, history)),
 });
 
-function usageWarnings({ storage: name, properties }: StorageConfig, history: UsageHistory): Finding[] {
+function usageWarnings(config: StorageConfig, history: UsageHistory): Finding[] {
+  const { storage: name, properties } = config;
   const { total = 0, used = 0, metadata = 0 } = history(name, 'hour').at(-1) ?? {};
   const ofMetadata = metadata < nearlyFull ? [] : [metadataWarning(name, metadata, properties)];
-  if (total === 0 || used / total < nearlyFull) return ofMetadata;
+  if (total === 0) return ofMetadata;
   const percent = Math.floor((used / total) * 100);
   const days = daysUntilFull(
     history(name, 'month').map((point) => ({ time: point.time ?? 0, used: point.used ?? 0 })),
     total - used,
   );
+  if (used / total < nearlyFull && (days === undefined || days > soonDays)) return ofMetadata;
   const text =
     days === undefined
       ? msg(
@@ -39,7 +45,13 @@ function usageWarnings({ storage: name, properties }: StorageConfig, history: Us
       : msg(
           'node.storageFullIn',
         )`Storage '${name}' is ${percent} % full and will be full in about ${Math.round(days)} days. Delete volumes that are no longer needed, or enlarge it.`;
-  return [finding(`storage-${name}`, used / total >= 0.95 ? 'danger' : 'warning', text), ...ofMetadata];
+  const found = finding(`storage-${name}`, used / total >= 0.95 ? 'danger' : 'warning', text, {
+    subject: `storage/${name}`,
+    evidence: msg('health.storageUsed')`${readableSize(used)} of ${readableSize(total)} are used.`,
+    remedy: msg('health.storageRemedy')`To see what takes the space, run 'pvesm list ${name}'.`,
+    isShared: isShared(config),
+  });
+  return [found, ...ofMetadata];
 }
 
 function metadataWarning(
@@ -50,5 +62,28 @@ function metadataWarning(
   const text = msg(
     'node.metadataNearlyFull',
   )`The thin pool of storage '${name}' has used ${Math.floor(share * 100)} % of its metadata space. When it is full, guests cannot write. Enlarge it: lvextend --poolmetadatasize +1G ${vgname}/${thinpool}`;
-  return finding(`storage-${name}-metadata`, share >= 0.95 ? 'danger' : 'warning', text);
+  return finding(`storage-${name}-metadata`, share >= 0.95 ? 'danger' : 'warning', text, {
+    subject: `storage/${name}`,
+    remedy: `lvextend --poolmetadatasize +1G ${vgname}/${thinpool}`,
+  });
 }
+
+/** `statusOf` returns the status of a storage on this node, as in the resource table. */
+export const storageAvailabilityCheck = (
+  storage: Pick<StorageManager, 'configs'>,
+  node: string,
+  statusOf: (storage: string) => string | undefined,
+): HealthCheck => ({
+  id: 'storage-availability',
+  intervalMs: 60_000,
+  run: () =>
+    storage.configs().flatMap((config) => {
+      const { storage: name } = config;
+      if (!isForNode(config, node) || statusOf(name) !== 'unknown') return [];
+      const text = msg('health.storageUnavailable')`Storage '${name}' is not available.`;
+      const remedy = msg(
+        'health.storageUnavailableRemedy',
+      )`'pvesm list ${name}' on the node shows the error. Repair the storage, or disable it.`;
+      return finding(`storage-${name}-unavailable`, 'warning', text, { subject: `storage/${name}`, remedy });
+    }),
+});

@@ -8,6 +8,7 @@ import type { apiDocs } from './en/api-docs.ts';
 import type { certificates } from './en/certificates.ts';
 import type { cluster } from './en/cluster.ts';
 import type { haRules } from './en/ha-rules.ts';
+import type { health } from './en/health.ts';
 import type { hostNetwork } from './en/host-network.ts';
 import type { logs } from './en/logs.ts';
 import type { metrics } from './en/metrics.ts';
@@ -31,6 +32,7 @@ export type Dictionary = typeof en &
   typeof notifications &
   typeof account &
   typeof cluster &
+  typeof health &
   typeof storages &
   typeof system &
   typeof updates &
@@ -48,6 +50,7 @@ export const allParts = [
   'notifications',
   'account',
   'cluster',
+  'health',
   'storages',
   'system',
   'updates',
@@ -69,6 +72,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     certificates: async () => (await import('./en/certificates.ts')).certificates,
     updates: async () => (await import('./en/updates.ts')).updates,
     notifications: async () => (await import('./en/notifications.ts')).notifications,
+    health: async () => (await import('./en/health.ts')).health,
     account: async () => (await import('./en/account.ts')).account,
     cluster: async () => ({
       ...(await import('./en/cluster.ts')).cluster,
@@ -89,6 +93,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     certificates: async () => (await import('./ja/certificates.ts')).certificates,
     updates: async () => (await import('./ja/updates.ts')).updates,
     notifications: async () => (await import('./ja/notifications.ts')).notifications,
+    health: async () => (await import('./ja/health.ts')).health,
     account: async () => (await import('./ja/account.ts')).account,
     cluster: async () => ({
       ...(await import('./ja/cluster.ts')).cluster,

@@ -15,6 +15,7 @@ import { clusterConfigHandlers } from './cluster/cluster-config.ts';
 import { clusterHealthHandlers } from './cluster/cluster-health.ts';
 import { jobHandlers } from './cluster/cluster-jobs.ts';
 import { mappingHandlers } from './cluster/cluster-mapping.ts';
+import { healthHandlers } from './cluster/health.ts';
 import { metricServerHandlers } from './cluster/metric-servers.ts';
 import { notificationHandlers } from './cluster/notifications.ts';
 import { prometheusHandler } from './cluster/prometheus.ts';
@@ -62,6 +63,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   clusterConfigHandlers(table, services);
   clusterChangeHandlers(table, services);
   clusterHealthHandlers(table, services);
+  healthHandlers(table, services);
   jobHandlers(table, services);
   backupJobHandlers(table, services);
   auditHandlers(table, services);

@@ -5,7 +5,7 @@ import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { normalizeBoolean } from '../../config-store/documents/file-text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
-import { finding, type HealthCheck } from '../../host/health-check.ts';
+import { finding, type HealthCheck, textNumber } from '../../host/health-check.ts';
 import { systemFile } from '../../host/system-files.ts';
 import { splitWords } from '../../util/split-words.ts';
 
@@ -94,5 +94,10 @@ export function withNodeDefaults(
 
 export const nodeDefaultsCheck: HealthCheck = {
   id: 'vzdump-conf',
-  run: () => readNodeDefaults().problems.map((text, i) => finding(`vzdump-conf-${i}`, 'warning', text)),
+  run: () =>
+    readNodeDefaults().problems.map((text) =>
+      finding(`vzdump-conf-${textNumber(text)}`, 'warning', text, {
+        remedy: msg('health.fileRemedy')`Edit ${systemFile('vzdump.conf')}.`,
+      }),
+    ),
 };

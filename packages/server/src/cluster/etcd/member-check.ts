@@ -19,24 +19,35 @@ function storeWarnings(member: MemberHealth | undefined): Finding[] {
   if (!member?.state) return [];
   const { fsync = 0, used, quota, certificateExpiry = Number.POSITIVE_INFINITY } = member.state;
   const warnings: Finding[] = [];
+  const remedy = msg(
+    'health.storeRemedy',
+  )`Remove the cause, then check the figures with 'pvesh get /cluster/config/health'.`;
   if (fsync > slowFsyncMs) {
     const text = msg(
       'node.slowClusterDisk',
     )`The disk of the configuration store is slow: writes take up to ${Math.round(fsync)} ms. Above 1000 ms the cluster refuses changes. Move the data folder to an SSD that guests do not use.`;
-    warnings.push(finding('cluster-disk-slow', 'warning', text));
+    warnings.push(finding('cluster-disk-slow', 'warning', text, { remedy }));
   }
   if (used > quota / 2) {
     const text = msg(
       'node.clusterStoreFull',
     )`The configuration store of the cluster uses ${readableSize(used)} of ${readableSize(quota)}. When it is full, nothing can be changed. Delete large notes, snippets and guests that are no longer needed.`;
-    warnings.push(finding('cluster-store-full', used > quota * 0.8 ? 'danger' : 'warning', text));
+    warnings.push(
+      finding('cluster-store-full', used > quota * 0.8 ? 'danger' : 'warning', text, {
+        remedy,
+        isShared: true,
+      }),
+    );
   }
   const left = certificateExpiry - Date.now() / 1000;
   if (left < monthSeconds) {
     const text = msg(
       'node.clusterCertificate',
     )`The cluster certificate of this node expires in ${Math.max(0, Math.floor(left / 86_400))} days. After that, the node loses its connection to the cluster.`;
-    warnings.push(finding('cluster-certificate', left < monthSeconds / 4 ? 'danger' : 'warning', text));
+    const renew = msg('health.clusterCertificateRemedy')`Run 'pvecm updatecerts --force' on the node.`;
+    warnings.push(
+      finding('cluster-certificate', left < monthSeconds / 4 ? 'danger' : 'warning', text, { remedy: renew }),
+    );
   }
   return warnings;
 }

@@ -15,14 +15,15 @@ let cachedVersion: Promise<string> | undefined;
  * cached in `cacheFile` until the mtime or size of the binary changes.
  */
 export function qemuVersion(cacheFile: string): Promise<string> {
-  cachedVersion ??= findVersion(cacheFile).catch((error: unknown) => {
+  cachedVersion ??= installedQemuVersion(cacheFile).catch((error: unknown) => {
     cachedVersion = undefined;
     throw error;
   });
   return cachedVersion;
 }
 
-async function findVersion(cacheFile: string): Promise<string> {
+/** Unlike `qemuVersion`, this notices an upgrade of QEMU while the process runs. */
+export async function installedQemuVersion(cacheFile: string): Promise<string> {
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size}`;
   const [cachedStamp, version] = (readTextIfPresent(cacheFile) ?? '').split('\n');

@@ -1,13 +1,12 @@
-/** Runs the health checks that the modules export. daemon/health-checks.ts lists them. */
+/** Produces the warnings of a node, which the Web UI shows as banners. daemon/health-checks.ts lists their checks. */
 import type { Finding, HealthCheck } from '../../host/health-check.ts';
 import type { Logger } from '../../host/log.ts';
 
 type Warning = Finding & { readonly severity: Exclude<Finding['severity'], 'unknown'> };
 
 /**
- * Runs the checks that have no interval of their own.
- * Returns the findings in the order of `checks`. Rejects if a check throws, because a list without that
- * check's findings would look like a healthy result.
+ * Runs the checks that have no interval of their own, and returns their findings in order. Rejects if a check
+ * throws, because a list without that check's findings would look like a healthy result.
  */
 export async function runHealthChecks(checks: readonly HealthCheck[], log: Logger): Promise<Warning[]> {
   const findings: Finding[] = [];
@@ -19,7 +18,7 @@ export async function runHealthChecks(checks: readonly HealthCheck[], log: Logge
       throw error;
     }
   }
-  return findings.map(({ severity, ...rest }) => ({
+  return findings.map(({ severity, shared: _shared, ...rest }) => ({
     ...rest,
     severity: severity === 'unknown' ? 'warning' : severity,
   }));

@@ -12,7 +12,10 @@ interface AtaAttribute {
   readonly raw: { readonly string: string };
 }
 
-interface SmartReport {
+export interface SmartReport {
+  readonly smartctl?: { readonly messages?: readonly { readonly string: string }[] };
+  readonly smart_support?: { readonly available?: boolean };
+  readonly scsi_grown_defect_list?: number;
   readonly smart_status?: { readonly passed?: boolean };
   readonly ata_smart_attributes?: { readonly table: readonly AtaAttribute[] };
   readonly nvme_smart_health_information_log?: Readonly<Record<string, number | readonly number[]>>;
@@ -35,10 +38,23 @@ export interface SmartState {
  */
 const allExitCodes = Array.from({ length: 256 }, (_, code) => code);
 
-export async function readSmart(path: string): Promise<SmartState> {
-  const args = ['--json', '--health', '--attributes', path];
+export const readSmart = async (path: string): Promise<SmartState> =>
+  smartState(await readSmartReport(path, { wakes: true }));
+
+/** Unless `wakes` is set, a disk in standby stays there, and its report has only a message. */
+export async function readSmartReport(
+  path: string,
+  { wakes }: { readonly wakes: boolean },
+): Promise<SmartReport> {
+  const args = [
+    '--json',
+    '--health',
+    '--attributes',
+    ...(wakes ? [] : ['--info', '--nocheck=standby']),
+    path,
+  ];
   const { stdout } = await runTool('smartctl', args, { okCodes: allExitCodes, timeout: 15_000 });
-  return smartState(JSON.parse(stdout) as SmartReport);
+  return JSON.parse(stdout) as SmartReport;
 }
 
 /** Names of the attributes whose normalized value counts down from 100 as the flash cells wear out. */

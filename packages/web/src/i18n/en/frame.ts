@@ -47,6 +47,7 @@ export const frame = {
   'tab.agent': 'Guest agent',
   'tab.cluster': 'Cluster',
   'tab.ha': 'High availability',
+  'tab.health': 'Health',
   'tab.backups': 'Backups',
   'tab.cloudinit': 'Cloud-init',
   'tab.console': 'Console',

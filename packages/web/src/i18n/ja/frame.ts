@@ -47,6 +47,7 @@ export const frame = {
   'tab.agent': 'ゲストエージェント',
   'tab.cluster': 'クラスタ',
   'tab.ha': '高可用性 (HA)',
+  'tab.health': 'ヘルス',
   'tab.backups': 'バックアップ',
   'tab.cloudinit': 'cloud-init',
   'tab.console': 'コンソール',

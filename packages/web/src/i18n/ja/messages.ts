@@ -15,6 +15,7 @@ import { form } from './messages/form.ts';
 import { format } from './messages/format.ts';
 import { guest } from './messages/guest.ts';
 import { ha } from './messages/ha.ts';
+import { health } from './messages/health.ts';
 import { imports } from './messages/import.ts';
 import { job } from './messages/job.ts';
 import { kvm } from './messages/kvm.ts';
@@ -71,6 +72,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...templates,
   ...guest,
   ...ha,
+  ...health,
   ...mapping,
   ...console,
   ...recovery,

@@ -8,6 +8,7 @@ import { datacenterTabs } from './tabs.ts';
 
 const tabs: Readonly<Record<string, ComponentType>> = {
   summary: lazy(() => import('./summary.tsx')),
+  health: lazyPage('health', () => import('./health/health-page.tsx')),
   search: lazy(() => import('./search.tsx')),
   cluster: lazyPage('cluster', () => import('./cluster/cluster-page.tsx')),
   ha: lazyPage('cluster', () => import('./ha/ha-page.tsx')),

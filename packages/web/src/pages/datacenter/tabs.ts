@@ -11,6 +11,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
   const access = audits || hasAnyAreaPrivilege('access');
   return [
     { key: 'summary', title: t('tab.summary') },
+    ...(audits ? [{ key: 'health', title: t('tab.health') }] : []),
     { key: 'search', title: t('tab.search') },
     ...(audits
       ? [

@@ -17,7 +17,7 @@ import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
 import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
-import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
+import { forecast } from '../../../ha/forecast.ts';
 import { disarmForUser } from '../../../ha/pause.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
 import { assertArmed, assertMaintenancePossible } from '../../../ha/request-checks.ts';
@@ -25,7 +25,7 @@ import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
 import { assertHaNodeExists } from '../../../ha/validation.ts';
-import { witnessOf } from '../../../node/witness-status.ts';
+import { haStateForFailure } from '../../../node/witness-status.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -106,16 +106,6 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
       })),
     };
   });
-}
-
-/** Returns the state in which to evaluate a node failure. A failed node cannot update its replicas anymore. */
-async function haStateForFailure(services: DaemonServices): Promise<HaClusterState> {
-  const { members } = services.membership;
-  const witness = members && (await witnessOf(members));
-  return {
-    ...currentHaState(services, witness?.online === 1),
-    blockingReason: services.ha.env.recoveryBlockingReason,
-  };
 }
 
 async function statusRows(services: DaemonServices): Promise<StatusRow[]> {

@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { backupState, backupTimes, updateBackupState } from '../guest-state.ts';
+import { backupsCheck } from './backups.ts';
+import { bootTestsCheck } from './boot-tests.ts';
+
+const hour = 3600;
+/** Shortly after a run of a daily job. */
+const start = new Date(2027, 0, 4, 0, 10).getTime() / 1000;
+const good = { backup: { time: start, volume: 'nas:backup/a' } };
+const guests = () => [100, 101].map((vmid) => ({ vmid, node: 'pve1', template: false, rtime: start * 1000 }));
+
+async function setUp(job: string) {
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'jobs.cfg', text: `vzdump: job\n\t${job.replaceAll('; ', '\n\t')}\n` }]);
+  const statesOf = async (vmids: readonly number[]) =>
+    new Map(vmids.map((vmid) => [vmid, backupState(store, vmid)]));
+  const after = async (hours: number) => {
+    const found = await backupsCheck(store, guests, { statesOf }, () => (start + hours * hour) * 1000).run();
+    return found.map(({ severity, id }) => `${severity} ${id}`);
+  };
+  return { store, after };
+}
+
+test('measures the age of a backup against the schedule of its job', async () => {
+  const { store, after } = await setUp('schedule daily; all 1');
+  await updateBackupState(store, 100, good);
+  expect(await after(25)).toEqual(['info backup-101']);
+  expect(await after(31)).toEqual(['warning backup-100', 'warning backup-101']);
+  expect(await after(55)).toEqual(['danger backup-100', 'warning backup-101']);
+  const weekly = await setUp('schedule sun 01:00; vmid 100');
+  await updateBackupState(weekly.store, 100, good);
+  expect(await weekly.after(55)).toEqual(['info backups-no-job']);
+});
+
+test('keeps the time of the last good backup through failed ones', async () => {
+  const { store, after } = await setUp('schedule daily; vmid 100,101');
+  await updateBackupState(store, 100, good);
+  for (const vmid of [100, 100, 101])
+    await updateBackupState(store, vmid, { backup: { time: start + 1, problem: 'full' } });
+  expect(backupTimes(store, 100)).toMatchObject({ lastGood: start, lastAttemptFailed: true });
+  expect(await after(1)).toEqual(['warning backup-100', 'danger backup-101']);
+  await updateBackupState(store, 100, { backup: undefined });
+  expect(backupTimes(store, 100).lastGood).toBeUndefined();
+});
+
+test.each([
+  ['enabled 0', 'warning backups-no-job'],
+  ['test-only 1', 'warning backups-no-job'],
+  ['dumpdir /srv', 'unknown backups-untracked'],
+])('does not count a job with %s as proof of backups', async (option, expected) => {
+  const { after } = await setUp(`schedule daily; all 1; ${option}`);
+  expect(await after(100)).toEqual([expected]);
+});
+
+test('reports boot tests that failed, are old or never ran', async () => {
+  const store = new MemoryStore();
+  const after = async (days: number) => {
+    const found = await bootTestsCheck(store, guests, () => (start + days * 24 * hour) * 1000).run();
+    return found.map(({ severity, id }) => `${severity} ${id}`);
+  };
+  await updateBackupState(store, 100, { ...good, test: { time: start } });
+  await updateBackupState(store, 101, good);
+  expect(await after(1)).toEqual(['info boot-tests-never']);
+  await updateBackupState(store, 101, { test: { time: start, problem: 'no login prompt' } });
+  expect(await after(91)).toEqual(['info boot-test-100', 'warning boot-test-101']);
+});

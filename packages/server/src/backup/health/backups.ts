@@ -1,0 +1,176 @@
+/** Health check for the backups of all guests: their age, whether they still exist, and where they are. */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg, textIn } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../access/access-documents.ts';
+import { poolOf } from '../../access/pools.ts';
+import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { GuestSummary } from '../../guests/core/summary.ts';
+import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
+import { isEnabled, jobs, nextRun } from '../../tasks/jobs.ts';
+import { readableTime } from '../../util/readable-time.ts';
+import { backupState, lastGoodTime } from '../guest-state.ts';
+import { selectionIn, selectionOf } from '../job-selection.ts';
+import { jobSectionType } from '../jobs.ts';
+import type { BackupInventory, CheckedBackupState } from '../retention/backup-inventory.ts';
+
+export type CheckedGuest = Pick<GuestSummary, 'vmid' | 'node' | 'tags' | 'template' | 'rtime'>;
+
+/** Time that a job may take to reach a guest and back it up. */
+const graceMs = 6 * 3600_000;
+const inventoryTimeoutMs = 120_000;
+
+export const backupsCheck = (
+  store: ConfigStore,
+  guests: () => Iterable<CheckedGuest>,
+  inventory: Pick<BackupInventory, 'statesOf'>,
+  nowMs: () => number = Date.now,
+): HealthCheck => ({
+  id: 'backups',
+  scope: 'cluster',
+  intervalMs: 10 * 60_000,
+  async run() {
+    const covered = withJobs(
+      store,
+      [...guests()].sort((a, b) => a.vmid - b.vmid),
+    );
+    // Backups in a `dumpdir` are neither recorded nor listed.
+    const tracked = covered.filter(({ own }) => own.some((job) => !sectionValue(job, 'dumpdir')));
+    const untracked = covered.filter((entry) => entry.own.length > 0 && !tracked.includes(entry));
+    const uncovered = covered.filter(({ guest, own }) => own.length === 0 && !guest.template);
+    const vmids = (list: typeof covered) => list.map(({ guest }) => guest.vmid);
+    const listed = [
+      ...vmids(tracked),
+      ...vmids(uncovered).filter((vmid) => backupState(store, vmid).sameDisk),
+    ];
+    const states =
+      listed.length === 0
+        ? new Map<number, CheckedBackupState>()
+        : await inventory.statesOf(listed, AbortSignal.timeout(inventoryTimeoutMs));
+    const dueAfter = dueTimes();
+    return [
+      ...tracked.flatMap(({ guest, own }) =>
+        ageFindings(guest, states.get(guest.vmid) ?? {}, (afterMs) => dueAfter(own, afterMs), nowMs()),
+      ),
+      ...sameDiskFindings(states),
+      ...uncoveredFindings(vmids(uncovered), tracked.length + untracked.length > 0),
+      ...untrackedFindings(vmids(untracked)),
+    ];
+  },
+});
+
+/** Returns each guest with the enabled jobs that back it up. */
+function withJobs(store: ConfigStore, guests: readonly CheckedGuest[]) {
+  const users = readUserConfig(store);
+  const selections = jobs(store, jobSectionType)
+    .filter((job) => isEnabled(job) && sectionValue(job, 'test-only') !== '1')
+    .map((job) => ({ job, selects: selectionOf(selectionIn(job)) }));
+  return guests.map((guest) => {
+    const candidate = { ...guest, pool: poolOf(users, guest.vmid) };
+    return { guest, own: selections.filter(({ selects }) => selects(candidate)).map(({ job }) => job) };
+  });
+}
+
+/** Returns a function for the first run of any of the jobs after a time. Guests share many of the calculations. */
+function dueTimes(): (own: readonly Section[], afterMs: number) => number {
+  const known = new Map<string, number>();
+  const dueOf = (job: Section, afterMs: number) => {
+    const key = `${job.id} ${afterMs}`;
+    const due = known.get(key) ?? nextRun(job, afterMs) ?? Number.POSITIVE_INFINITY;
+    known.set(key, due);
+    return due;
+  };
+  return (own, afterMs) => Math.min(...own.map((job) => dueOf(job, afterMs)));
+}
+
+function ageFindings(
+  { vmid, rtime = 0 }: CheckedGuest,
+  state: CheckedBackupState,
+  dueAfter: (afterMs: number) => number,
+  nowMs: number,
+): Finding[] {
+  const [id, subject] = [`backup-${vmid}`, `guest/${vmid}`] as const;
+  const remedy = msg(
+    'health.backupRemedy',
+  )`Read the log of the last backup task, remove the cause, and back up the guest now.`;
+  if (state.lack === 'backup-unreadable') {
+    const text = msg('health.backupUnreadable')`The backups of guest ${vmid} cannot be read.`;
+    const advice = msg(
+      'health.backupUnreadableRemedy',
+    )`Check that the backup storage is available, and verify the backups.`;
+    return [finding(id, 'unknown', text, { subject, remedy: advice })];
+  }
+  if (state.lack === 'backup-missing') {
+    const text = msg('health.backupMissing')`The backups of guest ${vmid} no longer exist.`;
+    const advice = msg(
+      'health.backupMissingRemedy',
+    )`Back up the guest now, and find out what has removed them.`;
+    return [finding(id, 'danger', text, { subject, remedy: advice })];
+  }
+  const lastGood = lastGoodTime(state);
+  const last =
+    lastGood === undefined
+      ? msg('health.noGoodBackup')`No good backup is on record.`
+      : msg('health.lastGoodBackup')`Last good backup: ${readableTime(lastGood)}.`;
+  const due = dueAfter(lastGood === undefined ? rtime : lastGood * 1000);
+  const isOverdue = nowMs > due + graceMs;
+  const hasMissedTwo = isOverdue && nowMs > dueAfter(due) + graceMs;
+  if (state.backup?.problem !== undefined) {
+    const text = msg('health.backupFailed')`The last backup of guest ${vmid} failed.`;
+    const evidence = msg('health.withError')`${last} Error: ${textIn(state.backup, 'problem') ?? ''}`;
+    const severity = hasMissedTwo || lastGood === undefined ? 'danger' : 'warning';
+    return [finding(id, severity, text, { subject, evidence, remedy })];
+  }
+  if (lastGood === undefined) {
+    const text = msg('health.backupNone')`Guest ${vmid} is in a backup job, but has no backup yet.`;
+    const advice = msg('health.backupNoneRemedy')`Run the job now, or wait for its next run.`;
+    return [finding(id, isOverdue ? 'warning' : 'info', text, { subject, remedy: advice })];
+  }
+  if (!isOverdue) return [];
+  const text = msg('health.backupOverdue')`The backup of guest ${vmid} is overdue.`;
+  const evidence = msg('health.backupDue')`${last} The next one was due at ${readableTime(due / 1000)}.`;
+  return [finding(id, hasMissedTwo ? 'danger' : 'warning', text, { subject, evidence, remedy })];
+}
+
+const guestList = (vmids: readonly number[]) => msg('health.guestList')`Guests: ${listOf(vmids)}`;
+
+function sameDiskFindings(states: ReadonlyMap<number, CheckedBackupState>): Finding[] {
+  const byStorage = new Map<string, number[]>();
+  for (const [vmid, { sameDisk, backup }] of states) {
+    if (!sameDisk || backup?.volume === undefined) continue;
+    const { storage } = parseVolumeId(backup.volume);
+    byStorage.set(storage, [...(byStorage.get(storage) ?? []), vmid]);
+  }
+  return [...byStorage].map(([storage, vmids]) => {
+    const text = msg(
+      'health.sameDisk',
+    )`Backups on storage '${storage}' are on the same disk as their guests.`;
+    return finding(`backups-same-disk-${storage}`, 'warning', text, {
+      subject: `storage/${storage}`,
+      evidence: guestList(vmids),
+      remedy: msg(
+        'health.sameDiskRemedy',
+      )`Back up to another disk or machine, so that one disk failure cannot destroy both.`,
+    });
+  });
+}
+
+/** Leaving single guests out is often intended, and so it is only advice. */
+function uncoveredFindings(vmids: readonly number[], hasCoveredGuests: boolean): Finding[] {
+  if (vmids.length === 0) return [];
+  const text = hasCoveredGuests
+    ? msg('health.someWithoutJob')`Some guests are in no backup job.`
+    : msg('health.allWithoutJob')`No guest is in a backup job.`;
+  const remedy = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter > Backups.`;
+  const severity = hasCoveredGuests ? 'info' : 'warning';
+  return [finding('backups-no-job', severity, text, { evidence: guestList(vmids), remedy })];
+}
+
+function untrackedFindings(vmids: readonly number[]): Finding[] {
+  if (vmids.length === 0) return [];
+  const text = msg('health.untracked')`The age of backups in a dumpdir cannot be checked.`;
+  const remedy = msg(
+    'health.untrackedRemedy',
+  )`Add the folder as a storage, and select that storage in the job.`;
+  return [finding('backups-untracked', 'unknown', text, { evidence: guestList(vmids), remedy })];
+}

@@ -1,0 +1,91 @@
+/** Creates the health monitor, with the checks that run only in the background. */
+import { join } from 'node:path';
+import { productVersion } from '@ryokan/api/version.ts';
+import type { DaemonServices } from '../api/daemon-services.ts';
+import { backupsCheck } from '../backup/health/backups.ts';
+import { bootTestsCheck } from '../backup/health/boot-tests.ts';
+import { BackupInventory } from '../backup/retention/backup-inventory.ts';
+import { quorumCheck, votesCheck } from '../cluster/health.ts';
+import { type Members, votersOf } from '../cluster/members-document.ts';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
+import { currentHaState } from '../ha/cluster-state.ts';
+import { capacityCheck, failoverCheck } from '../ha/health.ts';
+import type { HealthCheck } from '../host/health-check.ts';
+import { bondsCheck } from '../network/bond-health.ts';
+import { HealthMonitor } from '../node/health/monitor.ts';
+import type { Services } from '../node/services.ts';
+import { haStateForFailure, witnessOf } from '../node/witness-status.ts';
+import { notify } from '../notifications/outbox.ts';
+import { replicasCheck } from '../replication/health.ts';
+import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
+import { smartCheck } from '../storage/disks/smart-health.ts';
+import { storageAvailabilityCheck } from '../storage/health.ts';
+
+/** `daemon` is a function, because the daemon's services include the monitor. */
+export function createHealthMonitor(services: Services, daemon: () => DaemonServices): HealthMonitor {
+  const { store, paths, settings, log } = services;
+  return new HealthMonitor({
+    node: settings.node,
+    store,
+    folder: join(paths.root, 'health'),
+    log,
+    checks: () => [...daemon().healthChecks, ...backgroundChecks(daemon())],
+    async versions() {
+      const qemu = await installedQemuVersion(join(paths.run, 'qemu-version')).catch(() => undefined);
+      return { ryokan: productVersion, ...(qemu === undefined ? {} : { qemu }) };
+    },
+    hasQuorum: () => daemon().quorum.hadQuorum,
+    isOnline: (node) => daemon().peers.isOnline(node),
+    hasWrongClock: (node) => daemon().resources.get(`node/${node}`)?.reason === 'clock',
+    get: (node, path, timeoutMs) =>
+      callNode(services, node, { method: 'GET', path }, AbortSignal.timeout(timeoutMs)),
+    notify: (event) => notify(services, event),
+  });
+}
+
+function backgroundChecks(services: DaemonServices): HealthCheck[] {
+  const { store, paths, settings, storage, resources, membership, peers } = services;
+  const guests = () => services.guests.all();
+  return [
+    quorumCheck(paths),
+    votesCheck(
+      () => membership.members,
+      (members) => missingVoters(services, members),
+    ),
+    backupsCheck(store, guests, new BackupInventory(services)),
+    bootTestsCheck(store, guests),
+    replicasCheck(store, (node) => peers.isOnline(node)),
+    failoverCheck(() => haStateForFailure(services)),
+    capacityCheck(() => currentHaState(services)),
+    storageAvailabilityCheck(
+      storage,
+      settings.node,
+      (name) => resources.get(`storage/${settings.node}/${name}`)?.status,
+    ),
+    smartCheck(),
+    zfsPoolsCheck(),
+    btrfsCheck(),
+    mdArraysCheck(),
+    lvmRaidCheck(),
+    bondsCheck(),
+  ];
+}
+
+/** A node can vote without its daemon, and a daemon can run without its etcd member. So the members are asked. */
+async function missingVoters(
+  { etcdMaintenance, peers }: DaemonServices,
+  members: Members,
+): Promise<string[]> {
+  const voters = votersOf(members);
+  const isHealthy =
+    etcdMaintenance.current.every(({ state }) => state) &&
+    voters.every((name) => !members.nodes[name] || peers.isOnline(name));
+  const [health, witness] = await Promise.all([
+    isHealthy ? etcdMaintenance.current : etcdMaintenance.checkHealth(),
+    witnessOf(members),
+  ]);
+  return voters.filter((name) =>
+    name === witness?.name ? !witness.online : health.some((member) => member.name === name && !member.state),
+  );
+}

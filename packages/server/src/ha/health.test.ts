@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import { type Documents, readConfiguration } from './configuration.ts';
+import type { HaClusterState } from './forecast.ts';
+import { capacityCheck, failoverCheck } from './health.ts';
+
+const GiB = 2 ** 30;
+
+/** Three nodes with 16 GiB each, and running guests with their node and memory in GiB. */
+function stateOf(documents: Documents, guests: Readonly<Record<string, [string, number]>>): HaClusterState {
+  const names = ['n1', 'n2', 'n3'];
+  return {
+    configuration: readConfiguration(documents, (sid) => guests[sid]?.[0]),
+    load: {
+      nodes: new Map(names.map((name) => [name, { size: { cpu: 8, memory: 16 * GiB } }])),
+      guests: new Map(
+        Object.entries(guests).map(([sid, [node, size]]) => [
+          sid,
+          { node, running: true, size: { cpu: 1, memory: size * GiB } },
+        ]),
+      ),
+    },
+    nodes: names.map((name) => ({ name, online: true })),
+    managerStatus: undefined,
+    agents: {},
+    blockingReason: () => undefined,
+    unguardedReason: () => undefined,
+    isQuorum: (nodes) => nodes.length >= 2,
+  };
+}
+
+test('reports the started HA guests that no other node would take', async () => {
+  const resources = 'vm: 100\n\nvm: 101\n\nvm: 102\n\tstate stopped\n';
+  const rules = 'node-affinity: only\n\tresources vm:101,vm:102\n\tnodes n1\n\tstrict 1\n';
+  const state = stateOf(
+    { resources, rules },
+    { 'vm:100': ['n1', 1], 'vm:101': ['n1', 1], 'vm:102': ['n1', 1] },
+  );
+  expect(await failoverCheck(async () => state).run()).toMatchObject([
+    { id: 'failover-101', subject: 'guest/101', evidence: 'n2: a rule forbids it; n3: a rule forbids it' },
+  ]);
+});
+
+test('reports a guest that fits on no other node, although their free memory adds up to enough', async () => {
+  const findingsFor = (resources: string, size: number) =>
+    capacityCheck(() =>
+      stateOf({ resources }, { 'vm:100': ['n1', size], 'vm:101': ['n2', 7], 'vm:102': ['n3', 7] }),
+    ).run();
+  expect(await findingsFor('vm: 100\n', 9)).toEqual([]);
+  expect(await findingsFor('vm: 100\n', 12)).toMatchObject([
+    { severity: 'warning', text: expect.stringContaining("'n1'") },
+  ]);
+  expect(await findingsFor('', 12)).toMatchObject([{ severity: 'info' }]);
+});

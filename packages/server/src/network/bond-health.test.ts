@@ -1,0 +1,43 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { bondsCheck } from './bond-health.ts';
+
+const healthy = {
+  bonding_masters: 'bond0',
+  'bond0/flags': '0x1403',
+  'bond0/bonding/mode': '802.3ad 4',
+  'bond0/bonding/ad_aggregator': '1',
+  'bond0/bonding/slaves': 'eno1 eno2',
+  'eno1/bonding_slave/mii_status': 'up',
+  'eno1/bonding_slave/ad_aggregator_id': '1',
+  'eno2/bonding_slave/mii_status': 'up',
+  'eno2/bonding_slave/ad_aggregator_id': '1',
+};
+
+test.each([
+  ['is healthy', {}, []],
+  ['has lost a link', { 'eno2/bonding_slave/mii_status': 'down' }, ['warning eno1: up, eno2: down']],
+  [
+    'has a link outside its aggregate',
+    { 'eno2/bonding_slave/ad_aggregator_id': '2' },
+    ['warning eno1: up, eno2: not aggregated'],
+  ],
+  [
+    'has no carrier and no link monitoring',
+    { 'eno1/operstate': 'down', 'eno2/operstate': 'down' },
+    ['danger eno1: down, eno2: down'],
+  ],
+  ['is turned off', { 'bond0/flags': '0x1402', 'bond0/bonding/slaves': '' }, []],
+])('rates a bond that %s', async (_name, changes, expected) => {
+  const root = mkdtempSync(join(tmpdir(), 'ryokan-sysfs-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const [path, text] of Object.entries({ ...healthy, ...changes })) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), `${text}\n`);
+  }
+  expect((await bondsCheck(root).run()).map(({ severity, evidence }) => `${severity} ${evidence}`)).toEqual(
+    expected,
+  );
+});

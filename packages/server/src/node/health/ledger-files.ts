@@ -1,0 +1,63 @@
+/**
+ * Stores the ledgers. That of a node's own findings is a local file, so that a node without quorum still notifies.
+ * That of the cluster is a document, and the node whose compare-and-set succeeds sends the notification.
+ */
+import { join } from 'node:path';
+import { readMembers } from '../../cluster/members-document.ts';
+import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import type { Ledger } from './ledger.ts';
+import { parseObject } from './results.ts';
+
+export interface StoredLedger {
+  readonly ledger: Ledger;
+  /** Resolves to false if another node has changed the ledger since it was read. */
+  save(next: Ledger): Promise<boolean>;
+}
+
+export type LedgerSource = () => StoredLedger;
+
+const ledgerPath = 'health/open.json';
+const parse = (text: string | undefined) => parseObject<Ledger>(text) as Ledger;
+
+export function localLedger(folder: string, name: string): LedgerSource {
+  const path = join(folder, name);
+  return () => {
+    const text = readTextIfPresent(path) ?? '{}';
+    return {
+      ledger: parse(text),
+      async save(next) {
+        const nextText = JSON.stringify(next);
+        if (nextText === text) return true;
+        await ensureDir(folder, { mode: 0o700 });
+        await writeFileAtomic(path, nextText, { mode: 0o600 });
+        return true;
+      },
+    };
+  };
+}
+
+/** A standalone node uses a file, which a restore of the configuration does not roll back. A new cluster adopts it. */
+export function clusterLedger(store: ConfigStore, folder: string): LedgerSource {
+  const standalone = localLedger(folder, 'cluster.json');
+  return () => {
+    if (!readMembers(store)) return standalone();
+    const doc = store.get(ledgerPath);
+    const adopted = doc ? undefined : standalone();
+    return {
+      ledger: adopted?.ledger ?? parse(doc?.text),
+      async save(next) {
+        const text = JSON.stringify(next);
+        if (text === (doc?.text ?? JSON.stringify(adopted?.ledger))) return true;
+        try {
+          const unchanged = { path: ledgerPath, revision: doc?.revision ?? 0 };
+          await store.commit([unchanged], [{ path: ledgerPath, text }], { author: 'health' });
+          return true;
+        } catch (error) {
+          if (error instanceof ConflictError) return false;
+          throw error;
+        }
+      },
+    };
+  };
+}

@@ -1,0 +1,86 @@
+/** The ledger lists the findings that are on record as open. Comparing it with the present ones yields the changes. */
+import type { Subject } from '../../host/health-check.ts';
+import type { MergedFinding } from './merge.ts';
+import { rankOf, type Severity } from './results.ts';
+
+/** Has no text, so that the ledger of a large cluster fits into one document. */
+export interface OpenFinding {
+  readonly check: string;
+  /** The highest severity so far. */
+  readonly severity: Severity;
+  readonly since: number;
+  /** The highest severity that a notification has reported. Absent if the finding has always been muted. */
+  readonly notified?: Severity | undefined;
+  readonly node?: string | undefined;
+  readonly seenBy?: string | undefined;
+  readonly subject?: Subject | undefined;
+}
+
+export type Ledger = Readonly<Record<string, OpenFinding>>;
+
+export interface Observation {
+  readonly findings: readonly MergedFinding[];
+  /** Returns whether the check of an open finding has run completely, so that its absence proves something. */
+  isChecked(open: OpenFinding): boolean;
+  readonly now: number;
+  /** Skips the delays, because an administrator has asked for the present state. */
+  readonly isImmediate: boolean;
+}
+
+export interface Changes {
+  readonly ledger: Ledger;
+  /** New or more severe findings, for the history. */
+  readonly opened: readonly MergedFinding[];
+  /** Findings to notify of. They include those whose mute has expired before any notification. */
+  readonly toNotify: readonly MergedFinding[];
+  readonly resolved: readonly (OpenFinding & { readonly id: string; readonly time: number })[];
+  /** Since when each open finding has been absent. Pass it to the next call. */
+  readonly absentSince: ReadonlyMap<string, number>;
+}
+
+/** Seconds for which a state must last before it is recorded, so that a reboot or a borderline value stays quiet. */
+const delays = { danger: 0, warning: 100, unknown: 280, resolved: 280 } as const;
+
+export function compareWithLedger(
+  before: Ledger,
+  wasAbsentSince: ReadonlyMap<string, number>,
+  { findings, isChecked, now, isImmediate }: Observation,
+): Changes {
+  const ledger = new Map(Object.entries(before).filter(([, open]) => typeof open?.check === 'string'));
+  // A time in the future comes from a clock that was ahead, and must not hold a change back.
+  const hasLasted = (since: number, seconds: number) => isImmediate || Math.abs(now - since) >= seconds;
+  const [opened, toNotify]: [MergedFinding[], MergedFinding[]] = [[], []];
+  const present = new Set<string>();
+  for (const found of findings) {
+    const { id, check, severity, since, node, seenBy, subject } = found;
+    if (severity === 'info') continue;
+    present.add(id);
+    const open = ledger.get(id);
+    if (!open && !hasLasted(since, delays[severity] ?? 0)) continue;
+    const isWorse = rankOf(severity) > rankOf(open?.severity ?? 'info');
+    const notifies =
+      found['muted-until'] === undefined && rankOf(severity) > rankOf(open?.notified ?? 'info');
+    if (isWorse) opened.push(open ? { ...found, since: now } : found);
+    if (notifies) toNotify.push(found);
+    ledger.set(id, {
+      check,
+      severity: open && !isWorse ? open.severity : severity,
+      since: open?.since ?? since,
+      notified: notifies ? severity : open?.notified,
+      node,
+      seenBy,
+      subject,
+    });
+  }
+  const resolved: Changes['resolved'][number][] = [];
+  const absentSince = new Map<string, number>();
+  for (const [id, open] of ledger) {
+    if (present.has(id) || !isChecked(open)) continue;
+    const time = wasAbsentSince.get(id) ?? now;
+    if (hasLasted(time, delays.resolved)) {
+      ledger.delete(id);
+      resolved.push({ ...open, id, time });
+    } else absentSince.set(id, time);
+  }
+  return { ledger: Object.fromEntries(ledger), opened, toNotify, resolved, absentSince };
+}

@@ -1,0 +1,65 @@
+/** Pure functions that merge the results of all nodes into the findings of the cluster. */
+import type { ReportedFinding } from '../../host/health-reader.ts';
+import { type CheckResult, rankOf, type Severity } from './results.ts';
+
+/** A result with the node that has produced it. */
+export interface NodeResult extends CheckResult {
+  readonly node: string;
+}
+
+export interface MergedFinding extends ReportedFinding {
+  /** For a shared finding, the node that has seen it. Only that node's check can show that it is resolved. */
+  readonly seenBy?: string;
+}
+
+export interface ClusterHealth {
+  readonly findings: readonly MergedFinding[];
+  readonly results: readonly NodeResult[];
+}
+
+/** Returns each finding once, the most severe first. Of a shared finding, the most severe report counts. */
+export function mergeFindings(results: readonly NodeResult[]): MergedFinding[] {
+  const merged = new Map<string, MergedFinding>();
+  for (const { node, check, scope, findings } of results)
+    for (const { shared, ...found } of findings) {
+      const origin =
+        scope === 'cluster' ? {} : shared ? { seenBy: node } : { node, id: `${node}:${found.id}` };
+      const next = { ...found, check, ...origin };
+      const other = merged.get(next.id);
+      if (!other || rankOf(next.severity) > rankOf(other.severity)) merged.set(next.id, next);
+    }
+  return [...merged.values()].sort((a, b) => rankOf(b.severity) - rankOf(a.severity));
+}
+
+export type Status = 'ok' | Exclude<Severity, 'info'>;
+
+export function statusOf(findings: readonly ReportedFinding[]): Status {
+  let worst: Severity = 'info';
+  for (const { severity, 'muted-until': mutedUntil } of findings)
+    if (mutedUntil === undefined && rankOf(severity) > rankOf(worst)) worst = severity;
+  return worst === 'info' ? 'ok' : worst;
+}
+
+/** Returns the API response for a caller who may see what `isVisible` accepts. */
+export function reportOf(
+  { findings, results }: ClusterHealth,
+  isVisible: (origin: Pick<ReportedFinding, 'node' | 'subject'>) => boolean,
+) {
+  const visible = findings.filter(isVisible);
+  const checks = results.map(({ check, scope, node, time, complete }) => {
+    const isOwn = (found: MergedFinding) =>
+      found.check === check && (scope === 'cluster' || (found.node ?? found.seenBy) === node);
+    const status = statusOf(visible.filter(isOwn));
+    return {
+      check,
+      ...(scope === 'cluster' ? {} : { node }),
+      status: status === 'ok' && !complete ? ('unknown' as const) : status,
+      time,
+    };
+  });
+  return {
+    status: statusOf(visible),
+    findings: visible.map(({ seenBy: _seenBy, ...found }) => found),
+    checks: checks.filter(isVisible),
+  };
+}

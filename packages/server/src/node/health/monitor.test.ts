@@ -1,0 +1,222 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { membersPath } from '../../cluster/members-document.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import { createLogger } from '../../host/log.ts';
+import { statusOf } from './merge.ts';
+import { HealthMonitor } from './monitor.ts';
+import { addMute } from './mutes.ts';
+import { nowSeconds, type RunMode } from './results.ts';
+import { setSummarySchedule } from './summary.ts';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['Date', 'performance'], now: new Date(2027, 0, 1, 12) }));
+afterEach(() => void vi.useRealTimers());
+
+/** Monitors that share a store and call each other directly. */
+async function cluster(names = ['a', 'b', 'c'], older: readonly string[] = []) {
+  const root = mkdtempSync(join(tmpdir(), 'ryokan-health-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const store = new MemoryStore();
+  const nodes = names.map((name, id) => [name, { id, features: older.includes(name) ? [] : ['health'] }]);
+  const members = JSON.stringify({ nodes: Object.fromEntries(nodes) });
+  if (names.length > 1) await store.commit([], [{ path: membersPath, text: members }]);
+  const state = {
+    /** What the check of each node, and that of the `cluster`, returns or throws. */
+    found: {} as Record<string, Finding[] | Error>,
+    offline: new Set<string>(),
+    clocksAheadMs: {} as Record<string, number>,
+    versions: {} as Record<string, string>,
+    hasQuorum: true,
+    isOutboxFull: false,
+  };
+  const sent: string[] = [];
+  const monitors = new Map<string, HealthMonitor>();
+  const on = (node: string) => monitors.get(node) as HealthMonitor;
+  const check = (id: string, source: string): HealthCheck => ({
+    id,
+    scope: source === 'cluster' ? 'cluster' : 'node',
+    run() {
+      const found = state.found[source] ?? [];
+      if (found instanceof Error) throw found;
+      return found;
+    },
+  });
+  async function get(node: string, path: string) {
+    const query = new URL(path, 'https://node').searchParams;
+    if (path.includes('/history')) return on(node).localHistory();
+    const report = await on(node).answerPeer(query.get('run') as RunMode, query.get('cluster') === '1');
+    return { ...report, clock: report.clock + (state.clocksAheadMs[node] ?? 0) };
+  }
+  const restart = () => {
+    for (const node of names) {
+      const monitor = new HealthMonitor({
+        node,
+        store,
+        folder: join(root, node),
+        log: createLogger('test', 'silent'),
+        checks: () => [check('own', node), check('common', 'cluster')],
+        versions: async () => ({ ryokan: state.versions[node] ?? '1' }),
+        hasQuorum: () => state.hasQuorum,
+        isOnline: (peer) => !state.offline.has(peer),
+        hasWrongClock: () => false,
+        get: async (peer, path) => JSON.parse(JSON.stringify(await get(peer, path))),
+        async notify({ subject }) {
+          if (state.isOutboxFull) throw new Error('no space');
+          sent.push(subject);
+        },
+      });
+      monitors.set(node, monitor);
+    }
+  };
+  restart();
+  /** Runs one round per minute on all nodes at once, and returns the subjects of the notifications. */
+  async function minutes(count: number): Promise<string[]> {
+    const running = names.filter((node) => !state.offline.has(node) && !older.includes(node));
+    for (let i = 0; i < count; i++) {
+      vi.advanceTimersByTime(60_000);
+      await Promise.all(running.map((node) => on(node).round(true)));
+    }
+    return sent.splice(0).sort();
+  }
+  const list = async (node: string) =>
+    (await on(node).collect('quick')).findings.map(({ id, severity }) => `${severity} ${id}`);
+  return { root, store, state, sent, on, restart, minutes, list };
+}
+
+const warning = (id: string, isShared = false) => finding(id, 'warning', id, { isShared });
+const danger = (id: string) => finding(id, 'danger', id);
+
+test('lists the same findings on every node, and a shared one once', async () => {
+  const { state, list } = await cluster();
+  state.found = {
+    a: [warning('disk')],
+    b: [warning('nas', true)],
+    c: [warning('nas', true)],
+    cluster: [danger('x')],
+  };
+  for (const node of ['a', 'b', 'c'])
+    expect(await list(node)).toEqual(['danger x', 'warning a:disk', 'warning nas']);
+});
+
+test.each([[['a']], [['a', 'b', 'c']]])(
+  'notifies once per change on %j, also across restarts',
+  async (names) => {
+    const { state, minutes, restart, on } = await cluster(names);
+    state.found = { a: [warning('disk')], cluster: [warning('backup'), finding('tip', 'info', 'tip')] };
+    expect(await minutes(10)).toEqual(['Health: a: disk', 'Health: backup']);
+    const since = on('a').findings()[0]?.since;
+    restart();
+    expect(await minutes(10)).toEqual([]);
+    expect(on('a').findings()[0]?.since).toBe(since);
+    state.found = {};
+    restart();
+    expect(await minutes(10)).toEqual(['Resolved: a: disk', 'Resolved: backup']);
+    const history = await on(names.at(-1) ?? '').history();
+    expect(history.map(({ change }) => change)).toEqual(['resolved', 'resolved', 'new', 'new']);
+  },
+);
+
+test('notifies once if all nodes refresh at the same time', async () => {
+  const { state, sent, on } = await cluster();
+  state.found = { b: [warning('disk')], cluster: [warning('backup')] };
+  await Promise.all(['a', 'b', 'c'].map((node) => on(node).refresh()));
+  expect(sent.sort()).toEqual(['Health: b: disk', 'Health: backup']);
+});
+
+test('does not repeat or resolve findings when their node or the coordinator goes down', async () => {
+  const { state, minutes, list } = await cluster();
+  state.found = { a: [warning('disk'), warning('nas', true)], cluster: [warning('backup')] };
+  await minutes(5);
+  state.offline.add('a');
+  expect(await minutes(15)).toEqual(["Health: The health of node 'a' is unknown."]);
+  expect(await list('c')).toEqual(['warning backup', 'unknown node-a']);
+  state.offline.clear();
+  expect(await minutes(15)).toEqual(["Resolved: The health of node 'a' is unknown."]);
+});
+
+test('reports a failed check as unknown and keeps its findings open', async () => {
+  const { state, minutes, list, on } = await cluster(['a']);
+  state.found = { a: [warning('disk')] };
+  await minutes(5);
+  state.found = { a: new Error('unreadable') };
+  expect(await list('a')).toEqual(['warning a:disk', 'unknown a:unchecked-own']);
+  expect(on('a').findings()[1]?.evidence).toBe('unreadable');
+  expect(await minutes(15)).toEqual(["Health: a: The check 'own' has no result."]);
+});
+
+test('stays quiet about a short warning and a flapping one, but notifies again of a higher severity', async () => {
+  const { state, minutes } = await cluster(['a']);
+  const during = (count: number, ...found: Finding[]) => {
+    state.found = { a: found };
+    return minutes(count);
+  };
+  expect([...(await during(1, warning('x'))), ...(await during(10))]).toEqual([]);
+  expect(await during(3, warning('x'))).toHaveLength(1);
+  expect([...(await during(2)), ...(await during(3, warning('x')))]).toEqual([]);
+  expect(await during(1, danger('x'))).toHaveLength(1);
+  expect([...(await during(3, warning('x'))), ...(await during(3, danger('x')))]).toEqual([]);
+});
+
+test('a mute holds back the notification until it expires, and does not cover a higher severity', async () => {
+  const { state, store, minutes, on } = await cluster();
+  const mute = { until: nowSeconds() + 600, severity: 'warning', user: 'root@pam' } as const;
+  for (const id of ['b:disk', 'backup']) await addMute(store, id, mute);
+  state.found = { b: [warning('disk')], cluster: [warning('backup')] };
+  expect(await minutes(5)).toEqual([]);
+  expect(statusOf(on('c').findings())).toBe('ok');
+  state.found.cluster = [danger('backup')];
+  expect(await minutes(2)).toEqual(['Health: backup']);
+  expect(await minutes(5)).toEqual(['Health: b: disk']);
+});
+
+test('a node without quorum notifies only of its own findings', async () => {
+  const { state, minutes } = await cluster();
+  Object.assign(state, { hasQuorum: false, found: { a: [danger('no-quorum')], cluster: [danger('x')] } });
+  expect(await minutes(3)).toEqual(['Health: a: no-quorum']);
+});
+
+test('sends a notification later if the outbox refuses it, and survives damaged files', async () => {
+  const { root, state, store, minutes, on } = await cluster(['a']);
+  Object.assign(state, { isOutboxFull: true, found: { a: [danger('full')] } });
+  expect(await minutes(2)).toEqual([]);
+  state.isOutboxFull = false;
+  expect(await minutes(2)).toEqual(['Health: a: full']);
+  for (const name of ['node.json', 'history.jsonl']) writeFileSync(join(root, 'a', name), '{"cut');
+  await store.commit(
+    [],
+    ['mutes', 'summary'].map((name) => ({ path: `health/${name}.json`, text: 'null' })),
+  );
+  expect(await minutes(2)).toEqual(['Health: a: full']);
+  expect(await on('a').history()).toHaveLength(1);
+});
+
+test('compares clocks and versions, and reports a node of an older release as unknown', async () => {
+  const { state, list, on } = await cluster(['old', 'a', 'b', 'c'], ['old']);
+  state.found = { cluster: [warning('backup')] };
+  state.clocksAheadMs = { c: 12_000 };
+  expect(await list('b')).toEqual([
+    'danger clocks',
+    'warning version-ryokan',
+    'warning backup',
+    'unknown node-old',
+  ]);
+  expect(
+    on('b')
+      .findings()
+      .map(({ evidence }) => evidence)
+      .slice(0, 2),
+  ).toEqual(['a: +0.0 s, b: +0.0 s, c: +12.0 s', 'old: ?, a: 1, b: 1, c: 1']);
+});
+
+test('sends one summary per cluster and week', async () => {
+  const { store, minutes, restart } = await cluster();
+  await setSummarySchedule(store, 'mon 08:00', 'root@pam');
+  expect(await minutes(2)).toEqual([]);
+  vi.advanceTimersByTime(15 * 86_400_000);
+  expect(await minutes(2)).toEqual(['Health summary: no problems']);
+  restart();
+  expect(await minutes(2)).toEqual([]);
+});

@@ -1,0 +1,61 @@
+/** Mutes are shared by the cluster. They are stored in `health/mutes.json`, by the ID of their finding. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type ConfigStore, update } from '../../config-store/store.ts';
+import type { ReportedFinding } from '../../host/health-reader.ts';
+import { nowSeconds, parseObject, rankOf, type Severity } from './results.ts';
+
+const mutesPath = 'health/mutes.json';
+
+export interface Mute {
+  readonly until: number;
+  /** The highest severity that the mute covers. */
+  readonly severity: Severity;
+  readonly user: string;
+  readonly comment?: string;
+}
+
+const unexpired = (text: string | undefined, now: number): Map<string, Mute> =>
+  new Map(
+    Object.entries(parseObject<Record<string, Mute>>(text)).flatMap(([id, mute]) =>
+      mute && mute.until > now ? [[id, mute] as const] : [],
+    ),
+  );
+
+export const activeMutes = (store: Pick<ConfigStore, 'get'>, now = nowSeconds()): Map<string, Mute> =>
+  unexpired(store.get(mutesPath)?.text, now);
+
+export function withMutes<Found extends ReportedFinding>(
+  findings: readonly Found[],
+  mutes: ReadonlyMap<string, Mute>,
+): Found[] {
+  return findings.map((found) => {
+    const mute = mutes.get(found.id);
+    const isCovered = mute && rankOf(found.severity) <= rankOf(mute.severity);
+    return isCovered ? { ...found, 'muted-until': mute.until } : found;
+  });
+}
+
+export const addMute = (store: ConfigStore, id: string, mute: Mute): Promise<void> =>
+  changeMutes(store, mute.user, (mutes) => void mutes.set(id, mute));
+
+/** Throws 'not-found' if the finding is not muted. */
+export const removeMute = (store: ConfigStore, id: string, author: string): Promise<void> =>
+  changeMutes(store, author, (mutes) => {
+    if (!mutes.delete(id))
+      throw new RyokanError('not-found', msg('health.notMuted')`The finding '${id}' is not muted`);
+  });
+
+/** Also drops the mutes that have expired. */
+async function changeMutes(
+  store: ConfigStore,
+  author: string,
+  change: (mutes: Map<string, Mute>) => void,
+): Promise<void> {
+  const edit = (text: string | undefined) => {
+    const mutes = unexpired(text, nowSeconds());
+    change(mutes);
+    return mutes.size === 0 ? null : `${JSON.stringify(Object.fromEntries(mutes), null, 1)}\n`;
+  };
+  await update(store, mutesPath, edit, { author });
+}

@@ -1,0 +1,82 @@
+/** Fetches the results and the history of the other nodes. */
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { hasFeature } from '../../cluster/features.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { FindingEvent, HistoryFilter } from '../../host/health-reader.ts';
+import { clockOffset, type NodeAnswer } from './compare-nodes.ts';
+import type { NodeReport, RunMode } from './results.ts';
+
+export interface PeerAccess {
+  readonly node: string;
+  readonly store: Pick<ConfigStore, 'get'>;
+  isOnline(node: string): boolean;
+  /** Returns whether an offline node refuses requests because of its clock. */
+  hasWrongClock(node: string): boolean;
+  get<T>(node: string, path: string, timeoutMs: number): Promise<T>;
+}
+
+/** A node that is online but slow is represented by its last report for this long. */
+const maxReportAgeMs = 150_000;
+const historyTimeoutMs = 5000;
+
+export class PeerReports {
+  private readonly last = new Map<string, { readonly answer: NodeAnswer; readonly atMs: number }>();
+
+  constructor(private readonly access: PeerAccess) {}
+
+  /** Returns all nodes in the order in which they joined. */
+  nodes(): string[] {
+    const nodes = readMembers(this.access.store)?.nodes ?? {};
+    const names = Object.keys(nodes).sort((a, b) => (nodes[a]?.id ?? 0) - (nodes[b]?.id ?? 0));
+    return names.includes(this.access.node) ? names : [...names, this.access.node];
+  }
+
+  /** Returns the node that runs the checks of the cluster and announces their findings. */
+  coordinator(): string {
+    const { node: self, isOnline } = this.access;
+    return this.nodes().find((node) => node === self || (isOnline(node) && !this.isOlder(node))) ?? self;
+  }
+
+  async ask(node: string, mode: RunMode, withCluster: boolean, timeoutMs: number): Promise<NodeAnswer> {
+    const { isOnline, hasWrongClock, get } = this.access;
+    if (!isOnline(node)) {
+      this.last.delete(node);
+      const failure = msg('health.nodeOffline')`The node does not answer.`;
+      return { node, failure, hasWrongClock: hasWrongClock(node) };
+    }
+    if (this.isOlder(node)) return { node, isOlder: true };
+    try {
+      const sent = Date.now();
+      const path = `/nodes/${node}/health?run=${mode}&cluster=${Number(withCluster)}`;
+      const report = await get<NodeReport>(node, path, timeoutMs);
+      const answer = { node, report, clockOffsetMs: clockOffset(report.clock, sent, Date.now()) };
+      this.last.set(node, { answer, atMs: performance.now() });
+      return answer;
+    } catch (error) {
+      const last = this.last.get(node);
+      if (mode !== 'all' && last && performance.now() - last.atMs < maxReportAgeMs) return last.answer;
+      return { node, failure: textOf(error) };
+    }
+  }
+
+  /** Skips the nodes that do not answer. */
+  async history(filter: HistoryFilter): Promise<FindingEvent[]> {
+    const { node: self, isOnline, get } = this.access;
+    const query = new URLSearchParams();
+    for (const key of ['since', 'until', 'subject', 'limit'] as const) {
+      const value = key === 'limit' ? Math.min(filter.limit ?? 500, 5000) : filter[key];
+      if (value !== undefined) query.set(key, String(typeof value === 'number' ? Math.floor(value) : value));
+    }
+    const peers = this.nodes().filter((node) => node !== self && isOnline(node) && !this.isOlder(node));
+    const read = (node: string) =>
+      get<FindingEvent[]>(node, `/nodes/${node}/health/history?${query}`, historyTimeoutMs).catch(() => []);
+    return (await Promise.all(peers.map(read))).flat();
+  }
+
+  private isOlder(node: string): boolean {
+    const member = readMembers(this.access.store)?.nodes[node];
+    return member !== undefined && !hasFeature(member, 'health');
+  }
+}

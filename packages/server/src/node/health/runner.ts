@@ -1,0 +1,116 @@
+/** Runs the health checks of this node when they are due, and caches their results. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import type { Logger } from '../../host/log.ts';
+import { type CheckResult, nowSeconds, type RunMode } from './results.ts';
+
+/** Interval of a check that names none. A check with at most this interval is quick. */
+export const roundMs = 60_000;
+/** Timers are not exact, and a check that is almost due must not wait for another round. */
+const dueToleranceMs = 5000;
+/** A failed check is repeated after this time at the latest. */
+const retryMs = 5 * 60_000;
+const hungAfterMs = 3 * 60_000;
+
+interface CheckState {
+  result?: CheckResult | undefined;
+  /** On the monotonic clock, so that setting the time back does not suspend the checks. */
+  startedAtMs: number;
+  running?: Promise<void> | undefined;
+}
+
+export class CheckRunner {
+  private readonly states = new Map<HealthCheck, CheckState>();
+
+  constructor(
+    private readonly checks: readonly HealthCheck[],
+    private readonly log: Logger,
+    private readonly monotonicMs: () => number = () => performance.now(),
+  ) {}
+
+  /**
+   * Starts the checks that `mode` selects, and returns all results after at most `waitMs`. A check that is still
+   * running contributes its previous result, and is never started a second time.
+   */
+  async results(mode: RunMode, withCluster: boolean, waitMs: number): Promise<CheckResult[]> {
+    const checks = this.checks.filter(({ scope }) => withCluster || scope !== 'cluster');
+    const runs = checks.flatMap((check) => this.runIfSelected(check, mode) ?? []);
+    let timer: NodeJS.Timeout | undefined;
+    await Promise.race([
+      Promise.all(runs),
+      new Promise((resolve) => {
+        timer = setTimeout(resolve, waitMs).unref();
+      }),
+    ]);
+    clearTimeout(timer);
+    return checks.map((check) => this.resultOf(check));
+  }
+
+  /** Returns the run to wait for. */
+  private runIfSelected(check: HealthCheck, mode: RunMode): Promise<void> | undefined {
+    const { intervalMs = roundMs } = check;
+    const state = this.states.get(check) ?? { startedAtMs: Number.NEGATIVE_INFINITY };
+    this.states.set(check, state);
+    const ageMs = this.monotonicMs() - state.startedAtMs;
+    if (state.running) return ageMs < hungAfterMs ? state.running : undefined;
+    const maxAgeMs = state.result?.complete ? intervalMs : Math.min(intervalMs, retryMs);
+    const isForced = mode === 'all' || (mode === 'quick' && intervalMs <= roundMs);
+    if (!isForced && ageMs < maxAgeMs - dueToleranceMs) return undefined;
+    // Another node has run the checks of the cluster in the meantime.
+    if (ageMs > 3 * Math.max(intervalMs, roundMs)) state.result = undefined;
+    state.startedAtMs = this.monotonicMs();
+    state.running = this.run(check, state);
+    return state.running;
+  }
+
+  private async run(check: HealthCheck, state: CheckState): Promise<void> {
+    await nextTurn();
+    try {
+      state.result = resultWith(check, await check.run(), 1, state.result);
+    } catch (error) {
+      if (state.result?.complete !== 0)
+        this.log.warn({ check: check.id, reason: messageOf(error) }, 'a health check failed');
+      state.result = failedResult(check, textOf(error), state.result);
+    }
+    state.running = undefined;
+  }
+
+  private resultOf(check: HealthCheck): CheckResult {
+    const state = this.states.get(check);
+    if (state?.running && this.monotonicMs() - state.startedAtMs >= hungAfterMs)
+      state.result = failedResult(
+        check,
+        msg('health.checkHangs')`It has been running for more than ${hungAfterMs / 60_000} minutes.`,
+        state.result,
+      );
+    return state?.result ?? failedResult(check, msg('health.checkRuns')`It is still running.`, undefined);
+  }
+}
+
+/** Keeps the previous findings, because nothing shows that they are resolved. */
+function failedResult(check: HealthCheck, evidence: AnyText, previous: CheckResult | undefined): CheckResult {
+  const id = `unchecked-${check.id}`;
+  const unknown = finding(id, 'unknown', msg('health.unchecked')`The check '${check.id}' has no result.`, {
+    evidence,
+    remedy: msg('health.uncheckedRemedy')`Remove the cause, then run 'ryokan doctor --refresh 1'.`,
+  });
+  const kept = previous?.findings.filter((found) => found.id !== id) ?? [];
+  return resultWith(check, [...kept, unknown], 0, previous);
+}
+
+function resultWith(
+  { id: check, scope = 'node' }: HealthCheck,
+  findings: readonly Finding[],
+  complete: 0 | 1,
+  previous: CheckResult | undefined,
+): CheckResult {
+  const time = nowSeconds();
+  const firstSeen = new Map(previous?.findings.map(({ id, since }) => [id, since]));
+  const seen = findings.map((found) => {
+    const id = found.id.replace(/\s/g, '_');
+    return { ...found, id, since: firstSeen.get(id) ?? time };
+  });
+  return { check, scope, time, complete, findings: seen };
+}

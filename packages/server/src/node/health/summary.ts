@@ -1,0 +1,52 @@
+/** The schedule of the regular summary, with the time from which its next run is counted. */
+import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
+import { type ConfigStore, ConflictError, update } from '../../config-store/store.ts';
+import { nowSeconds, parseObject } from './results.ts';
+
+const summaryPath = 'health/summary.json';
+
+interface SummaryDocument {
+  readonly schedule: string;
+  /** Time of the last summary, or of the last change of the schedule. */
+  readonly last: number;
+}
+
+const textOf = (schedule: string, last: number): string => `${JSON.stringify({ schedule, last })}\n`;
+
+export function summarySchedule(store: Pick<ConfigStore, 'get'>): { schedule?: string; 'next-run'?: number } {
+  const { schedule, last = 0 } = parseObject<SummaryDocument>(store.get(summaryPath)?.text);
+  if (typeof schedule !== 'string') return {};
+  try {
+    const nextMs = nextEvent(parseCalendarEvent(schedule), last * 1000);
+    return { schedule, ...(nextMs === undefined ? {} : { 'next-run': Math.floor(nextMs / 1000) }) };
+  } catch {
+    return { schedule };
+  }
+}
+
+/** Without a schedule, the summary is turned off. */
+export async function setSummarySchedule(
+  store: ConfigStore,
+  schedule: string | undefined,
+  author: string,
+): Promise<void> {
+  await update(store, summaryPath, () => (schedule === undefined ? null : textOf(schedule, nowSeconds())), {
+    author,
+  });
+}
+
+/** Returns true if a summary is due and this node is the one to send it. Missed summaries result in a single one. */
+export async function claimSummary(store: ConfigStore, now: number): Promise<boolean> {
+  const { schedule, 'next-run': due } = summarySchedule(store);
+  if (schedule === undefined || due === undefined || due > now) return false;
+  const unchanged = { path: summaryPath, revision: store.get(summaryPath)?.revision ?? 0 };
+  try {
+    await store.commit([unchanged], [{ path: summaryPath, text: textOf(schedule, now) }], {
+      author: 'health',
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof ConflictError) return false;
+    throw error;
+  }
+}

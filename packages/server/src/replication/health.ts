@@ -1,0 +1,43 @@
+/** Health check for the age of each replica. */
+import { msg, textIn } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { readableTime } from '../util/readable-time.ts';
+import { overdueReason } from './job-state.ts';
+import { type ReplicationJob, replicationJobs, replicationState } from './jobs.ts';
+
+/** With the delays between retries, this many failures in a row take about half an hour. */
+const dangerousFailures = 4;
+
+export const replicasCheck = (store: ConfigStore, isOnline: (node: string) => boolean): HealthCheck => ({
+  id: 'replicas',
+  scope: 'cluster',
+  intervalMs: 60_000,
+  run: () => replicationJobs(store).flatMap((job) => (job.removal ? [] : findingsOf(store, job, isOnline))),
+});
+
+function findingsOf(store: ConfigStore, job: ReplicationJob, isOnline: (node: string) => boolean): Finding[] {
+  const { id, vmid, target } = job;
+  const state = replicationState(store, id);
+  const subject = `guest/${vmid}` as const;
+  const last =
+    state.lastSync === 0
+      ? msg('health.noReplica')`There is no replica yet.`
+      : msg('health.lastReplica')`Last replica: ${readableTime(state.lastSync)}.`;
+  const text = msg(
+    'health.replicaOutdated',
+  )`The replica of guest ${vmid} on node '${target}' is not up to date.`;
+  if (job.isDisabled) {
+    const remedy = msg('health.replicaDisabledRemedy')`Enable the job: pvesr enable ${id}`;
+    return [finding(`replica-${id}`, 'info', text, { subject, evidence: last, remedy })];
+  }
+  const reason = state.failures > 0 ? (textIn(state, 'error') ?? '') : overdueReason(store, job, isOnline);
+  if (reason === undefined) return [];
+  return [
+    finding(`replica-${id}`, state.failures >= dangerousFailures ? 'danger' : 'warning', text, {
+      subject,
+      evidence: msg('health.withError')`${last} Error: ${reason}`,
+      remedy: msg('health.replicaRemedy')`Remove the cause, then run the job: pvesr schedule-now ${id}`,
+    }),
+  ];
+}

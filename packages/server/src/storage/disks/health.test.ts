@@ -1,0 +1,96 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from './pool-health.ts';
+import type { SmartReport } from './smart.ts';
+import { smartCheck } from './smart-health.ts';
+
+function sysfs(files: Readonly<Record<string, string>>): string {
+  const root = mkdtempSync(join(tmpdir(), 'ryokan-sysfs-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), `${text}\n`);
+  }
+  return root;
+}
+
+const pool = (name: string, state: string, second: string, errors = 'No known data errors') =>
+  `  pool: ${name}\n state: ${state}\nconfig:\n\n\tNAME STATE READ WRITE CKSUM\n\t${name} ${state} 0 0 0\n\t  mirror-0 ${state} 0 0 0\n\t    sda ONLINE 0 0 0\n\t    sdb ${second}\n\tspares\n\t  sdc AVAIL\n\nerrors: ${errors}\n`;
+
+test('reports ZFS pools that are degraded, count errors or have lost data', async () => {
+  const output = [
+    pool('good', 'ONLINE', 'ONLINE 0 0 0'),
+    pool('degraded', 'DEGRADED', 'UNAVAIL 0 0 0  was /dev/sdb1'),
+    pool('flaky', 'ONLINE', 'ONLINE 0 0 7'),
+    pool('lost', 'ONLINE', 'ONLINE 0 0 0', "2 data errors, use '-v' for a list"),
+  ].join('\n');
+  const sys = sysfs({ 'module/zfs/version': '2.3' });
+  expect(await zfsPoolsCheck(sys, async () => output).run()).toMatchObject([
+    { id: 'pool-zfs-degraded', severity: 'danger', evidence: 'DEGRADED, sdb UNAVAIL' },
+    {
+      id: 'pool-zfs-flaky',
+      severity: 'warning',
+      evidence: 'ONLINE, sdb ONLINE (read 0, write 0, checksum 7)',
+    },
+    { id: 'pool-zfs-lost', severity: 'danger' },
+  ]);
+  expect(await zfsPoolsCheck(sys, async () => 'no pools available\n').run()).toEqual([]);
+});
+
+test('starts no program if the kernel has no ZFS or LVM RAID', async () => {
+  const refuse = () => Promise.reject(new Error('started'));
+  for (const check of [zfsPoolsCheck, lvmRaidCheck]) expect(await check(sysfs({}), refuse).run()).toEqual([]);
+});
+
+test('reports degraded md arrays and LVM volumes, and btrfs errors', async () => {
+  const sys = sysfs({
+    'block/md0/md/degraded': '0',
+    'block/md1/md/degraded': '1',
+    'module/dm_raid/refcnt': '1',
+    'fs/btrfs/good/devinfo/1/error_stats': 'write_errs 0\ncorruption_errs 0',
+    'fs/btrfs/bad/devinfo/1/error_stats': 'write_errs 0\ncorruption_errs 30',
+  });
+  const volumes = async () =>
+    ['', 'partial'].map((status, i) => ({ vg_name: `vg${i}`, lv_name: 'lv', lv_health_status: status }));
+  expect(await mdArraysCheck(sys).run()).toMatchObject([{ id: 'pool-md-md1', severity: 'danger' }]);
+  expect(await lvmRaidCheck(sys, volumes).run()).toMatchObject([{ id: 'pool-lvm-vg1', severity: 'danger' }]);
+  expect(await btrfsCheck(sys).run()).toMatchObject([
+    { id: 'pool-btrfs-bad', evidence: 'devid 1 corruption_errs 30' },
+  ]);
+});
+
+const disks = async () => [
+  { path: '/dev/sda', type: 'disk', size: 1, serial: 'S1' },
+  { path: '/dev/sdb', type: 'disk', size: 1, tran: 'iscsi' },
+  { path: '/dev/vda', type: 'disk', size: 1 },
+];
+const passed = { smart_status: { passed: true } };
+const attribute = (id: number, raw: string) => ({
+  ...passed,
+  ata_smart_attributes: { table: [{ id, name: 'A', when_failed: '', raw: { string: raw } }] },
+});
+const saying = (string: string) => ({ smartctl: { messages: [{ string }] } });
+
+test.each<[string, object, string[]]>([
+  ['a healthy disk', attribute(5, '0'), []],
+  ['a high count of power-on hours', attribute(9, '40000'), []],
+  ['pending sectors', attribute(197, '8'), ['warning']],
+  ['a worn SSD', { ...passed, nvme_smart_health_information_log: { percentage_used: 95 } }, ['warning']],
+  ['a failing disk', { smart_status: { passed: false } }, ['danger']],
+  ['a disk without SMART', { smart_support: { available: false } }, ['info']],
+  ['a disk that cannot be opened', saying('Smartctl open device: /dev/sda failed'), ['unknown']],
+])('rates %s', async (_name, report, severities) => {
+  const found = await smartCheck(disks, async () => report as SmartReport).run();
+  expect(found.map(({ id, severity }) => `${id} ${severity}`)).toEqual(
+    severities.map((name) => `smart-S1 ${name}`),
+  );
+});
+
+test('keeps the last result of a disk in standby, and reports a missing smartctl as unknown', async () => {
+  const reports = [{ smart_status: { passed: false } }, saying('Device is in STANDBY mode, exit(2)')];
+  const check = smartCheck(disks, async () => reports.shift() ?? Promise.reject(new Error('not installed')));
+  for (const severity of ['danger', 'danger', 'unknown'])
+    expect(await check.run()).toMatchObject([{ severity }]);
+});

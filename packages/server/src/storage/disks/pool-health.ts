@@ -1,0 +1,118 @@
+/**
+ * Health checks for redundant disks: ZFS pools, btrfs file systems, md arrays and LVM RAID. They start a program only
+ * if its kernel module is loaded. `sys` is the mount point of sysfs.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import { lvmReport } from '../tools/lvm.ts';
+import { zfs } from '../tools/zfs.ts';
+import { type PoolDevice, readPoolStatus } from './pool-status.ts';
+
+const intervalMs = 5 * 60_000;
+
+const attribute = (...path: string[]): string => readTextIfPresent(join(...path))?.trim() ?? '';
+
+function poolFinding(
+  kind: string,
+  name: string,
+  isDegraded: boolean,
+  evidence: string,
+  command: string,
+): Finding {
+  const text: AnyText = isDegraded
+    ? msg('health.poolDegraded')`The ${kind} pool '${name}' is degraded.`
+    : msg('health.poolErrors')`The ${kind} pool '${name}' reports errors.`;
+  return finding(`pool-${kind.toLowerCase()}-${name}`, isDegraded ? 'danger' : 'warning', text, {
+    subject: `pool/${name}`,
+    evidence,
+    remedy: msg(
+      'health.poolRemedy',
+    )`Check the backups, then find the faulty disk with '${command}' and replace it.`,
+  });
+}
+
+export const zfsPoolsCheck = (
+  sys = '/sys',
+  status = () => zfs('zpool', ['status', '-p'], 60_000),
+): HealthCheck => ({
+  id: 'zfs-pools',
+  intervalMs,
+  run: async () => (existsSync(join(sys, 'module/zfs')) ? zfsFindings(await status()) : []),
+});
+
+function zfsFindings(output: string): Finding[] {
+  const faults = ({ name, state = 'ONLINE', read, write, cksum, children }: PoolDevice): string[] => {
+    if (children) return children.flatMap(faults);
+    const counts = read || write || cksum ? ` (read ${read}, write ${write}, checksum ${cksum})` : '';
+    return ['ONLINE', 'AVAIL', 'INUSE'].includes(state) && !counts ? [] : [`${name} ${state}${counts}`];
+  };
+  const pools = output.split(/^(?= *pool: )/m).map(readPoolStatus);
+  return pools.flatMap(({ name, state, errors, children }) => {
+    const hasLostData = errors !== '' && errors !== 'No known data errors';
+    const symptoms = [...children.flatMap(faults), ...(hasLostData ? [errors] : [])];
+    if (name === '' || (state === 'ONLINE' && symptoms.length === 0)) return [];
+    const evidence = [state, ...symptoms].join(', ');
+    const found = poolFinding('ZFS', name, state !== 'ONLINE', evidence, `zpool status -v ${name}`);
+    return hasLostData ? { ...found, severity: 'danger' as const } : found;
+  });
+}
+
+export const btrfsCheck = (sys = '/sys'): HealthCheck => ({
+  id: 'btrfs-pools',
+  intervalMs: 60_000,
+  run: () =>
+    readDirOrEmpty(join(sys, 'fs/btrfs')).flatMap((uuid) => {
+      const folder = join(sys, 'fs/btrfs', uuid, 'devinfo');
+      const devices = readDirOrEmpty(folder);
+      const missing = devices.filter((id) => attribute(folder, id, 'missing') === '1');
+      const errors = devices.flatMap((id) =>
+        attribute(folder, id, 'error_stats')
+          .split('\n')
+          .filter((line) => / [1-9]/.test(line))
+          .map((line) => `devid ${id} ${line}`),
+      );
+      const symptoms = [...missing.map((id) => `devid ${id} missing`), ...errors];
+      if (symptoms.length === 0) return [];
+      return poolFinding(
+        'btrfs',
+        uuid,
+        missing.length > 0,
+        symptoms.join(', '),
+        `btrfs filesystem show ${uuid}`,
+      );
+    }),
+});
+
+export const mdArraysCheck = (sys = '/sys'): HealthCheck => ({
+  id: 'md-arrays',
+  intervalMs: 60_000,
+  run: () =>
+    readDirOrEmpty(join(sys, 'block')).flatMap((name) => {
+      const of = (key: string) => attribute(sys, 'block', name, 'md', key);
+      if (!name.startsWith('md') || !(Number(of('degraded')) > 0)) return [];
+      const evidence = ['level', 'raid_disks', 'degraded', 'sync_action'].map((key) => `${key} ${of(key)}`);
+      return poolFinding('md', name, true, evidence.join(', '), `mdadm --detail /dev/${name}`);
+    }),
+});
+
+export const lvmRaidCheck = (
+  sys = '/sys',
+  volumes = () => lvmReport('lvs', ['vg_name', 'lv_name', 'lv_health_status']),
+): HealthCheck => ({
+  id: 'lvm-raid',
+  intervalMs,
+  async run() {
+    if (!existsSync(join(sys, 'module/dm_raid'))) return [];
+    // RAID 1 counts harmless mismatches, and `writemostly` is a setting.
+    const faulty = (await volumes()).filter((row) => /partial|refresh|failed/.test(row.lv_health_status));
+    return [...new Set(faulty.map((row) => row.vg_name))].map((group) => {
+      const symptoms = faulty
+        .filter((row) => row.vg_name === group)
+        .map((row) => `${row.lv_name} ${row.lv_health_status}`);
+      return poolFinding('LVM', group, true, symptoms.join(', '), `lvs -a -o +devices ${group}`);
+    });
+  },
+});

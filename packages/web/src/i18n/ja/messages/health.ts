@@ -1,0 +1,109 @@
+/** Japanese messages of the health checks. */
+export const health = {
+  'health.noSuchFinding': '検出項目「{0}」はありません。現在の検出項目は ryokan doctor で確認できます。',
+  'health.notMuted': '検出項目「{0}」はミュートされていません。',
+  'health.notRunYet': 'ヘルスチェックはまだ実行されていません。',
+  'health.checkHangs': '{0} 分以上実行されたままです。',
+  'health.checkRuns': 'まだ実行中です。',
+  'health.unchecked': 'チェック「{0}」の結果がありません。',
+  'health.uncheckedRemedy': '原因を取り除いてから、ryokan doctor --refresh 1 を実行してください。',
+  'health.nodeUnknown': 'ノード「{0}」の状態は不明です。',
+  'health.nodeOlder': 'このノードの Ryokan は、ヘルスチェックに対応していないリリースです。',
+  'health.nodeOlderRemedy': 'ノードをアップデートしてください。',
+  'health.nodeOffline': 'ノードが応答しません。',
+  'health.nodeSilentRemedy':
+    'ノードを起動するか、ネットワーク接続を復旧してください。ノードを今後使用しない場合は、pvecm delnode {0} を実行してください。',
+  'health.clocks': 'ノード間で時刻がずれています。',
+  'health.clocksRemedy':
+    'すべてのノードで時刻同期 (chrony) を設定してください。30 秒ずれると、ノード間のリクエストが拒否されます。',
+  'health.versions': 'ノードによって {0} のバージョンが異なります。',
+  'health.versionsRemedy':
+    '残りのノードをアップデートしてください。それまでは、ゲストのマイグレーションは古いバージョンから新しいバージョンの方向にだけ行ってください。',
+  'health.backupRemedy':
+    '最後のバックアップタスクのログを確認して原因を取り除き、すぐにゲストをバックアップしてください。',
+  'health.backupUnreadable': 'ゲスト {0} のバックアップを読み取れません。',
+  'health.backupUnreadableRemedy':
+    'バックアップ先のストレージが利用できることを確認し、バックアップを検証してください。',
+  'health.backupMissing': 'ゲスト {0} のバックアップがなくなっています。',
+  'health.backupMissingRemedy':
+    'すぐにゲストをバックアップし、バックアップが削除された原因を調べてください。',
+  'health.noGoodBackup': '成功したバックアップの記録はありません。',
+  'health.lastGoodBackup': '最後に成功したバックアップ: {0}。',
+  'health.backupFailed': 'ゲスト {0} の最後のバックアップは失敗しました。',
+  'health.withError': '{0}エラー: {1}',
+  'health.backupNone': 'ゲスト {0} はバックアップジョブの対象ですが、バックアップがまだありません。',
+  'health.backupNoneRemedy': 'ジョブを今すぐ実行するか、次回の実行を待ってください。',
+  'health.backupOverdue': 'ゲスト {0} のバックアップが予定どおりに作成されていません。',
+  'health.backupDue': '{0}次のバックアップは {1} の予定でした。',
+  'health.guestList': 'ゲスト: {0}',
+  'health.sameDisk': 'ストレージ「{0}」のバックアップは、ゲストと同じディスクにあります。',
+  'health.sameDiskRemedy':
+    '1 台のディスクの故障で両方を失わないように、別のディスクまたは別のマシンにバックアップしてください。',
+  'health.someWithoutJob': 'どのバックアップジョブの対象にもなっていないゲストがあります。',
+  'health.allWithoutJob': 'バックアップジョブの対象になっているゲストがありません。',
+  'health.withoutJobRemedy':
+    '「データセンター」の「バックアップ」で、ゲストを有効なジョブに追加してください。',
+  'health.untracked': 'dumpdir に保存されたバックアップは、作成日時を確認できません。',
+  'health.untrackedRemedy': 'フォルダをストレージとして追加し、ジョブでそのストレージを選択してください。',
+  'health.bootTestRemedy':
+    'バックアップジョブで起動テストを有効にするか、バックアップを手動でテストしてください。',
+  'health.bootTestFailed': 'ゲスト {0} のバックアップは、起動テストに失敗しました。',
+  'health.lastBootTest': '最後の起動テスト: {0}。',
+  'health.bootTestFailedRemedy':
+    'テストのログを確認して原因を取り除き、バックアップとテストをやり直してください。',
+  'health.bootTestOld': 'ゲスト {0} の最後の起動テストから {1} 日以上経過しています。',
+  'health.neverTested': 'バックアップの起動テストを一度も行っていないゲストがあります。',
+  'health.noReplica': 'レプリカはまだありません。',
+  'health.lastReplica': '最後のレプリカ: {0}。',
+  'health.replicaOutdated': 'ノード「{1}」にあるゲスト {0} のレプリカは最新ではありません。',
+  'health.replicaDisabledRemedy': 'ジョブを有効にしてください: pvesr enable {0}',
+  'health.replicaRemedy': '原因を取り除いてから、ジョブを実行してください: pvesr schedule-now {0}',
+  'health.noQuorum': 'このノードにはクォーラムがないため、ゲストの起動や変更はできません。',
+  'health.noAnswerFrom': '応答がないメンバー: {0}',
+  'health.quorumRemedy': '応答がないメンバーを起動するか、メンバー間のネットワークを復旧してください。',
+  'health.singleVote': 'ノード「{0}」に障害が発生すると、クラスタはクォーラムを失います。',
+  'health.singleVoteEvidence': 'ノードが 2 台の場合、投票権を持つのは最初のノードだけです。',
+  'health.singleVoteRemedy':
+    '3 台目のノードを追加するか、pvecm qdevice setup でウィットネスを追加してください。',
+  'health.votesMissing': 'クラスタの票は {1} 票中 {0} 票です。クォーラムには {2} 票が必要です。',
+  'health.haRemedy': '原因を取り除いてください。現在の状態は ha-manager status で確認できます。',
+  'health.noFailover': 'HA ゲスト {0} は、ほかのノードにフェイルオーバーできません。',
+  'health.noHaCapacity':
+    'ノード「{0}」に障害が発生した場合、その HA ゲストを引き継ぐためのメモリがほかのノードに足りません。',
+  'health.noCapacity':
+    'ノード「{0}」に障害が発生した場合、そのすべてのゲストを引き継ぐためのメモリがほかのノードに足りません。',
+  'health.capacityEvidence':
+    'ゲストには {0} が必要ですが、ほかのノードの未割り当てメモリは {1} です。{2} 分のゲストがどのノードにも収まりません。',
+  'health.capacityRemedy': 'メモリまたはノードを追加するか、ゲストのメモリを減らしてください。',
+  'health.smartUnreadable': 'ディスク {0} の SMART データを読み取れません。',
+  'health.smartUnreadableRemedy':
+    'smartctl -a {0} を実行してください。RAID コントローラ配下のディスクは、コントローラの監視機能で確認してください。',
+  'health.smartFailed': 'ディスク {0} が故障の兆候を報告しています。',
+  'health.smartErrors': 'ディスク {0} がメディアエラーを報告しています。',
+  'health.smartWorn': 'ディスク {0} の書き込み寿命は残り {1} % です。',
+  'health.smartRemedy': 'このディスク上のゲストのバックアップを確認し、ディスクを交換してください。',
+  'health.poolDegraded': '{0} プール「{1}」は縮退しています。',
+  'health.poolErrors': '{0} プール「{1}」でエラーが発生しています。',
+  'health.poolRemedy': 'バックアップを確認してから、{0} で故障したディスクを特定し、交換してください。',
+  'health.bondDegraded': 'ボンド「{0}」で動作しているリンクは {2} 本中 {1} 本です。',
+  'health.bondRemedy': 'リンク、スイッチのポート、およびその LACP 設定を確認してください。',
+  'health.passwordRemedy': 'pveum passwd admin@pve を実行してください。',
+  'health.fileRemedy': '{0} を編集してください。',
+  'health.guestConfigRemedy':
+    '/etc/pve にあるゲストの設定ファイルを修正するか、ゲストをバックアップからリストアしてください。',
+  'health.diskSpaceRemedy': '容量を使用しているファイルは、du -xh --max-depth=2 {0} で確認できます。',
+  'health.errorsRemedy':
+    'デーモンのログを添えてエラーを報告してください。件数はデーモンを再起動するとリセットされます。',
+  'health.bridgeRemedy':
+    'ノードのネットワークにブリッジを追加するか、ryokan nat-bridge create を実行してください。',
+  'health.firewallRemedy': '原因を取り除いてから、pve-firewall compile でルールを確認してください。',
+  'health.kvmRemedy':
+    'ファームウェアで仮想化支援機能を有効にするか、ホストでネストされた仮想化を有効にしてください。その後、ryokan accelerator auto を実行してください。',
+  'health.storeRemedy': '原因を取り除いてから、pvesh get /cluster/config/health で値を確認してください。',
+  'health.clusterCertificateRemedy': 'ノードで pvecm updatecerts --force を実行してください。',
+  'health.storageUsed': '{1} のうち {0} を使用しています。',
+  'health.storageRemedy': '容量を使用しているボリュームは、pvesm list {0} で確認できます。',
+  'health.storageUnavailable': 'ストレージ「{0}」を利用できません。',
+  'health.storageUnavailableRemedy':
+    'エラーの内容は、ノードで pvesm list {0} を実行すると確認できます。ストレージを復旧するか、無効にしてください。',
+};

@@ -1,0 +1,134 @@
+import {
+  healthMute,
+  healthReport,
+  healthSummary,
+  healthSummaryDelete,
+  healthSummarySet,
+} from '@ryokan/api/methods/cluster/health.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { useState } from 'react';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { Dialog } from '../../../components/dialog.tsx';
+import { Facts } from '../../../components/facts.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import { type Finding, SeverityBadge } from './severity.tsx';
+
+interface FindingProps {
+  readonly found: Finding;
+  readonly onClose: () => void;
+}
+
+function shown(found: Finding, key: 'text' | 'evidence' | 'remedy'): string | undefined {
+  const text = textIn(found, key);
+  return text === undefined ? undefined : localized(text);
+}
+
+export function DetailsDialog({ found, onClose }: FindingProps) {
+  const t = useT();
+  const format = useFormat();
+  const mutedUntil = found['muted-until'];
+  return (
+    <Dialog title={t('findings.details')} size="medium" onClose={onClose}>
+      <Facts
+        rows={[
+          [t('findings.finding'), shown(found, 'text')],
+          [t('findings.severity'), <SeverityBadge key="severity" level={found.severity} />],
+          [t('findings.evidence'), shown(found, 'evidence')],
+          [t('findings.remedy'), shown(found, 'remedy')],
+          [t('column.node'), found.node ?? t('findings.allNodes')],
+          [t('findings.since'), format.dateTime(found.since)],
+          [t('findings.mutedUntil'), mutedUntil && format.dateTime(mutedUntil)],
+          [t('column.id'), found.id],
+        ]}
+      />
+    </Dialog>
+  );
+}
+
+const durations = [
+  ['findings.for.hours', 4],
+  ['findings.for.day', 24],
+  ['findings.for.week', 7 * 24],
+  ['findings.for.month', 30 * 24],
+  ['findings.for.year', 365 * 24],
+] as const;
+
+export function MuteDialog({ found, onClose }: FindingProps) {
+  const t = useT();
+  const [hours, setHours] = useState(String(7 * 24));
+  const [comment, setComment] = useState('');
+  return (
+    <FormDialog
+      title={t('findings.muteTitle')}
+      submit={t('findings.mute')}
+      ready
+      onClose={onClose}
+      onSubmit={async () => {
+        await api.call(healthMute, { id: found.id, hours: Number(hours), ...(comment ? { comment } : {}) });
+        await invalidate(healthReport);
+      }}
+    >
+      <p>{shown(found, 'text')}</p>
+      <SelectField
+        id="hours"
+        label={t('findings.muteFor')}
+        help={t('findings.muteAbout')}
+        value={hours}
+        onChange={setHours}
+        choices={durations.map(([key, value]) => ({ value: String(value), label: t(key) }))}
+      />
+      <TextField id="comment" label={t('findings.reason')} value={comment} onChange={setComment} />
+    </FormDialog>
+  );
+}
+
+export function SummaryDialog({ onClose }: { onClose: () => void }) {
+  const answer = useCall(healthSummary, {});
+  if (answer.isPending) return null;
+  return (
+    <Loaded answer={answer}>{({ schedule }) => <SummaryForm saved={schedule} onClose={onClose} />}</Loaded>
+  );
+}
+
+function SummaryForm({ saved, onClose }: { saved: string | undefined; onClose: () => void }) {
+  const t = useT();
+  const [isOn, setOn] = useState(saved !== undefined);
+  const [schedule, setSchedule] = useState(saved ?? 'mon 08:00');
+  return (
+    <FormDialog
+      title={t('findings.summary')}
+      submit={t('action.save')}
+      ready={!isOn || isSchedule(schedule)}
+      onClose={onClose}
+      onSubmit={async () => {
+        await (isOn
+          ? api.call(healthSummarySet, { schedule: schedule.trim() })
+          : api.call(healthSummaryDelete, {}));
+        await invalidate(healthSummary);
+      }}
+    >
+      <CheckField
+        id="summary"
+        label={t('findings.summaryOn')}
+        help={t('findings.summaryAbout')}
+        value={isOn}
+        onChange={setOn}
+      />
+      {isOn ? (
+        <ScheduleField
+          id="schedule"
+          value={schedule}
+          onChange={setSchedule}
+          suggestions={['mon 08:00', '08:00']}
+        />
+      ) : null}
+    </FormDialog>
+  );
+}
