@@ -132,17 +132,27 @@ class LinksByTarget {
   }
 }
 
+const configFiles = [`${configFolder}/pct.conf`, `${configFolder}/pct.fw`];
+
 /** Calls `visit` for each of the container's files. The config in the archive is not one of them. */
 export async function scan(
   { backup, signal }: PathInBackup,
   visit: (member: TarMember) => Promise<void> | void,
 ): Promise<void> {
   const work = async (bytes: ByteReader) => {
+    // The directory of the config is held back until it turns out to have files of the container.
+    let heldFolder: TarMember | undefined;
     for await (const member of readTar(bytes, true)) {
       signal.throwIfAborted();
       const { path } = member.entry;
       if (path.split('/').includes('..')) throw new Error('the archive has an impossible file name');
-      if (!isWithin(path, configFolder)) await visit(member);
+      if (path === configFolder) heldFolder = member;
+      if (path === configFolder || configFiles.includes(path)) continue;
+      if (heldFolder && isWithin(path, configFolder)) {
+        await visit(heldFolder);
+        heldFolder = undefined;
+      }
+      await visit(member);
     }
   };
   try {

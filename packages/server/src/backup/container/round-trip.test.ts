@@ -172,6 +172,27 @@ test.each(['truncated', 'overwritten', 'wrong CRC'])(
   },
 );
 
+test("lists and downloads a container's own files in /etc/vzdump, but not the embedded config", async () => {
+  for (const path of ['config/etc/vzdump/pct.conf', 'config/etc/vzdump/pct.fw', 'tree/etc/motd']) {
+    fs.mkdirSync(join(folder, parentOf(path)), { recursive: true });
+    fs.writeFileSync(join(folder, path), '');
+  }
+  const backup = join(folder, 'a.tar');
+  const archiveAndDownload = async () => {
+    const members = ['-C', join(folder, 'config'), './etc/vzdump', '-C', join(folder, 'tree'), '.'];
+    fs.writeFileSync(backup, run('tar', [...tarOptions, ...members]));
+    return run('tar', ['-tf', await download(backup, 'etc', 'tar')]).toString();
+  };
+  expect(await archiveAndDownload()).toBe('./etc/\n./etc/motd\n');
+
+  fs.mkdirSync(join(folder, 'tree/etc/vzdump'));
+  fs.writeFileSync(join(folder, 'tree/etc/vzdump/hook.sh'), '');
+  expect(await archiveAndDownload()).toBe('./etc/\n./etc/motd\n./etc/vzdump/\n./etc/vzdump/hook.sh\n');
+  expect(await containerFiles.list(folder, { backup, place: 'etc/vzdump', signal })).toMatchObject([
+    { name: 'hook.sh' },
+  ]);
+});
+
 test('excludes the contents of a directory whose pattern ends with a slash', () => {
   for (const path of ['tree/srv/cache', 'tree/home/tmp'])
     fs.mkdirSync(join(folder, path), { recursive: true });
