@@ -324,6 +324,10 @@ export const pages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  { name: 'node-updates', path: '/node/pve1/updates', mockOnly: true },
+  { name: 'node-update-history', path: '/node/pve1/updates?part=history', mockOnly: true },
+  { name: 'node-repositories', path: '/node/pve1/repositories', mockOnly: true },
+  { name: 'datacenter-updates', path: '/datacenter/updates' },
   { name: 'node-disks', path: '/node/pve1/disks' },
   {
     name: 'node-disks-create',

@@ -24,6 +24,12 @@ import {
   waitForBoots,
 } from '../../support/package/installed-node.ts';
 import { vmWizardOptions } from '../../support/package/wizard-defaults.ts';
+import {
+  checkHistory,
+  checkInterruptedInstallation,
+  checkRefresh,
+  checkRemovals,
+} from './package-updates.ts';
 
 /** `./ryokan test debian13` sets this variable. Its system cannot download build tools or boot a second system. */
 const test = anywhere.skipIf(process.env.RYOKAN_TEST_PREBUILT !== undefined);
@@ -176,6 +182,22 @@ test('restores a file from the backup', async () => {
   );
   expect(stdout.trim()).toBe('hello');
 });
+
+test(
+  'updates: a refresh fails for a missing repository, and lists updates with their changelogs',
+  () => checkRefresh(system, packages),
+  300_000,
+);
+
+test(
+  'updates: an installation outlives a restart of the daemon and the death of its worker',
+  () => checkInterruptedInstallation(system),
+  600_000,
+);
+
+test('updates: the history has the user, the output and the changelog', () => checkHistory(system), 300_000);
+
+test('updates: a removal needs consent', () => checkRemovals(system, packages), 300_000);
 
 test('a reboot shuts the guests down cleanly and starts them again', async () => {
   await system.reboot();

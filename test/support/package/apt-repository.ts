@@ -82,7 +82,7 @@ export class AptRepository {
       'Label: Lab',
       'Suite: lab-security',
       `Date: ${new Date().toUTCString()}`,
-      `Changelogs: file:${this.mountPoint}/changelogs/@CHANGEPATH@`,
+      `Changelogs: copy:${this.mountPoint}/changelogs/@CHANGEPATH@`,
       `SHA256:\n ${sha256(packages)} ${Buffer.byteLength(packages)} Packages\n`,
     ];
     await put(join(this.folder, 'Packages'), packages);

@@ -4,7 +4,6 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,6 +14,7 @@ import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { claimPidFile, readPidFile } from '../../host/process/pidfile.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { hasSystemd } from '../system/systemd.ts';
 import {
   type AptServices,
   aptEnvironment,
@@ -140,7 +140,7 @@ async function runDetached(
   const status = await OutputFile.create(join(paths.run, 'apt.status'));
   try {
     const scope = ['systemd-run', '--scope', '--quiet', '--collect', '--description=Ryokan installs updates'];
-    const [program = '', ...args] = [...(existsSync('/run/systemd/system') ? scope : []), ...command];
+    const [program = '', ...args] = [...(hasSystemd() ? scope : []), ...command];
     const umask = process.umask(aptUmask);
     const child = spawn(program, args, {
       cwd: '/',
