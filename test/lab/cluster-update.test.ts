@@ -175,6 +175,7 @@ test('a stopped update can be resumed on another node', async () => {
   await pve2.shell('touch /run/go');
   expect((await update(pve3, 'resume')).stdout).toBe('State: done (coordinator: pve3)\npve2: done\n');
   expect(await versionOn(pve2)).toBe('3');
+  expect((await update(pve3, 'cancel')).stderr).toContain('There is no unfinished cluster update');
   await expect.poll(guestPlaces, { timeout: 30_000 }).toContain('100 pve2 running');
 }, 600_000);
 

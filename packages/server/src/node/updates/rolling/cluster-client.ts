@@ -63,7 +63,9 @@ export class ClusterClient {
   send<M extends Method>(node: string, method: M, params: ParamsOf<M>): Promise<ResultOf<M>> {
     const { path, rest } = fillPath(method, params);
     const { transport, user } = this.options;
-    return transport(node, { method: method.verb, path, params: rest, user }) as Promise<ResultOf<M>>;
+    // Node.js sends the body of a DELETE request without a length, which the daemon rejects.
+    const body = method.verb === 'DELETE' ? {} : { params: rest };
+    return transport(node, { method: method.verb, path, user, ...body }) as Promise<ResultOf<M>>;
   }
 
   /** Waits for the end of a task, and rejects with its error if it has failed. */
