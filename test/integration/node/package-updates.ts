@@ -14,6 +14,12 @@ async function failureOf(system: Debian13, command: string): Promise<string> {
   return system.shell(`if ${command} 2>&1; then exit 1; fi`);
 }
 
+async function findingIds(system: Debian13): Promise<string> {
+  type Report = { findings: { id: string; check: string }[] };
+  const { findings } = await pvesh<Report>(system, 'create', '/cluster/health/refresh');
+  return findings.flatMap(({ id, check }) => (check === 'updates' ? id : [])).join();
+}
+
 /** The installation of version 2 waits for the file /run/go. */
 export async function checkRefresh(system: Debian13, packages: string): Promise<void> {
   const repository = repositoryIn(packages);
@@ -25,6 +31,7 @@ export async function checkRefresh(system: Debian13, packages: string): Promise<
   await system.run(['tee', '/etc/apt/sources.list'], { input: sources });
 
   expect(await failureOf(system, 'pvenode updates refresh')).toContain('Failed to refresh the package lists');
+  expect(await findingIds(system)).toContain('package-lists');
   await system.shell(`pvesh create ${apt}/repositories --path /etc/apt/sources.list --index 1 --enabled 0`);
   await system.shell('pvenode updates refresh --notify 1');
 
@@ -32,6 +39,7 @@ export async function checkRefresh(system: Debian13, packages: string): Promise<
     { Package: 'lab-tool', OldVersion: '1', Version: '2', Security: 1, NotifyStatus: '2' },
   ]);
   expect(await pvesh(system, 'get', `${apt}/status`)).not.toHaveProperty('refresh-error');
+  expect(await findingIds(system)).toMatch(/^[^,]*security-updates[^,]*$/);
   expect(await pvesh(system, 'get', `${apt}/update-changelogs`)).toMatchObject([
     { source: 'lab-tool', entries: [{ version: '2', changes: '  * Change 2.' }] },
   ]);
@@ -60,6 +68,7 @@ export async function checkInterruptedInstallation(system: Debian13): Promise<vo
     broken: [],
     'reboot-required': 1,
   });
+  expect(await findingIds(system)).toMatch(/^[^,]*reboot-required[^,]*$/);
   expect(await system.shell('cat /run/begun /etc/lab-tool.conf')).toBe('0022\nmine');
 }
 
