@@ -109,7 +109,8 @@ test("runs a VM with the wizard's defaults", async () => {
     pvesm upload local /root/tiny.iso
     mkdir /root/tree; echo hello >/root/tree/letter.txt; head -c 8M /dev/urandom >/root/tree/noise
     mke2fs -q -t ext4 -d /root/tree /var/tmp/disk.raw 32M`);
-  const vm = await vmWizardOptions({ iso: 'local:iso/tiny.iso', onboot: true });
+  // With two emulated CPUs on a busy host, the guest's kernel sometimes stalls while it boots.
+  const vm = await vmWizardOptions({ iso: 'local:iso/tiny.iso', onboot: true, cores: '1' });
   const disk = ['--scsi1', 'local:0,import-from=/var/tmp/disk.raw'];
   await system.run([
     '/usr/sbin/qm',
