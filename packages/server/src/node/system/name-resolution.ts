@@ -1,5 +1,7 @@
 /** Reads and writes the host's /etc/resolv.conf and /etc/hosts. */
-import { digestMismatch } from '@ryokan/api/errors.ts';
+import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
+import { parseIp, withoutZone } from '@ryokan/api/ip-address.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
@@ -26,9 +28,24 @@ export function readHosts(): { data: string; digest: string } {
   return { data, digest: configDigest(data) };
 }
 
-/** Replaces /etc/hosts. Throws if `digest` is given and the file has changed since it was read. */
+/** Throws if `digest` is outdated, or if a line that the file does not have yet is not a hosts entry. */
+export function assertHostsChangeValid(data: string, digest: string | undefined): void {
+  const present = readHosts();
+  if (digest !== undefined && digest !== present.digest) throw digestMismatch();
+  const known = new Set(present.data.split('\n').map((line) => line.trim()));
+  const index = data.split('\n').findIndex((line) => {
+    const address = /^[^\s#]+/.exec(line.trim())?.[0];
+    return address !== undefined && !known.has(line.trim()) && parseIp(withoutZone(address)) === undefined;
+  });
+  if (index < 0) return;
+  throw new ParameterError({
+    data: msg(
+      'system.invalidHostsLine',
+    )`line ${index + 1} does not start with an IP address. Pass the whole content of /etc/hosts, not a file name`,
+  });
+}
+
 export async function writeHosts(data: string, digest: string | undefined): Promise<void> {
-  const present = readHosts().digest;
-  if (digest !== undefined && digest !== present) throw digestMismatch();
+  assertHostsChangeValid(data, digest);
   await writeSystemFile(systemFile('hosts'), data === '' || data.endsWith('\n') ? data : `${data}\n`);
 }

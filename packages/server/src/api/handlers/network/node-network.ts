@@ -33,7 +33,13 @@ import { assertNetworkEditable } from '../../../network/host/manager.ts';
 import { discardMigration } from '../../../network/host/migration/migration.ts';
 import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
 import type { InterfacesFile } from '../../../network/interfaces-file.ts';
-import { readDns, readHosts, writeDns, writeHosts } from '../../../node/system/name-resolution.ts';
+import {
+  assertHostsChangeValid,
+  readDns,
+  readHosts,
+  writeDns,
+  writeHosts,
+} from '../../../node/system/name-resolution.ts';
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, Reply } from '../../handler-table.ts';
@@ -138,6 +144,11 @@ function nameHandlers(table: HandlerTable): void {
       await writeHosts(data, digest);
       return null;
     },
-    { plan: () => void skipInDryRun('replaces /etc/hosts') },
+    {
+      plan({ data, digest }) {
+        assertHostsChangeValid(data, digest);
+        skipInDryRun('replaces /etc/hosts');
+      },
+    },
   );
 }

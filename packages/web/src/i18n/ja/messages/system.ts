@@ -6,6 +6,8 @@ export const system = {
     'サービス「{0}」は Ryokan の一部のため、単独では停止できません。ノードを停止するには、そのノードで「ryokan down」を実行してください。',
   'system.invalidBatch':
     '「method」(GET、POST、PUT、DELETE)、「path」、省略可能な「args」を持つオブジェクトの JSON 配列を指定してください。',
+  'system.invalidHostsLine':
+    '{0} 行目が IP アドレスで始まっていません。ファイル名ではなく、/etc/hosts の内容全体を指定してください。',
   'system.lxcfsStopped':
     '実行中だったコンテナは、再起動するまで /proc/meminfo などのファイルを読み取れません。',
   'system.noSystemd':

@@ -1,0 +1,32 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { readHosts, writeHosts } from './name-resolution.ts';
+
+const before = '127.0.0.1 localhost\nan old mistake\n';
+let etc: string;
+
+beforeEach(async () => {
+  etc = await mkdtemp(join(tmpdir(), 'etc-'));
+  vi.stubEnv('RYOKAN_ETC', etc);
+  await writeFile(join(etc, 'hosts'), before);
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  await rm(etc, { recursive: true });
+});
+
+test.each(['./hosts.new', '/var/lib/ryokan', '127.0.0.1 localhost\npve2 192.0.2.2'])(
+  'keeps the hosts file if the new content is %j',
+  async (data) => {
+    await expect(writeHosts(data, undefined)).rejects.toMatchObject({ errors: { data: expect.any(String) } });
+    expect(readHosts().data).toBe(before);
+  },
+);
+
+test('accepts comments, IPv6 zones and the lines that the hosts file already has', async () => {
+  const data = `${before}\n# note\n  ::1\tlocalhost # note\r\nfe80::1%lo my_host\n`;
+  await writeHosts(data, undefined);
+  expect(readHosts().data).toBe(data);
+});
