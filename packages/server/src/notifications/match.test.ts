@@ -1,7 +1,7 @@
 /** Tests which targets the matchers select. */
 import { expect, test } from 'vitest';
 import type { Section } from '../config-store/documents/section-document.ts';
-import { type NotificationEvent, parseExpression, targetsOf } from './match.ts';
+import { type NotificationEvent, parseExpression, parseTimes, targetsOf } from './match.ts';
 
 const event = (changes: Partial<NotificationEvent> = {}): NotificationEvent => ({
   severity: 'error',
@@ -18,6 +18,7 @@ test.each<[string, [string, string][], boolean]>([
   ['its severity', [['match-severity', 'warning,error']], true],
   ['another severity', [['match-severity', 'info']], false],
   ['a field', [['match-field', 'exact:type=replication,vzdump']], true],
+  ['spaces between values', [['match-field', 'exact:type=replication, vzdump']], true],
   ['a pattern', [['match-field', 'regex:hostname=^o']], true],
   ['a field that the event does not have', [['match-field', 'regex:job-id=.*']], false],
   ['working hours', [['match-calendar', 'mon..fri 9:00-17:00']], true],
@@ -90,4 +91,23 @@ test.each([
   expect(parseExpression(text)).toBeUndefined();
   const matcher = section('matcher', 'a', ['target', 'office'], ['expression', text]);
   expect(targetsOf([section('smtp', 'office'), matcher], event())).toEqual(['office']);
+});
+
+// 9 January 2026 is a Friday.
+test.each([
+  ['22-6', 9, 23, true],
+  ['22-6', 9, 3, true],
+  ['22-6', 9, 12, false],
+  ['fri 22:00-06:00', 9, 23, true],
+  ['fri 22:00-06:00', 10, 3, true],
+  ['fri 22:00-06:00', 9, 3, false],
+  ['fri 22:00-06:00', 10, 23, false],
+  ['sat 22-6', 11, 3, true],
+  ['sun 22-6', 12, 3, true],
+])('evaluates the overnight range %s on day %i at hour %i', (range, day, hour, matches) => {
+  expect(parseTimes(range)?.(new Date(2026, 0, day, hour))).toBe(matches);
+});
+
+test('rejects a time range that starts after the end of the day', () => {
+  expect(parseTimes('25:00-26:00')).toBeUndefined();
 });

@@ -51,7 +51,8 @@ export function parseFieldRule(
 ): { readonly field: string; readonly test: (value: string) => boolean } | undefined {
   const [, kind = 'exact', field, wanted = ''] = /^(?:(exact|regex):)?([^=]+)=(.*)$/.exec(text) ?? [];
   if (field === undefined) return undefined;
-  if (kind === 'exact') return { field, test: (value) => wanted.split(',').includes(value) };
+  if (kind === 'exact')
+    return { field, test: (value) => wanted.split(',').some((item) => item.trim() === value) };
   try {
     const pattern = new RegExp(wanted, 'u');
     return { field, test: (value) => pattern.test(value) };
@@ -68,7 +69,7 @@ function matchesField(text: string, fields: NotificationEvent['fields']): boolea
 
 /**
  * Parses a time range such as `mon..fri 8:00-17:30` into a predicate. Either the days or the times may be
- * omitted.
+ * omitted. A range such as `fri 22-6` ends on the following day.
  */
 export function parseTimes(text: string): ((time: Date) => boolean) | undefined {
   const [, days, from, to] =
@@ -78,13 +79,16 @@ export function parseTimes(text: string): ((time: Date) => boolean) | undefined 
     const [hour = 0, minute = 0] = clock.split(':').map(Number);
     return hour * 60 + minute;
   };
+  const [start, end] = [minutes(from ?? '0'), minutes(to ?? '24')];
+  if (start >= minutes('24')) return undefined;
   try {
     // Weekdays use the same syntax as job schedules.
     const schedule = days === undefined ? undefined : parseCalendarEvent(`${days} 00:00`);
     return (time) => {
       const now = time.getHours() * 60 + time.getMinutes();
-      const isDay = schedule === undefined || schedule.weekdays.has(time.getDay());
-      return isDay && (from === undefined || (now >= minutes(from) && now <= minutes(to ?? from)));
+      const isDay = (daysAgo: number) => schedule?.weekdays.has((time.getDay() + 7 - daysAgo) % 7) ?? true;
+      if (start <= end) return isDay(0) && now >= start && now <= end;
+      return (isDay(0) && now >= start) || (isDay(1) && now <= end);
     };
   } catch {
     return undefined;

@@ -48,7 +48,7 @@ export function rulesOf(matcher: Options): Rule {
       const [, kind, field = '', value = ''] = /^(?:(exact|regex):)?([^=]+)=(.*)$/.exec(text) ?? [];
       return kind === 'regex'
         ? newRule(kind, { field, values: [value] })
-        : newRule('exact', { field, values: value.split(',') });
+        : newRule('exact', { field, values: value.trim().split(/\s*,\s*/) });
     }),
     ...listIn(matcher, 'match-calendar').map((text) => newRule('calendar', { values: [text] })),
   ];
