@@ -14,16 +14,17 @@ import { sampleSnapshot } from './snapshot.fixture.ts';
 let store: ConfigStore;
 let requests: string[];
 let status: number;
+let body: string;
 let address: { server: string; port: number };
 
 const server = createServer((request, response) => {
   requests.push(`${request.method} ${request.url} ${request.headers.authorization}`);
-  request.resume().on('end', () => response.writeHead(status).end());
+  request.resume().on('end', () => response.writeHead(status).end(body));
 });
 
 beforeEach(async () => {
   store = withDryRunSupport(new MemoryStore());
-  [requests, status] = [[], 204];
+  [requests, status, body] = [[], 204, ''];
   await once(server.listen(0, '127.0.0.1'), 'listening');
   address = { server: '127.0.0.1', port: (server.address() as AddressInfo).port };
 });
@@ -132,4 +133,15 @@ it('rejects a name in use, an outdated digest and the removal of the address', a
   const update = (more: Partial<ServerChange>) => updateMetricServer(store, 'flux', change({}, more));
   await expect(update({ digest: 'old' })).rejects.toMatchObject({ code: 'conflict' });
   await expect(update({ removed: ['server'] })).rejects.toMatchObject({ code: 'parameter' });
+});
+
+it.each([
+  ['{"partialSuccess":{"rejectedDataPoints":"57"}}', ['the server rejected 57 data points']],
+  ['{"partialSuccess":{"rejectedDataPoints":2,"errorMessage":"cut', ['the server rejected 2 data points']],
+  ['{"partialSuccess":{"rejectedDataPoints":"0","errorMessage":"advice"}}', []],
+  ['{"partialSuccess":{}}', []],
+])('reports the data points that an OpenTelemetry collector rejects with %s', async (response, failures) => {
+  await createMetricServer(store, 'otel', 'opentelemetry', change({ ...address, 'otel-protocol': 'http' }));
+  [status, body] = [200, response];
+  expect(await sendOnce()).toEqual(failures);
 });

@@ -26,7 +26,9 @@ export function influxdbExporter(settings: ServerSettings): Exporter {
       for (const body of bodies)
         await sendRequest(writeUrl, { ...request, method: 'POST', body, timeoutMs, signal });
     },
-    test: () => sendRequest(url('health'), { ...request, method: 'GET', timeoutMs: testTimeoutMs(timeout) }),
+    async test() {
+      await sendRequest(url('health'), { ...request, method: 'GET', timeoutMs: testTimeoutMs(timeout) });
+    },
   };
 }
 

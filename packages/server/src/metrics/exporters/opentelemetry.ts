@@ -8,7 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { apiVersion } from '../../host/version.ts';
 import { type Exporter, type ServerSettings, sendTimeoutMs, testTimeoutMs } from './exporter.ts';
 import { groupsOf, nanoseconds, numbersOf, type Snapshot, type Values } from './snapshot.ts';
-import { sendRequest, serverUrl } from './transports.ts';
+import { RejectedError, sendRequest, serverUrl } from './transports.ts';
 
 type Strings = Readonly<Record<string, string>>;
 
@@ -63,7 +63,14 @@ export function opentelemetryExporter(settings: ServerSettings): Exporter {
     encode: (snapshot) => encode(snapshot, pointsOf(snapshot)),
     async send(bodies, signal) {
       const timeoutMs = sendTimeoutMs(timeout);
-      for (const body of bodies) await sendRequest(url, { ...request, body, timeoutMs, signal });
+      let rejected = 0;
+      for (const body of bodies)
+        rejected += rejectedPoints(await sendRequest(url, { ...request, body, timeoutMs, signal }));
+      if (rejected > 0)
+        throw new RejectedError(
+          'failed',
+          msg('metrics.pointsRejected')`the server rejected ${rejected} data points`,
+        );
     },
     async test() {
       const body = await bodyOf({ resourceMetrics: [] });
@@ -71,6 +78,10 @@ export function opentelemetryExporter(settings: ServerSettings): Exporter {
     },
   };
 }
+
+/** OTLP reports a partial success with status 200. The body may be truncated, so it is not parsed as JSON. */
+const rejectedPoints = (body: string): number =>
+  Number(/"rejectedDataPoints"\s*:\s*"?(\d+)/.exec(body)?.[1] ?? 0);
 
 /** The error does not quote the value, which may be a secret. */
 function decodeObject(option: string, base64: string | undefined): Strings {

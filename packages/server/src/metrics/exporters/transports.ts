@@ -121,10 +121,10 @@ export function serverUrl(protocol: string, { server, port }: ServerSettings, pa
   return `${protocol}://${isIPv6(server) ? `[${server}]` : server}:${port}/${segments}`;
 }
 
-/** Rejects unless the response has a 2xx status. The error omits the body, which may repeat credentials. */
-export async function sendRequest(url: string, request: EgressRequest): Promise<void> {
-  const { status } = await egressRequest(url, request);
-  if (status >= 200 && status < 300) return;
+/** Returns the start of the body if the status is 2xx. The error omits the body, which may repeat credentials. */
+export async function sendRequest(url: string, request: EgressRequest): Promise<string> {
+  const { status, body } = await egressRequest(url, request);
+  if (status >= 200 && status < 300) return body;
   const text =
     status === 401 || status === 403
       ? msg('metrics.credentialsRefused')`the server refused the credentials (HTTP status ${status})`

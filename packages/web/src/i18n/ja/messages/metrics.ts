@@ -11,6 +11,7 @@ export const metrics = {
   'metrics.invalidOption': 'オプション {0} がないか、値が正しくありません',
   'metrics.notJsonObject': '値が文字列の JSON オブジェクトを base64 でエンコードして指定してください',
   'metrics.notOfType': '「{0}」は種類 {1} のオプションではありません',
+  'metrics.pointsRejected': 'サーバが {0} 個のデータポイントを拒否しました',
   'metrics.requiredOption': '必須のオプション「{0}」は削除できません',
   'metrics.serverExists': 'メトリクスサーバ「{0}」はすでに存在します',
   'metrics.serverMissing': 'メトリクスサーバ「{0}」は存在しません',
