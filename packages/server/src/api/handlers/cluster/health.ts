@@ -23,7 +23,8 @@ import { setSummarySchedule, summarySchedule } from '../../../node/health/summar
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-const visibleTo =
+/** Returns a filter for the findings that the caller may see. */
+export const visibleTo =
   (call: Call) =>
   ({ node, subject }: Pick<ReportedFinding, 'node' | 'subject'>): boolean =>
     (node === undefined || call.can(`/nodes/${node}`, ['Sys.Audit'])) &&

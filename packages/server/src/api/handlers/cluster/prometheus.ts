@@ -5,6 +5,7 @@ import { prometheusText } from '../../../status/prometheus.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { TextReply } from '../../dispatcher.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { visibleTo } from './health.ts';
 
 export function prometheusHandler(table: HandlerTable, services: DaemonServices): void {
   const { health, membership, quorum, resources, store } = services;
@@ -14,7 +15,7 @@ export function prometheusHandler(table: HandlerTable, services: DaemonServices)
       rows: resources.listFor(call),
       members: membership.members,
       hasQuorum: quorum.hadQuorum,
-      findings: health.findings(),
+      findings: health.findings().filter(visibleTo(call)),
       backupTimes: (vmid) => backupTimes(store, vmid),
     });
     return new TextReply(text) as never;
