@@ -20,6 +20,7 @@ test.each([
   ['notifications.cfg', '\turl https://example.org/hooks/SECRET'],
   ['firewall/cluster.fw', 'IN ACCEPT -p tcp # SECRET'],
   ['user.cfg', 'user:a@pve:1:0:::::SECRET:'],
+  ['mapping/usb.cfg', '\tmap description=SECRET,id=1234:5678,node=pve1'],
   ['user.cfg', 'pool:p:SECRET:100::'],
   ['/etc/network/interfaces', '  wpa-psk SECRET'],
   ['/etc/network/interfaces', '  post-up curl -u a:SECRET example.org'],

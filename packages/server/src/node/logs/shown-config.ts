@@ -65,7 +65,9 @@ export function shownLine(path: string, line: string): string {
   const isOption = /^\s/.test(line);
   if (freeTextKey.test(key) || secretKey.test(key) || (isOption && key !== '' && namesOnly.has(path)))
     return `${start}${hidden}`;
-  return withoutCredentials(line).replace(/#.*/, `#${hidden}`);
+  return withoutCredentials(line)
+    .replace(/#.*/, `#${hidden}`)
+    .replace(/\bdescription=[^,]*/, `description=${hidden}`);
 }
 
 /** Number of leading fields that are shown. The others are names, comments and second-factor keys. */
