@@ -47,6 +47,8 @@ export interface SectionFormat {
   /** By the type in the header, which is `''` if the headers have none. */
   readonly types: Readonly<Record<string, SectionType>>;
   readonly syntax?: SectionSyntax;
+  /** A type whose sections may have the same IDs as those of the other types. */
+  readonly separateType?: string;
   /** Returns true for a type that a third-party driver defines, together with its options. */
   readonly isExternalType?: (type: string) => boolean;
 }
@@ -132,6 +134,7 @@ export const sectionFormats: ReadonlyMap<string, SectionFormat> = new Map<string
   [
     notificationsCfg,
     {
+      separateType: 'matcher',
       types: {
         sendmail: { fields: notificationFields(sendmailTargets.create) },
         smtp: { fields: notificationFields(smtpTargets.create), required: ['server'] },

@@ -22,8 +22,9 @@ export function sectionProblems(format: SectionFormat, text: string): LineProble
   for (const scanned of sections) {
     const { type = '', id } = scanned.section;
     const { line } = scanned;
-    if (ids.has(id)) problems.push({ line, reason: msg('config.definedTwice')`'${id}' is defined twice` });
-    ids.add(id);
+    const key = type === format.separateType ? `${type} ${id}` : id;
+    if (ids.has(key)) problems.push({ line, reason: msg('config.definedTwice')`'${id}' is defined twice` });
+    ids.add(key);
     const known = Object.hasOwn(format.types, type) ? format.types[type] : undefined;
     if (known) problems.push(...problemsOfSection(known, scanned));
     else if (!format.isExternalType?.(type)) problems.push(unknownType(format, type, line));

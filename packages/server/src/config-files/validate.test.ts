@@ -88,6 +88,14 @@ test.each([
   expect(await warningsOf(path, text)).toEqual([expect.stringContaining(reason)]);
 });
 
+test('accepts a notification matcher with the name of a target, but not two such targets', async () => {
+  const text = 'sendmail: ops\n\tmailto root\n\nmatcher: ops\n\ttarget ops\n';
+  expect(await warningsOf('notifications.cfg', text)).toEqual([]);
+  expect(() => assertValidDocument('notifications.cfg', `${text}\nsmtp: ops\n\tserver mail\n`)).toThrow(
+    'defined twice',
+  );
+});
+
 test('refuses a config that is not UTF-8 and names the line', () => {
   const text = textOfBytes(Buffer.from('memory: 64\n#Büro\n', 'latin1'));
   expect(() => assertValidDocument(vm, text)).toThrow('line 2: the file must be saved as UTF-8');
