@@ -44,6 +44,12 @@ export function parseWebCertificate(
     throw new ParameterError({
       key: msg('certificate.keyMismatch')`the key does not belong to the certificate`,
     });
+  if (!isNegotiable(key))
+    throw new ParameterError({
+      key: msg(
+        'certificate.keyType',
+      )`clients cannot connect with this type of key. Use RSA, or ECDSA with the curve P-256 or P-384`,
+    });
   const pair = {
     cert: [leaf, ...chain.filter((other) => other !== leaf)].join(''),
     key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -57,6 +63,12 @@ export function parseWebCertificate(
   }
   return { ...pair, leaf, source };
 }
+
+/** OpenSSL loads DSA keys and other curves too, but every handshake then fails (RFC 8446, section 4.2.3). */
+const isNegotiable = ({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): boolean =>
+  type === 'ec'
+    ? ['prime256v1', 'secp384r1', 'secp521r1'].includes(details?.namedCurve ?? '')
+    : type !== 'dsa';
 
 function parseChain(text: string): X509Certificate[] {
   const invalid = () =>

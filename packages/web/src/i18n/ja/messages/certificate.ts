@@ -34,6 +34,8 @@ export const certificate = {
     'クラスタには「{0}」という名前の別の ACME アカウントまたはプラグインがあります。このノードのものは「{1}」に名前を変更します。',
   'certificate.keyMismatch': '秘密鍵が証明書と一致しません。',
   'certificate.keyRequired': 'このノードにはまだカスタム証明書がないため、秘密鍵が必要です。',
+  'certificate.keyType':
+    'この種類の鍵ではクライアントが接続できません。RSA か、曲線が P-256 または P-384 の ECDSA を使用してください。',
   'certificate.noAccount':
     'ACME アカウント「{0}」は存在しません。pvenode acme account register で登録してください。',
   'certificate.noAcmeSh':

@@ -1,0 +1,29 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { afterAll, expect, test } from 'vitest';
+import { userCertificate } from './certificates.fixture.ts';
+import { parseWebCertificate } from './web-certificate.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'ryokan-pki-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+async function parserFor(namedCurve: string) {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve });
+  const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+  const { cert } = await userCertificate(folder, { key });
+  return () => parseWebCertificate(cert, key, 'upload');
+}
+
+test.each(['secp256k1', 'brainpoolP256r1'])(
+  'rejects the curve %s, which clients do not offer',
+  async (curve) => {
+    expect(await parserFor(curve)).toThrow(ParameterError);
+  },
+);
+
+test('accepts the curve P-384', async () => {
+  expect(await parserFor('secp384r1')).not.toThrow();
+});
