@@ -1,5 +1,5 @@
 /** Adds and removes the TXT records of DNS challenges (RFC 8555, section 8.4) with the scripts of acme.sh. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
@@ -17,15 +17,19 @@ const scriptTimeoutMs = 600_000;
 /**
  * Calls one function of a provider's script. The arguments are acme.sh, that script, the function, the record's name
  * and its value. The variables arrive on stdin. acme.sh would save them to disk and pass them to curl as arguments,
- * which every local user can read, so both functions are replaced.
+ * which every local user can read, so both functions are replaced. So is `_hmac` (RFC 2104), which would pass its key
+ * to openssl as an argument. acme.sh sets `HTTP_HEADER` and `USER_AGENT` only in its own commands, and providers read
+ * status codes and cookies from that file.
  */
-const providerCall = String.raw`
+export const providerCall = String.raw`
 HOME=$(mktemp -d) || exit
 trap 'rm -rf "$HOME"' EXIT
 export HOME TMPDIR=$HOME
 cd "$HOME" || exit
 while IFS= read -r -d '' assignment; do export "$assignment"; done
 . "$1" true
+HTTP_HEADER=$HOME/http.header
+[ -n "$USER_AGENT" ] || USER_AGENT=$DEFAULT_USER_AGENT
 . "$2"
 _save_conf() { :; }
 _clear_conf() { :; }
@@ -42,6 +46,18 @@ curl() {
   command curl "${'$'}{plain[@]}" --config <(printf %s "$config")
 }
 curl_quote() { printf '"%s"' "$(printf %s "$1" | sed -z 's/[\\"]/\\&/g; s/\n/\\n/g; s/\r/\\r/g')"; }
+_hmac() {
+  local key byte inner= outer= digest="openssl dgst -$1"
+  [[ $1 =~ ^sha(1|256)$ && -n $2 ]] || return 1
+  key=$(printf %s "$2" | tr -cd '[:xdigit:]')
+  [[ $key =~ .{129} ]] && key=$(printf "$(printf %s "$key" | sed 's/../\\x&/g')" | $digest -r | cut -d ' ' -f 1)
+  while read -r -n 2 byte; do
+    printf -v inner '%s\\x%02x' "$inner" $((0x$byte ^ 0x36))
+    printf -v outer '%s\\x%02x' "$outer" $((0x$byte ^ 0x5c))
+  done < <(printf %-128s "$key" | tr ' ' 0)
+  { printf "$outer"; { printf "$inner"; cat; } | $digest -binary; } |
+    if [ -n "$3" ]; then $digest -r | cut -d ' ' -f 1; else $digest -binary; fi
+}
 "$3" "$4" "$5"
 `;
 
@@ -110,6 +126,26 @@ export async function addTxtRecord(
   task.log(msg('certificate.addingRecord')`Adding the TXT record ${record.name} with plugin '${plugin.id}'`);
   task.undo(removeRecordUndo, { plugin: plugin.id, name: record.name, value: record.value });
   await changeRecord(store, plugin, 'add', record, task.signal);
+}
+
+/** Removes the record after the validation. A failure is a warning, because it does not affect the certificate. */
+export async function removeTxtRecord(
+  store: ConfigStore,
+  plugin: Section,
+  record: TxtRecord,
+  task: Pick<TaskContext, 'signal' | 'warn' | 'keep'>,
+): Promise<void> {
+  try {
+    await changeRecord(store, plugin, 'rm', record, task.signal);
+  } catch (error) {
+    if (!(error instanceof RyokanError) || task.signal.aborted) throw error;
+    task.warn(
+      msg(
+        'certificate.recordLeft',
+      )`Remove the TXT record ${record.name} at your DNS provider: ${textOf(error)}`,
+    );
+  }
+  task.keep();
 }
 
 export function acmeUndos(undos: UndoTable, { store }: { readonly store: ConfigStore }): void {

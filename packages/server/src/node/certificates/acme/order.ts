@@ -9,7 +9,7 @@ import type { ConfigStore } from '../../../config-store/store.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { parseWebCertificate, type WebCertificate } from '../web-certificate.ts';
 import { type AcmeClient, createCsr, withAcmeClient } from './client.ts';
-import { addTxtRecord } from './dns-challenge.ts';
+import { addTxtRecord, removeTxtRecord } from './dns-challenge.ts';
 import { serveHttpChallenges } from './http-challenge.ts';
 import type { OrderPlan } from './node-config.ts';
 
@@ -57,13 +57,9 @@ async function validateDomain(
       msg('certificate.noChallenge')`The ACME server does not offer the challenge ${type} for ${domain}`,
     );
   const value = await client.getChallengeKeyAuthorization(challenge);
+  const record = { name: `_acme-challenge.${entry.alias ?? domain}`, value };
   if (isDns) {
-    await addTxtRecord(
-      store,
-      entry.plugin,
-      { name: `_acme-challenge.${entry.alias ?? domain}`, value },
-      task,
-    );
+    await addTxtRecord(store, entry.plugin, record, task);
     const seconds = Number(sectionValue(entry.plugin, 'validation-delay') ?? defaultValidationDelaySeconds);
     if (seconds > 0) task.log(msg('certificate.waiting')`Waiting ${seconds} s for the record to propagate`);
     await sleep(seconds * 1000, undefined, { signal: task.signal });
@@ -88,6 +84,5 @@ async function validateDomain(
     closePort?.();
   }
   task.log(msg('certificate.validated')`Validated ${domain}`);
-  // Removes the TXT record.
-  await task.rollBack();
+  if (isDns) await removeTxtRecord(store, entry.plugin, record, task);
 }
