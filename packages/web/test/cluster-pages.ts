@@ -3,7 +3,7 @@
  * the mock server.
  */
 import type { Page } from 'playwright-core';
-import type { PageScenario } from './pages.ts';
+import type { PageScenario } from './page-scenario.ts';
 
 const waitForDialog = (page: Page) => page.locator('[role=dialog]').waitFor();
 

@@ -2,7 +2,7 @@
  * Scenarios for the container pages and dialogs. They expect containers 200 (running) and 201 on node `pve1`.
  */
 import type { Page } from 'playwright-core';
-import type { PageScenario } from './pages.ts';
+import type { PageScenario } from './page-scenario.ts';
 
 const waitForDialog = (page: Page) => page.locator('[role=dialog]').waitFor();
 

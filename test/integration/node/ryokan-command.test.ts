@@ -1,123 +1,36 @@
 /**
  * Tests `./ryokan up`, `down` and `status` with real processes and data directories, including invalid input.
  */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { get } from 'node:https';
 import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { isAlive, processStat } from '@ryokan/server/host/process/procfs.ts';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { type Lab, openLab } from '../../support/network/network-lab.ts';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import {
+  aptCalls,
+  command,
+  createAptStubs,
+  expectRejected,
+  folder,
+  freePort,
+  httpsGet,
+  newData,
+  ryokan,
+  upArgs,
+  useDataFolders,
+} from '../../support/node/ryokan-command.ts';
 
-const ryokan = fileURLToPath(new URL('../../../ryokan', import.meta.url));
-let folder = '';
-/** Data directories whose nodes are shut down after each test, whatever its outcome. */
-const started = new Set<string>();
-
-beforeAll(() => {
-  // Keep the path short, because the length of Unix socket paths below it is limited.
-  folder = mkdtempSync(join(tmpdir(), 'ryo-'));
-  chmodSync(folder, 0o755);
-});
-afterEach(async () => {
-  for (const data of started) await command(['down', '--data', data]);
-  started.clear();
-});
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
-interface Outcome {
-  code: number;
-  stdout: string;
-  stderr: string;
-}
-
-function command(args: string[], env: NodeJS.ProcessEnv = {}, prefix: string[] = []): Promise<Outcome> {
-  const [program = '', ...rest] = [...prefix, ryokan, ...args];
-  return new Promise((resolve) => {
-    const child = execFile(program, rest, { env: { ...process.env, ...env } }, (error, stdout, stderr) => {
-      const code = typeof error?.code === 'number' ? error.code : error ? -1 : 0;
-      resolve({ code, stdout, stderr });
-    });
-    child.stdin?.end();
-  });
-}
-
-/** Fetches `url` without verifying the certificate, asserts status 200 and returns the body. */
-function httpsGet(url: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    get(url, { rejectUnauthorized: false }, (response) => {
-      expect(response.statusCode).toBe(200);
-      text(response).then(resolve, reject);
-    }).on('error', reject);
-  });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  return typeof address === 'object' && address ? address.port : 0;
-}
-
-const aptCalls = () => join(folder, 'apt-calls');
-
-/** Returns a directory for PATH with apt and npm stubs that record their calls and fail. */
-async function createAptStubs(): Promise<string> {
-  const bin = join(folder, 'bin-without-apt');
-  mkdirSync(bin, { recursive: true });
-  for (const name of ['apt-get', 'apt-cache', 'apt', 'npm'])
-    writeFileSync(join(bin, name), `#!/bin/sh\necho "${name} $*" >>${aptCalls()}\nexit 100\n`, {
-      mode: 0o755,
-    });
-  return bin;
-}
-
-let sequence = 0;
-const newData = () => {
-  const data = join(folder, `n${++sequence}`);
-  started.add(data);
-  return data;
-};
-const upArgs = async (data: string) => [
-  'up',
-  '--data',
-  data,
-  '--listen',
-  '127.0.0.1',
-  '--port',
-  String(await freePort()),
-  '--node',
-  'pve1',
-];
-
-/**
- * Asserts that the command fails with a single line on stderr that contains `text`. If `data` is given, also
- * asserts that this directory does not exist.
- */
-async function expectRejected(outcome: Promise<Outcome>, text: string, data?: string): Promise<void> {
-  const { code, stderr, stdout } = await outcome;
-  expect(stderr.trim().split('\n')).toHaveLength(1);
-  expect(stderr).toContain(text);
-  expect(stdout).toBe('');
-  expect(code).toBeGreaterThan(0);
-  if (data) expect(existsSync(data)).toBe(false);
-}
+useDataFolders();
 
 describe('up, status and down', () => {
   test('starts a detached node, reports its status, rejects a second start and shuts it down', async () => {
@@ -247,142 +160,6 @@ test('starts from a checkout in a home directory that only its owner can access'
   expect(outcome.code, outcome.stderr).toBe(0);
   const page = await httpsGet(`https://127.0.0.1:${args[6]}/`);
   expect(page).toContain('<title>');
-});
-
-test('down leaves guests running and reports them, while down --guests shuts them down first', async () => {
-  const data = newData();
-  const nodeStatus = async () =>
-    JSON.parse((await command(['status', '--data', data, '--output-format', 'json'])).stdout);
-  await command([...(await upArgs(data)), '--detach']);
-  const created = await command(['qm', 'create', '100', '--memory', '32', '--data', data]);
-  expect(created.code, created.stderr).toBe(0);
-  const start = await command(['qm', 'start', '100', '--data', data]);
-  expect(start.code, start.stderr).toBe(0);
-  expect(await nodeStatus()).toMatchObject({ running: true, guests: 1 });
-  const nobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
-  const seen = await command(['status', '--data', data], {}, nobody);
-  expect(seen).toMatchObject({ code: 0, stdout: expect.stringContaining('only root can see them') });
-
-  const down = await command(['down', '--data', data]);
-  expect(down.stdout).toContain('1 guest goes on running (100)');
-  expect(await nodeStatus()).toMatchObject({ running: false, guests: 1 });
-  const refusedDown = await command(['down', '--data', data, '--guests']);
-  expect(refusedDown.code).toBe(1);
-  expect(refusedDown.stderr).toContain("guests run (100), but the node does not; start it with 'ryokan up'");
-
-  await command(['up', '--data', data, '--detach']);
-  expect((await command(['qm', 'status', '100', '--data', data])).stdout).toContain('running');
-  const end = await command(['down', '--data', data, '--guests', '--timeout', '1']);
-  expect(end.code, end.stderr).toBe(0);
-  expect(end.stdout).not.toContain('running');
-  expect(await nodeStatus()).toMatchObject({ running: false, guests: 0 });
-});
-
-test('shutdown-guests, which systemd runs before a reboot, shuts down the running guests', async () => {
-  const data = newData();
-  await command([...(await upArgs(data)), '--detach']);
-  await command(['qm', 'create', '100', '--memory', '32', '--startup', 'down=1', '--data', data]);
-  const start = await command(['qm', 'start', '100', '--data', data]);
-  expect(start.code, start.stderr).toBe(0);
-
-  const shutdown = await command(['shutdown-guests', '--data', data]);
-  expect(shutdown.code, shutdown.stderr).toBe(0);
-  expect((await command(['qm', 'status', '100', '--data', data])).stdout).toContain('stopped');
-});
-
-test('shutdown-guests starts a stopped node for the duration of the shutdown', async () => {
-  const data = newData();
-  await command([...(await upArgs(data)), '--detach']);
-  await command(['qm', 'create', '100', '--memory', '32', '--startup', 'down=1', '--data', data]);
-  expect((await command(['qm', 'start', '100', '--data', data])).code).toBe(0);
-  await command(['down', '--data', data]);
-
-  const shutdown = await command(['shutdown-guests', '--data', data]);
-  expect(shutdown.code, shutdown.stderr).toBe(0);
-  const { stdout } = await command(['status', '--data', data, '--output-format', 'json']);
-  expect(JSON.parse(stdout)).toMatchObject({ running: false, guests: 0 });
-});
-
-describe('--with-nat-bridge', () => {
-  let lab: Lab;
-  let namespacePrefix: string[] = [];
-  beforeAll(async () => {
-    lab = await openLab();
-    namespacePrefix = ['ip', 'netns', 'exec', await lab.addNamespace('host')];
-  });
-  afterAll(() => lab.close());
-
-  test('creates vmbr0 once, keeps it while the node is down and removes it on request', async () => {
-    const data = newData();
-    const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
-    const first = await command(args, {}, namespacePrefix);
-    expect(first.code).toBe(0);
-    expect(first.stderr).toContain('NAT bridge vmbr0: guests get addresses of 10.77.0.1/24 by DHCP');
-    await command(['down', '--data', data], {}, namespacePrefix);
-    const link = await lab.inside('host', 'ip', '-o', 'link', 'show', 'vmbr0');
-    expect(
-      (await command(['up', '--data', data, '--detach', '--with-nat-bridge'], {}, namespacePrefix)).code,
-    ).toBe(0);
-    expect(await lab.inside('host', 'ip', '-o', 'link', 'show', 'vmbr0')).toBe(link);
-    const removed = await command(['ryokan', 'nat-bridge', 'remove', '--data', data], {}, namespacePrefix);
-    expect(removed).toMatchObject({ code: 0 });
-    expect(await lab.inside('host', 'ip', '-br', 'link')).not.toContain('vmbr0');
-    expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
-    await command(['down', '--data', data], {}, namespacePrefix);
-  });
-
-  test('rolls back the bridge when the start fails', async () => {
-    const data = newData();
-    const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
-    const outcome = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' }, namespacePrefix);
-    expect(outcome.code).toBe(1);
-    expect(existsSync(data)).toBe(false);
-    expect(await lab.inside('host', 'ip', '-br', 'link')).not.toContain('vmbr0');
-    expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
-  });
-
-  test('leaves an existing host bridge unchanged', async () => {
-    await lab.inside('host', 'ip', 'link', 'add', 'vmbr0', 'type', 'bridge');
-    const data = newData();
-    const outcome = await command(
-      [...(await upArgs(data)), '--detach', '--with-nat-bridge'],
-      {},
-      namespacePrefix,
-    );
-    expect(outcome.code).toBe(0);
-    expect(outcome.stderr).toContain('network interface vmbr0 exists already; guests can use it');
-    expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
-    await command(['down', '--data', data], {}, namespacePrefix);
-  });
-});
-
-describe('failed start', () => {
-  test('reports the cause and removes a newly created data directory', async () => {
-    const data = newData();
-    const args = [...(await upArgs(data)), '--detach'];
-    const { code, stderr, stdout } = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' });
-    expect(code).toBe(1);
-    expect(stderr).toContain('the daemon ended with exit code 1 instead of serving; its last lines:');
-    expect(stderr).toContain('level:nonsense');
-    expect(stdout).toBe('');
-    expect(existsSync(data)).toBe(false);
-  });
-
-  test('leaves an existing data directory unchanged', async () => {
-    const data = newData();
-    const args = [...(await upArgs(data)), '--detach'];
-    await command(args);
-    await command(['down', '--data', data]);
-    const settings = readFileSync(join(data, 'node.json'), 'utf8');
-    const outcome = await command(['up', '--data', data, '--port', String(await freePort()), '--detach'], {
-      RYOKAN_LOG_LEVEL: 'nonsense',
-    });
-    expect(outcome.code).toBe(1);
-    expect(readFileSync(join(data, 'node.json'), 'utf8')).toBe(settings);
-    expect(existsSync(join(data, 'config.db'))).toBe(true);
-    expect((await command(['status', '--data', data])).code).toBe(3);
-    expect((await command(['up', '--data', data, '--detach'])).code).toBe(0);
-  });
 });
 
 describe('precondition errors', () => {

@@ -1,12 +1,9 @@
 /**
- * Tests importing VMs through the REST API. An OVA with a VMware disk becomes a bootable guest, every disk
- * format can be read, and malicious files are rejected with nothing left behind.
+ * Tests importing VMs with the CLI and the Web UI, and that malicious files and stopped imports leave nothing
+ * behind. The tests run in order, because later tests use the files that earlier tests create.
  */
 import { createHash } from 'node:crypto';
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
+import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -14,261 +11,26 @@ import { markImportedConfig } from '../../../packages/server/src/guests/qemu/com
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../../support/browser/browser.ts';
 import { logInByForm, uploadInDialog } from '../../support/browser/web-ui.ts';
-import { testCacheDir } from '../../support/images/asset-cache.ts';
-import { buildTinyGuest, type TinyGuest } from '../../support/images/tiny-guest.ts';
-import type { ApiSession, TaskEnd } from '../../support/node/api-session.ts';
-import { jsonOf } from '../../support/node/http-client.ts';
-import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
+import { projectRoot } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
-import { openTerminal } from '../../support/vm/console-client.ts';
+import {
+  admin,
+  convert,
+  createOva,
+  creationError,
+  descriptor,
+  expectSameContent,
+  imports,
+  local,
+  metadata,
+  node,
+  spool,
+  upload,
+  useImportNode,
+  workPath,
+} from '../../support/storage/import-node.ts';
 
-let node: TestNode;
-let admin: ApiSession;
-let tiny: TinyGuest;
-let work: string;
-
-beforeAll(async () => {
-  node = await startNode();
-  admin = await node.admin();
-  tiny = await buildTinyGuest(testCacheDir());
-  work = await mkdtemp(join(tmpdir(), 'ryokan-import-'));
-  await run('qemu-img', ['create', '-q', '-f', 'raw', workPath('small.raw'), '8M']);
-  await run('qemu-io', [
-    '-f',
-    'raw',
-    '-c',
-    'write -q -P 7 1M 64k',
-    '-c',
-    'write -q -P 8 7M 512k',
-    workPath('small.raw'),
-  ]);
-});
-afterAll(async () => {
-  await node?.stop();
-  await rm(work, { recursive: true, force: true });
-});
-
-interface Metadata {
-  readonly 'create-args': Record<string, string | number>;
-  readonly disks: Record<string, { volid?: string; size?: number }>;
-  readonly net: Record<string, { model: string; macaddr?: string }>;
-  readonly source: string;
-  readonly warnings: { type: string; key?: string; value?: string }[];
-}
-
-const local = () => `${node.path}/storage/local`;
-const metadata = (volume: string) => admin.get<Metadata>(`${local()}/import-metadata`, { volume });
-const workPath = (name: string) => join(work, name);
-const spool = () => readdir(join(node.dataDir, 'spool'));
-const imports = async () => (await readdir(join(node.dataDir, 'storage/import'))).sort();
-
-/** Uploads a file with the content type `import` and returns the result of the task. */
-async function upload(file: string, name?: string): Promise<TaskEnd> {
-  const answer = await admin.uploadFile(`${local()}/upload`, file, { content: 'import' }, name);
-  expect(answer.status, answer.reason).toBe(200);
-  return admin.waitForTask(jsonOf<string>(answer).data);
-}
-
-/** Runs a VM creation that is expected to fail, and returns the error of its task. */
-async function creationError(vmid: number, parameters: Record<string, string | number>): Promise<string> {
-  const upid = await admin.call<string>('POST', `${node.path}/qemu`, { vmid, ...parameters });
-  return (await admin.waitForTask(upid)).exitstatus;
-}
-
-const descriptor = (name: string, disk: string) => `<?xml version="1.0" encoding="UTF-8"?>
-<Envelope xmlns="http://schemas.dmtf.org/ovf/envelope/1" xmlns:ovf="http://schemas.dmtf.org/ovf/envelope/1"
-  xmlns:rasd="http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/CIM_ResourceAllocationSettingData"
-  xmlns:vmw="http://www.vmware.com/schema/ovf">
-  <References>${disk === '' ? '' : `<File ovf:href="${disk}" ovf:id="file1"/>`}</References>
-  <DiskSection><Disk ovf:capacity="64" ovf:capacityAllocationUnits="byte * 2^20" ovf:diskId="vmdisk1" ovf:fileRef="file1"/></DiskSection>
-  <VirtualSystem ovf:id="${name}">
-    <OperatingSystemSection ovf:id="96" vmw:osType="debian12_64Guest"><Info/></OperatingSystemSection>
-    <VirtualHardwareSection>
-      <Item><rasd:InstanceID>1</rasd:InstanceID><rasd:ResourceType>3</rasd:ResourceType><rasd:VirtualQuantity>1</rasd:VirtualQuantity></Item>
-      <Item><rasd:AllocationUnits>byte * 2^20</rasd:AllocationUnits><rasd:InstanceID>2</rasd:InstanceID><rasd:ResourceType>4</rasd:ResourceType><rasd:VirtualQuantity>256</rasd:VirtualQuantity></Item>
-      <Item><rasd:Address>0</rasd:Address><rasd:InstanceID>3</rasd:InstanceID><rasd:ResourceSubType>virtio-scsi</rasd:ResourceSubType><rasd:ResourceType>6</rasd:ResourceType></Item>
-      ${disk === '' ? '' : '<Item><rasd:AddressOnParent>0</rasd:AddressOnParent><rasd:ElementName>Hard Disk 1</rasd:ElementName><rasd:HostResource>ovf:/disk/vmdisk1</rasd:HostResource><rasd:InstanceID>4</rasd:InstanceID><rasd:Parent>3</rasd:Parent><rasd:ResourceType>17</rasd:ResourceType></Item>'}
-      <Item><rasd:Address>00:50:56:8A:00:01</rasd:Address><rasd:Connection>VM Network</rasd:Connection><rasd:InstanceID>5</rasd:InstanceID><rasd:ResourceSubType>VmxNet3</rasd:ResourceSubType><rasd:ResourceType>10</rasd:ResourceType></Item>
-      <Item><rasd:ElementName>Serial port 1</rasd:ElementName><rasd:InstanceID>6</rasd:InstanceID><rasd:ResourceType>21</rasd:ResourceType></Item>
-    </VirtualHardwareSection>
-  </VirtualSystem>
-</Envelope>
-`;
-
-/**
- * Converts a raw disk, by default the small test disk, to the given format. Returns the path of the new
- * image.
- */
-async function convert(format: string, target: string, source = workPath('small.raw')): Promise<string> {
-  const options = format === 'vmdk' ? ['-o', 'subformat=streamOptimized'] : [];
-  await run('qemu-img', ['convert', '-f', 'raw', '-O', format, ...options, source, workPath(target)]);
-  return workPath(target);
-}
-
-/** Asserts that a guest disk has the same content as the source, by default the small test disk. */
-async function expectSameContent(
-  volume: string,
-  format: string,
-  source = workPath('small.raw'),
-): Promise<void> {
-  const path = join(node.dataDir, 'storage/images', volume);
-  await run('qemu-img', ['compare', '-f', 'raw', '-F', format, source, path]);
-}
-
-interface OvaParts {
-  readonly disk?: string;
-  /** Wrong digest to write into the manifest for the disk. */
-  readonly digest?: string;
-  readonly manifest?: boolean;
-}
-
-/**
- * Creates an OVA with the descriptor, the manifest and the disk, in the order that the specification
- * requires.
- */
-async function createOva(
-  name: string,
-  { disk = 'disk1.vmdk', digest, manifest = true }: OvaParts = {},
-): Promise<string> {
-  const folder = workPath(`${name}.d`);
-  await mkdir(folder, { recursive: true });
-  await writeFile(join(folder, `${name}.ovf`), descriptor(name, disk));
-  const files = [`${name}.ovf`];
-  const digests: string[] = [];
-  for (const file of [`${name}.ovf`, ...(disk === '' ? [] : [disk])]) {
-    if (file === disk) await copyFile(workPath(disk), join(folder, disk));
-    const actualDigest = createHash('sha256')
-      .update(await readFile(join(folder, file)))
-      .digest('hex');
-    digests.push(`SHA256(${file})= ${file === disk ? (digest ?? actualDigest) : actualDigest}\n`);
-  }
-  if (manifest) {
-    await writeFile(join(folder, `${name}.mf`), digests.join(''));
-    files.push(`${name}.mf`);
-  }
-  if (disk !== '') files.push(disk);
-  await run('tar', ['--format=ustar', '-cf', workPath(`${name}.ova`), '-C', folder, ...files]);
-  return workPath(`${name}.ova`);
-}
-
-describe('OVA', () => {
-  test('is uploaded, reports its import metadata and becomes a bootable guest', async () => {
-    await convert('vmdk', 'disk1.vmdk', tiny.disk);
-    const end = await upload(await createOva('web'));
-    expect(end.exitstatus).toBe('OK');
-    const list = await admin.get<{ volid: string; format: string; size: number }[]>(`${local()}/content`, {
-      content: 'import',
-    });
-    expect(list).toMatchObject([{ volid: 'local:import/web.ova', format: 'ova' }]);
-    expect(list[0]?.size).toBe((await stat(workPath('web.ova'))).size);
-
-    const found = await metadata('import/web.ova');
-    expect(found).toMatchObject({
-      type: 'vm',
-      source: 'ova',
-      'create-args': {
-        name: 'web',
-        cores: 1,
-        sockets: 1,
-        memory: 256,
-        ostype: 'l26',
-        scsihw: 'virtio-scsi-single',
-      },
-      disks: { scsi0: { volid: 'local:import/web.ova/disk1.vmdk', size: 64 * 1024 ** 2 } },
-      net: { net0: { model: 'vmxnet3', macaddr: '00:50:56:8A:00:01', network: 'VM Network' } },
-      warnings: [{ type: 'serial-port-socket-only', key: 'serial0' }],
-    });
-
-    const disk = `local:0,import-from=${found.disks.scsi0?.volid},format=qcow2`;
-    const task = await admin.run('POST', `${node.path}/qemu`, {
-      vmid: 300,
-      ...found['create-args'],
-      scsi0: disk,
-      net0: 'vmxnet3=00:50:56:8A:00:01',
-    });
-    expect(task.log.join('\n')).toContain("scsi0: copying 'local:import/web.ova/disk1.vmdk'");
-    const config = await admin.get<Record<string, string>>(`${node.path}/qemu/300/config`);
-    expect(config.scsi0).toMatch(/^local:300\/vm-300-disk-0\.qcow2,size=/);
-    expect(config).toMatchObject({ name: 'web', memory: '256', net0: 'vmxnet3=00:50:56:8A:00:01' });
-    const volume = join(node.dataDir, 'storage/images/300/vm-300-disk-0.qcow2');
-    await expectSameContent('300/vm-300-disk-0.qcow2', 'qcow2', tiny.disk);
-    // No temporary files were unpacked, and the disk is still sparse.
-    expect(await spool()).toEqual([]);
-    expect((await stat(volume)).blocks * 512).toBeLessThan((await stat(tiny.disk)).blocks * 512 + 2 ** 20);
-
-    await admin.run('POST', `${node.path}/qemu/300/status/start`);
-    const terminal = await openTerminal(admin, `${node.path}/qemu/300`);
-    await waitFor(async () => (/ryokan-guest: ready/.test(terminal.output) ? true : undefined), {
-      timeout: 120,
-      what: 'the imported guest to boot',
-    });
-    terminal.close();
-    await admin.run('POST', `${node.path}/qemu/300/status/stop`);
-  });
-
-  test('can be deleted as a volume, but the files inside it cannot be deleted individually', async () => {
-    const member = encodeURIComponent('import/web.ova/disk1.vmdk');
-    expect((await admin.request('DELETE', `${local()}/content/${member}`)).status).not.toBe(200);
-    expect(await imports()).toEqual(['web.ova']);
-    await admin.run('DELETE', `${local()}/content/import/web.ova`);
-    expect(await imports()).toEqual([]);
-  });
-});
-
-describe('disk images', () => {
-  test.each([
-    ['qcow2', 'a.qcow2'],
-    ['raw', 'a.raw'],
-    ['raw', 'a.img'],
-    ['vmdk', 'a.vmdk'],
-    ['vdi', 'a.vdi'],
-    ['vpc', 'A.VHD'],
-    ['vhdx', 'a.vhdx'],
-  ])('imports the %s format from %s', async (format, file) => {
-    expect((await upload(await convert(format, file))).exitstatus).toBe('OK');
-    const { disks } = await metadata(`local:import/${file}`);
-    expect(disks.scsi0?.volid).toBe(`local:import/${file}`);
-    const vmid = 310;
-    await admin.run('POST', `${node.path}/qemu`, {
-      vmid,
-      scsi0: `local:0,import-from=local:import/${file},format=raw`,
-    });
-    await expectSameContent(`${vmid}/vm-${vmid}-disk-0.raw`, 'raw');
-    await admin.run('DELETE', `${node.path}/qemu/${vmid}`);
-    await admin.run('DELETE', `${local()}/content/import/${file}`);
-  });
-
-  test('downloads a disk image from a web server', async () => {
-    const { server, url } = await serve(await convert('qcow2', 'web.qcow2'));
-    try {
-      await admin.run('POST', `${local()}/download-url`, { content: 'import', filename: 'got.qcow2', url });
-      expect(await imports()).toEqual(['got.qcow2']);
-      await admin.run('DELETE', `${local()}/content/import/got.qcow2`);
-    } finally {
-      server.close();
-    }
-  });
-
-  test('resolves a disk that is stored next to its OVF', async () => {
-    await writeFile(workPath('pair.ovf'), descriptor('pair', 'pair.vmdk'));
-    expect((await upload(workPath('pair.ovf'))).exitstatus).toBe('OK');
-    expect((await metadata('import/pair.ovf')).warnings).toContainEqual({
-      type: 'disk-missing',
-      key: 'scsi0',
-      value: 'pair.vmdk',
-    });
-    expect((await upload(await convert('vmdk', 'pair.vmdk'))).exitstatus).toBe('OK');
-    expect((await metadata('import/pair.ovf')).disks.scsi0?.volid).toBe('local:import/pair.vmdk');
-    for (const name of await imports()) await admin.run('DELETE', `${local()}/content/import/${name}`);
-  });
-});
-
-async function serve(file: string): Promise<{ server: Server; url: string }> {
-  const content = await readFile(file);
-  const server = createServer((_request, response) => response.end(content));
-  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
-  return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/x` };
-}
+useImportNode();
 
 describe('import with the CLI', () => {
   const qm = (...args: string[]) => node.cli('qm', ...args);

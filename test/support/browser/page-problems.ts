@@ -4,7 +4,7 @@
  */
 import type { Page } from 'playwright-core';
 import { crampedTables } from '../../../packages/web/test/cramped-tables.ts';
-import type { PageScenario } from '../../../packages/web/test/pages.ts';
+import type { PageScenario } from '../../../packages/web/test/page-scenario.ts';
 import { accessibilityFindings, axeVisualRules, type PageOptions, screenshot } from './browser.ts';
 
 export interface Variant extends PageOptions {

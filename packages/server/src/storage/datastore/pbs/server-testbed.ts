@@ -3,57 +3,23 @@
  * from the protocol description, independently of the client in this directory, and shares only the zstd code
  * with it.
  */
-import { createHash, randomBytes, X509Certificate } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { performServerHandshake } from 'node:http2';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { crc32 } from 'node:zlib';
-import { decompress } from '../../../host/native/zstd.ts';
-
-const mib = 1024 ** 2;
-const chunkSize = 4 * mib;
-
-interface Snapshot {
-  readonly type: string;
-  readonly id: string;
-  readonly time: number;
-  readonly files: Map<string, Buffer>;
-  finished: boolean;
-  protected: boolean;
-}
-
-interface Writer {
-  readonly name: string;
-  readonly size: number | undefined;
-  /** Chunks by start offset. */
-  readonly entries: Map<number, { digest: string; length: number }>;
-  readonly lengths: Map<string, number>;
-  shortChunkCount: number;
-}
-
-class HttpError extends Error {
-  constructor(
-    readonly status: number,
-    text: string,
-  ) {
-    super(text);
-  }
-}
-
-const assertRequest: (condition: unknown, text: string, status?: number) => asserts condition = (
-  condition,
-  text,
-  status = 400,
-) => {
-  if (!condition) throw new HttpError(status, text);
-};
-const sha256 = (...parts: readonly Buffer[]): Buffer => {
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
-  return hash.digest();
-};
+import { BackupSession } from './backup-session-testbed.ts';
+import {
+  assertRequest,
+  checkedBlob,
+  digestsOf,
+  HttpError,
+  keys,
+  mib,
+  type Session,
+  type Snapshot,
+} from './protocol-testbed.ts';
 
 export interface TestCredentials {
   readonly cert: string;
@@ -272,212 +238,10 @@ function serve(socket: Duplex, session: Session, server: TestBackupServer): void
   });
 }
 
-interface Session {
-  call(name: string, values: URLSearchParams, body: Buffer | Record<string, unknown>): Promise<unknown>;
-  /** Called when the connection closes. */
-  end(): void;
-}
-
-class BackupSession implements Session {
-  private readonly writers: (Writer | undefined)[] = [];
-  private readonly known = new Set<string>();
-
-  constructor(
-    private readonly server: TestBackupServer,
-    private readonly snapshot: Snapshot,
-    private readonly last: Snapshot | undefined,
-  ) {}
-
-  end(): void {
-    const { snapshots } = this.server;
-    if (!this.snapshot.finished) snapshots.splice(snapshots.indexOf(this.snapshot), 1);
-  }
-
-  async call(
-    name: string,
-    values: URLSearchParams,
-    body: Buffer | Record<string, unknown>,
-  ): Promise<unknown> {
-    const { files } = this.snapshot;
-    const archive = values.get('archive-name') ?? '';
-    if (name === 'GET previous') {
-      const file = this.last?.files.get(archive);
-      assertRequest(file, 'no valid previous backup');
-      for (const digest of digestsOf(file, archive)) this.known.add(digest);
-      return file;
-    }
-    if (name === 'POST blob') {
-      const blob = checkedBlob(body as Buffer);
-      assertRequest(blob.length === Number(values.get('encoded-size')), 'wrong size of a blob');
-      files.set(values.get('file-name') ?? '', blob);
-      return null;
-    }
-    const index = /^(POST|PUT) (fixed|dynamic)_(index|chunk|close)$/.exec(name);
-    if (index) return this.index(index[1] as string, index[2] === 'fixed', index[3] as string, values, body);
-    assertRequest(name === 'POST finish', `no such path '${name}'`, 404);
-    assertRequest(!this.writers.some(Boolean), 'an index is still open');
-    const manifest = JSON.parse((await contentOf(files.get('index.json.blob'))).toString()) as {
-      files: { filename: string; size: number; csum: string }[];
-      unprotected?: { 'key-fingerprint'?: string };
-    };
-    for (const { filename, csum, size } of manifest.files) {
-      const file = files.get(filename);
-      assertRequest(file, `the manifest names '${filename}', which is missing`);
-      const found = filename.endsWith('.blob') ? sha256(file) : file.subarray(32, 64);
-      assertRequest(found.toString('hex') === csum, `wrong checksum of '${filename}'`);
-      assertRequest(!filename.endsWith('.blob') || size === file.length, `wrong size of '${filename}'`);
-    }
-    keys.set(this.snapshot, manifest.unprotected?.['key-fingerprint']);
-    this.snapshot.finished = true;
-    return null;
-  }
-
-  private async index(
-    verb: string,
-    isFixed: boolean,
-    endpoint: string,
-    values: URLSearchParams,
-    body: Buffer | Record<string, unknown>,
-  ): Promise<unknown> {
-    if (verb === 'POST' && endpoint === 'index') {
-      const size = values.get('size');
-      assertRequest(!isFixed || size !== null, 'size is missing');
-      const name = values.get('archive-name') ?? '';
-      assertRequest(name.endsWith(isFixed ? '.fidx' : '.didx'), 'wrong ending');
-      const writer = { name, entries: new Map(), lengths: new Map(), shortChunkCount: 0 };
-      return this.writers.push({ ...writer, size: size === null ? undefined : Number(size) });
-    }
-    const json = Buffer.isBuffer(body) ? undefined : body;
-    const wid = Number(json?.wid ?? values.get('wid'));
-    const writer = this.writers[wid - 1];
-    assertRequest(writer, 'no such writer');
-    if (endpoint === 'chunk') return this.chunk(writer, isFixed, values, body as Buffer);
-    if (endpoint === 'index') {
-      const [digests, offsets] = [json?.['digest-list'] as string[], json?.['offset-list'] as number[]];
-      assertRequest(digests.length === offsets.length, 'lists of different length');
-      for (const [place, digest] of digests.entries())
-        this.append(writer, isFixed, digest, offsets[place] ?? -1);
-      return null;
-    }
-    const file = indexFile(writer, this.snapshot.time, values);
-    this.snapshot.files.set(writer.name, file);
-    this.writers[wid - 1] = undefined;
-    return null;
-  }
-
-  private async chunk(
-    writer: Writer,
-    isFixed: boolean,
-    values: URLSearchParams,
-    body: Buffer,
-  ): Promise<string> {
-    const [digest = '', size] = [values.get('digest') ?? '', Number(values.get('size'))];
-    assertRequest(body.length === Number(values.get('encoded-size')), 'wrong size of a chunk');
-    assertRequest(size > 0 && size <= (isFixed ? chunkSize : 16 * mib), 'impossible size of a chunk');
-    if (isFixed && size < chunkSize) assertRequest(++writer.shortChunkCount === 1, 'a second short chunk');
-    checkedBlob(body);
-    if (!isEncrypted(body)) {
-      const content = await contentOf(body);
-      assertRequest(
-        content.length === size && sha256(content).toString('hex') === digest,
-        'wrong digest of a chunk',
-      );
-    }
-    writer.lengths.set(digest, size);
-    this.server.uploads++;
-    this.server.chunks.set(digest, body);
-    this.known.add(digest);
-    return digest;
-  }
-
-  private append(writer: Writer, isFixed: boolean, digest: string, offset: number): void {
-    assertRequest(this.known.has(digest), `chunk '${digest}' is not known in this session`);
-    if (isFixed) {
-      assertRequest(offset % chunkSize === 0 && offset < (writer.size ?? 0), 'impossible offset');
-      assertRequest(!writer.entries.has(offset), 'a place is taken twice');
-    } else {
-      const end = [...writer.entries].reduce((sum, [, { length }]) => sum + length, 0);
-      assertRequest(offset === end, 'chunks do not follow each other');
-    }
-    // If the chunk was not uploaded for this index, look up its length in the previous backup.
-    const length = writer.lengths.get(digest) ?? this.lengthOf(digest);
-    writer.entries.set(offset, { digest, length });
-  }
-
-  private lengthOf(digest: string): number {
-    for (const [name, file] of this.last?.files ?? []) {
-      if (!name.endsWith('.didx')) continue;
-      let begin = 0;
-      for (let place = 4096; place < file.length; place += 40) {
-        const end = Number(file.readBigUInt64LE(place));
-        if (file.toString('hex', place + 8, place + 40) === digest) return end - begin;
-        begin = end;
-      }
-    }
-    return 0;
-  }
-}
-
-function indexFile({ size, entries }: Writer, time: number, values: URLSearchParams): Buffer {
-  const isFixed = size !== undefined;
-  const total = Number(values.get('size'));
-  const sorted = [...entries].sort(([a], [b]) => a - b);
-  assertRequest(sorted.length === Number(values.get('chunk-count')), 'wrong number of chunks');
-  if (isFixed)
-    assertRequest(sorted.length === Math.ceil(size / chunkSize) && total === size, 'incomplete index');
-  let end = 0;
-  const parts = sorted.map(([, { digest, length }]) => {
-    end += length;
-    const place = Buffer.alloc(8);
-    place.writeBigUInt64LE(BigInt(end));
-    return Buffer.concat([isFixed ? Buffer.alloc(0) : place, Buffer.from(digest, 'hex')]);
-  });
-  assertRequest(isFixed || end === total, 'wrong size of a stream');
-  const checksum = sha256(...parts);
-  assertRequest(checksum.toString('hex') === values.get('csum'), 'wrong checksum of an index');
-  const header = Buffer.alloc(4096);
-  header.write(isFixed ? '2f7f41ed91fd0fcd' : '1c914ea519bab3cd', 'hex');
-  randomBytes(16).copy(header, 8);
-  header.writeBigInt64LE(BigInt(time), 24);
-  checksum.copy(header, 32);
-  if (isFixed) {
-    header.writeBigUInt64LE(BigInt(size), 64);
-    header.writeBigUInt64LE(BigInt(chunkSize), 72);
-  }
-  return Buffer.concat([header, ...parts]);
-}
-
-function* digestsOf(file: Buffer, name: string): Generator<string> {
-  const step = name.endsWith('.fidx') ? 32 : name.endsWith('.didx') ? 40 : 0;
-  if (step > 0)
-    for (let place = 4096 + step; place <= file.length; place += step)
-      yield file.toString('hex', place - 32, place);
-}
-
-const isEncrypted = (blob: Buffer): boolean =>
-  ['7b6785be222d4cf0', 'e6591bbf0bbfd80b'].includes(blob.toString('hex', 0, 8));
-
-function checkedBlob(blob: Buffer): Buffer {
-  const begin = isEncrypted(blob) ? 44 : 12;
-  assertRequest(
-    blob.length >= begin && crc32(blob.subarray(begin)) === blob.readUInt32LE(8),
-    'wrong CRC of a blob',
-  );
-  assertRequest(blob.length <= 16 * mib + 44, 'a blob is too large');
-  return blob;
-}
-
-async function contentOf(blob: Buffer | undefined): Promise<Buffer> {
-  assertRequest(blob, 'a file is missing');
-  const isCompressed = blob.toString('hex', 0, 8) === '31b958426fb6a37f';
-  return isCompressed ? decompress(blob.subarray(12)) : blob.subarray(12);
-}
-
 const jsonOf = (body: Buffer) => JSON.parse(body.toString()) as Record<string, unknown>;
 
 /** Mutable snapshot metadata, which a real server stores in the manifest. */
 const notes = new WeakMap<Snapshot, unknown>();
-const keys = new WeakMap<Snapshot, string | undefined>();
 const changeManifest = (snapshot: Snapshot, updates: { notes: unknown }) =>
   void notes.set(snapshot, updates.notes);
 
