@@ -84,7 +84,7 @@ async function reportExcludedVolumes(
     task.warn(
       msg(
         'backup.volumeHidden',
-      )`${key}: this volume is not backed up, because ${top} is mounted at the same path and hides its files. Give one of them another path`,
+      )`${key}: this volume is not backed up, because ${top} is mounted at the same path or a parent path and hides its files. Give one of them another path`,
     );
     volumes.delete(key);
     onVolumeExcluded?.(key);

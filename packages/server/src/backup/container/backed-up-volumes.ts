@@ -23,8 +23,9 @@ export function volumesInBackup(properties: ConfigProperties): {
  * volume by key, in mount order.
  */
 export function hiddenVolumes(paths: ReadonlyMap<string, string>): Map<string, string> {
-  const topmost = new Map([...paths].map(([key, path]) => [path, key]));
-  const pairs = [...paths].map(([key, path]) => [key, topmost.get(path) ?? key] as const);
+  const mounts = [...paths];
+  const topmostAt = (path: string) => mounts.findLast(([, other]) => `${path}/`.startsWith(`${other}/`))?.[0];
+  const pairs = mounts.map(([key, path]) => [key, topmostAt(path) ?? key] as const);
   return new Map(pairs.filter(([key, top]) => key !== top));
 }
 

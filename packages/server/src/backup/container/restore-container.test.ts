@@ -105,15 +105,31 @@ test.skipIf(process.getuid?.() !== 0)(
 );
 
 test.skipIf(process.getuid?.() !== 0).each([
-  ['/usr/lib/x', '/usr/lib/x/', 'mp1'],
-  ['/usr/lib/x', '/lib/x', 'mp0'],
-])('of the mount points at %s and %s, replaces only the topmost one', async (first, second, topmost) => {
+  ['/usr/lib/x', '/usr/lib/x/', 1],
+  ['/usr/lib/x', '/lib/x', 0],
+])('of the mount points at %s and %s, restores only the topmost one', async (first, second, top) => {
   const mounts = [first, second].map(
     (path, i) => `mp${i}: tank:subvol-100-disk-${i + 1},mp=${path},backup=1,size=1G\n`,
   );
   const { backedUp } = await restore(`rootfs: tank:subvol-100-disk-0,size=1G\n${mounts.join('')}`, 'subvol');
-  expect(Object.keys(backedUp)).toEqual(['rootfs', topmost]);
+  expect(Object.keys(backedUp)).toEqual(['rootfs', `mp${top}`]);
+  expect(await readFile(join(volumePath(top + 1), 'data'), 'utf8')).toBe('saved');
 });
+
+test.skipIf(process.getuid?.() !== 0)(
+  'does not replace a volume that a parent mount point hides',
+  async () => {
+    const mounts = ['/lib/x', '/usr/lib'].map(
+      (path, i) => `mp${i}: tank:subvol-100-disk-${i + 1},mp=${path},backup=1,size=1G\n`,
+    );
+    const { backedUp } = await restore(
+      `rootfs: tank:subvol-100-disk-0,size=1G\n${mounts.join('')}`,
+      'subvol',
+    );
+    expect(backedUp).not.toHaveProperty('mp0');
+    expect(await readFile(join(volumePath(2), 'x/data'), 'utf8')).toBe('saved');
+  },
+);
 
 test.skipIf(process.getuid?.() !== 0)('restores the files next to the embedded config', async () => {
   await mkdir(join(bed.root, 'tree/etc/vzdump'), { recursive: true });

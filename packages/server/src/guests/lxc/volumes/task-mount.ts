@@ -28,7 +28,8 @@ export interface ContainerVolume {
 
 /**
  * Returns the container's storage volumes in mount order, parents first. Host directories and devices are
- * excluded. `mountPaths` overrides the `mp` of volumes, by key.
+ * excluded. `mountPaths` overrides the `mp` of volumes, by key. It does not change the order, which must be that of a
+ * start, because the order decides which volume hides another.
  */
 export function containerVolumes(
   values: ConfigProperties,
@@ -38,11 +39,11 @@ export function containerVolumes(
   return ['rootfs', ...lxcMountKeys]
     .flatMap((key) => {
       const text = values[key];
-      const mp = mountPaths[key];
-      return text === undefined ? [] : [{ key, value: { ...parseVolume(key, text), ...(mp ? { mp } : {}) } }];
+      return text === undefined ? [] : [{ key, value: parseVolume(key, text) }];
     })
     .filter(({ value }) => volumeKind(value) === 'volume')
-    .sort((a, b) => depth(a) - depth(b));
+    .sort((a, b) => depth(a) - depth(b))
+    .map(({ key, value }) => ({ key, value: mountPaths[key] ? { ...value, mp: mountPaths[key] } : value }));
 }
 
 /**
