@@ -47,7 +47,9 @@ export function healthChecksOf(
     configFilesCheck(store, settings.node),
     pendingReviewsCheck(services),
     diskSpaceCheck(() => space.current, paths.root),
-    storageUsageCheck(storage, (name, timeframe) => live.sampler.storage(name).read(timeframe)),
+    storageUsageCheck(storage, settings.node, (name, timeframe) =>
+      live.sampler.storage(name).read(timeframe),
+    ),
     etcdMemberCheck(() => etcdMaintenance.current.find(({ name }) => name === settings.node)),
     haProtectionCheck(ha),
     metricServersCheck(live.metricSender),

@@ -12,7 +12,7 @@ test('warns when storage or thin pool metadata usage reaches 80 % and estimates 
     const configs = () => [
       { storage: 'fast', type: 'lvmthin', properties: { vgname: 'pve', thinpool: 'data' } },
     ];
-    const check = storageUsageCheck({ configs }, (_storage, timeframe) => series.read(timeframe));
+    const check = storageUsageCheck({ configs }, 'pve1', (_storage, timeframe) => series.read(timeframe));
     return (await check.run()).map(({ severity, text }) => `${severity}: ${text}`);
   };
   expect(await warningsAfter([{ used: 79, metadata: 0.79 }])).toEqual([]);
@@ -31,10 +31,18 @@ test('warns below 80 % if the storage will be full within two weeks, and lists a
   const findingsAt = (growth: number) => {
     const points = [0, 1, 2, 3].map((i) => ({ time: i * day, total: 100, used: 30 + i * growth }));
     const configs = () => [{ storage: 'nas', type: 'dir', properties: { shared: '1' } }];
-    return storageUsageCheck({ configs }, () => points).run();
+    return storageUsageCheck({ configs }, 'pve1', () => points).run();
   };
   expect(await findingsAt(1)).toEqual([]);
   expect(await findingsAt(10)).toMatchObject([
     { id: 'storage-nas', severity: 'warning', shared: 1, text: expect.stringContaining('in about 4 days') },
   ]);
 });
+
+test.each<Record<string, string>>([{ disable: '1' }, { nodes: 'pve2' }])(
+  'ignores the last measurement of a storage with %j',
+  (properties) => {
+    const configs = () => [{ storage: 'usb', type: 'dir', properties }];
+    expect(storageUsageCheck({ configs }, 'pve1', () => [{ total: 100, used: 99 }]).run()).toEqual([]);
+  },
+);

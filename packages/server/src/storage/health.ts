@@ -5,7 +5,7 @@ import { type Finding, finding, type HealthCheck } from '../host/health-check.ts
 import { readableSize } from '../util/readable-size.ts';
 import type { StorageConfig } from './driver.ts';
 import type { StorageManager } from './manager.ts';
-import { isForNode, isShared } from './storage-config.ts';
+import { isForNode, isOn, isShared } from './storage-config.ts';
 
 /** Returns a storage's measurements (`time`, `total`, `used`, `metadata`) in a time frame, oldest first. */
 export type UsageHistory = (
@@ -18,12 +18,18 @@ const nearlyFull = 0.8;
 /** A storage that will be full within this many days gets a warning at any level. */
 const soonDays = 14;
 
+/** Skips the storages that `node` no longer measures, because their last measurement would never change. */
 export const storageUsageCheck = (
   storage: Pick<StorageManager, 'configs'>,
+  node: string,
   history: UsageHistory,
 ): HealthCheck => ({
   id: 'storage-usage',
-  run: () => storage.configs().flatMap((config) => usageWarnings(config, history)),
+  run: () =>
+    storage
+      .configs()
+      .filter((config) => isForNode(config, node) && !isOn(config.properties.disable))
+      .flatMap((config) => usageWarnings(config, history)),
 });
 
 function usageWarnings(config: StorageConfig, history: UsageHistory): Finding[] {
