@@ -81,7 +81,8 @@ test('hides the findings about a guest from an auditor without VM.Audit', async 
   await admin.call('PUT', '/access/acl', { path: '/', users: userid, roles: 'Monitor' });
   const monitor = await logIn(node.url, userid, password);
   onTestFinished(() => monitor.close());
-  for (const path of ['/cluster/health', '/cluster/health/history'])
+  await admin.call('POST', '/cluster/health/mutes', { id: 'backup-100' });
+  for (const path of ['/cluster/health', '/cluster/health/history', '/cluster/health/mutes'])
     expect(JSON.stringify(await monitor.get(path))).not.toContain('backup-100');
 });
 

@@ -7,7 +7,8 @@ import { nowSeconds, parseObject, rankOf, type Severity } from './results.ts';
 
 const mutesPath = 'health/mutes.json';
 
-export interface Mute {
+/** `node` and `subject` are those of the finding, and determine who may see the mute. */
+export interface Mute extends Pick<ReportedFinding, 'node' | 'subject'> {
   readonly until: number;
   /** The highest severity that the mute covers. */
   readonly severity: Severity;
@@ -39,11 +40,18 @@ export function withMutes<Found extends ReportedFinding>(
 export const addMute = (store: ConfigStore, id: string, mute: Mute): Promise<void> =>
   changeMutes(store, mute.user, (mutes) => void mutes.set(id, mute));
 
-/** Throws 'not-found' if the finding is not muted. */
-export const removeMute = (store: ConfigStore, id: string, author: string): Promise<void> =>
+/** Throws 'not-found' if the finding is not muted, or if `isVisible` rejects the mute. */
+export const removeMute = (
+  store: ConfigStore,
+  id: string,
+  author: string,
+  isVisible: (mute: Mute) => boolean,
+): Promise<void> =>
   changeMutes(store, author, (mutes) => {
-    if (!mutes.delete(id))
+    const mute = mutes.get(id);
+    if (!mute || !isVisible(mute))
       throw new RyokanError('not-found', msg('health.notMuted')`The finding '${id}' is not muted`);
+    mutes.delete(id);
   });
 
 /** Also drops the mutes that have expired. */

@@ -42,7 +42,11 @@ export function healthHandlers(table: HandlerTable, { health, store }: DaemonSer
   table.on(nodeHealthHistory, ({ subject, ...filter }) =>
     health.localHistory({ ...filter, subject: subject as Subject | undefined }),
   );
-  table.on(healthMutes, () => [...activeMutes(store)].map(([id, mute]) => ({ id, ...mute })));
+  table.on(healthMutes, (_params, call) =>
+    [...activeMutes(store)]
+      .filter(([, mute]) => visibleTo(call)(mute))
+      .map(([id, { node: _node, subject: _subject, ...mute }]) => ({ id, ...mute })),
+  );
   table.on(healthMute, async ({ id, hours = 168, comment }, call) => {
     const found = health.findings().find((candidate) => candidate.id === id);
     if (!found || !visibleTo(call)(found))
@@ -55,12 +59,14 @@ export function healthHandlers(table: HandlerTable, { health, store }: DaemonSer
       until,
       severity: found.severity,
       user: call.user,
+      ...(found.node ? { node: found.node } : {}),
+      ...(found.subject ? { subject: found.subject } : {}),
       ...(comment ? { comment } : {}),
     });
     return null;
   });
   table.on(healthUnmute, async ({ id }, call) => {
-    await removeMute(store, id, call.user);
+    await removeMute(store, id, call.user, visibleTo(call));
     return null;
   });
   table.on(healthSummary, () => summarySchedule(store));
