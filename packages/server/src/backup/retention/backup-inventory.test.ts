@@ -26,3 +26,32 @@ test('does not report a backup as missing from a listing that began before it wa
   expect(await Promise.all([early, late])).toMatchObject([{ backup }, { backup }]);
   expect(await stateOf()).toEqual({ lack: 'backup-missing' });
 });
+
+test.each([
+  ['0', { lack: 'backup-missing' }, undefined],
+  ['1', { lack: 'backup-unreadable' }, 1],
+])(
+  'treats backups as gone only if their storage can be listed (disable %s)',
+  async (disable, state, lastGood) => {
+    const store = new MemoryStore();
+    const text = `dir: usb\n\tpath /mnt/usb\n\tcontent backup\n\tdisable ${disable}\n`;
+    await store.commit(
+      [],
+      [
+        { path: 'vmlist/100', text: 'qemu pve1\n' },
+        { path: 'storage.cfg', text },
+      ],
+    );
+    const inventory = new BackupInventory({
+      store,
+      storage: { list: async () => [] },
+      paths: { root: '/data', storage: '/data/storage' },
+      settings: { node: 'pve1' },
+    } as unknown as GuestServices);
+    const stateOf = async () => (await inventory.statesOf([100], new AbortController().signal)).get(100);
+    await updateBackupState(store, 100, { backup: { time: 1, volume: 'usb:backup/a' } });
+    expect(await stateOf()).toEqual(state);
+    await updateBackupState(store, 100, { backup: { time: 2, problem: 'full' } });
+    expect((await stateOf())?.lastGood).toBe(lastGood);
+  },
+);

@@ -56,6 +56,10 @@ export class BackupInventory {
         return { storage, recorded, listing: await Promise.race([listing, timeout]) };
       }),
     );
+    const disabled = this.backupStorages()
+      .filter(({ properties }) => isOn(properties.disable))
+      .map(({ storage }) => storage);
+    const isAllListed = disabled.length === 0 && places.every(({ listing }) => listing);
     const owners = new BackupOwners(this.services, signal);
     const states = new Map<number, CheckedBackupState>();
     for (const vmid of vmids) {
@@ -74,11 +78,14 @@ export class BackupInventory {
           isNewerThanListing ||
           usable.some(({ volid }) => volid === recorded.volume))
       ) {
-        states.set(vmid, { ...rest, backup: recorded, sameDisk: sameDisk === true });
+        const isGone = recorded.problem !== undefined && isAllListed && usable.length === 0;
+        const lastGood = isGone ? { lastGood: undefined } : {};
+        states.set(vmid, { ...rest, ...lastGood, backup: recorded, sameDisk: sameDisk === true });
         continue;
       }
       const isUnreadable =
         usable.length < backups.length ||
+        disabled.some((storage) => storage === recordedStorage) ||
         places.some(({ storage, listing }) => storage === recordedStorage && !listing);
       const lack = isUnreadable ? 'backup-unreadable' : recorded && 'backup-missing';
       states.set(vmid, lack ? { ...rest, lack } : rest);
@@ -96,14 +103,17 @@ export class BackupInventory {
     return states;
   }
 
+  private backupStorages() {
+    const { storages } = readStorageConfig(this.services.store, this.services.paths);
+    return storages.filter((config) => contentOf(config, ['backup']).includes('backup'));
+  }
+
   /** Returns each enabled backup storage once if it is shared, and otherwise once per node. */
   private places(): { node: string; storage: string }[] {
-    const { store, paths, settings } = this.services;
+    const { store, settings } = this.services;
     const nodes = [...new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})])];
-    return readStorageConfig(store, paths)
-      .storages.filter(
-        (config) => !isOn(config.properties.disable) && contentOf(config, ['backup']).includes('backup'),
-      )
+    return this.backupStorages()
+      .filter((config) => !isOn(config.properties.disable))
       .flatMap((config) =>
         nodes
           .filter((node) => isForNode(config, node))
