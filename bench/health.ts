@@ -69,7 +69,7 @@ async function buildCluster(nodes: readonly ClusterNode[], env: Record<string, s
     '--storage',
     'local',
     '--schedule',
-    '2099-01-01',
+    '2060-01-01',
   );
   // The backup check runs only every ten minutes. The baseline must not run it.
   if (Object.keys(env).length === 0) await first.cli('pvesh', 'create', '/cluster/health/refresh');

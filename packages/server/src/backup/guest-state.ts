@@ -26,6 +26,8 @@ export interface BackupState {
   readonly backup?: BackupRecord | undefined;
   /** Time of the last successful backup, if `backup` failed. */
   readonly lastGood?: number | undefined;
+  /** The storages on which the last backup or copy failed. A backup to another storage does not hide them. */
+  readonly failedOn?: Readonly<Record<string, BackupRecord | undefined>> | undefined;
   readonly test?: BootTestRecord | undefined;
   /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
   readonly testEnd?: number;
@@ -91,4 +93,14 @@ export async function updateBackupState(
     },
     { author: 'backup' },
   );
+}
+
+/** Returns the change of the state after a backup or copy to `storage`. `failure` is undefined after a success. */
+export function resultOn(
+  { failedOn }: BackupState,
+  storage: string | undefined,
+  failure: BackupRecord | undefined,
+): BackupState {
+  if (storage === undefined || (!failure && !failedOn?.[storage])) return {};
+  return { failedOn: { ...failedOn, [storage]: failure } };
 }

@@ -14,7 +14,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
 import { assertTestsPassed, testBackups, testNewest } from './boot-test/run-tests.ts';
 import { assertBackupsCopyable, copyBackups } from './copy-backups.ts';
-import { type BackupState, updateBackupState } from './guest-state.ts';
+import { type BackupState, backupState, resultOn, updateBackupState } from './guest-state.ts';
 import type { Hook } from './hook.ts';
 import { conflictIn, selectionOf, vmidsIn } from './job-selection.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
@@ -134,8 +134,9 @@ export async function runBackup(
   } catch (error) {
     outcome.problem = messageOf(error);
     // The backup of a guest that was handed to another node is recorded there.
-    const isHere = (vmid: number) => !outcome.results.some((result) => result.vmid === vmid && result.node);
-    if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isHere) }, textOf(error));
+    const isOpen = (vmid: number) =>
+      !outcome.results.some((result) => result.vmid === vmid && (result.node ?? result.volid));
+    if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isOpen) }, textOf(error));
     throw error;
   } finally {
     await reportRun(services, options, outcome).catch((error: unknown) =>
@@ -282,13 +283,11 @@ async function backUpGuests(
       }
       results.push({ vmid, duration: duration(), problem: messageOf(error) });
       if (task.signal.aborted) throw error;
-      if (usesStorage(settings))
-        await note(
-          services,
-          vmid,
-          { backup: { time: now(), ...withTexts({ problem: textOf(error) }) } },
-          task,
-        );
+      if (usesStorage(settings)) {
+        const backup = { time: now(), ...withTexts({ problem: textOf(error) }) };
+        const change = resultOn(backupState(services.store, vmid), settings.storage, backup);
+        await note(services, vmid, { backup, ...change }, task);
+      }
       fail(label, textOf(error));
     }
   }
@@ -338,14 +337,20 @@ async function copyTo(
 ): Promise<string | undefined> {
   const vmids = new Set(results.filter(({ volid }) => volid !== undefined).map(({ vmid }) => vmid));
   if (to === undefined || vmids.size === 0) return undefined;
+  let problem: string | undefined;
   try {
     await assertBackupsCopyable(services, { from, to });
     await copyBackups(services, { from, to, vmids }, task);
-    return undefined;
   } catch (error) {
     task.signal.throwIfAborted();
-    return messageOf(error);
+    problem = messageOf(error);
   }
+  const failure = problem === undefined ? undefined : { time: now(), problem };
+  for (const vmid of vmids) {
+    const change = resultOn(backupState(services.store, vmid), to, failure);
+    if (change.failedOn) await note(services, vmid, change, task);
+  }
+  return problem;
 }
 
 const now = (): number => Math.floor(Date.now() / 1000);
@@ -364,6 +369,7 @@ async function recordBackup(
     vmid,
     {
       backup: { time: now(), volume },
+      ...resultOn(backupState(services.store, vmid), storage, undefined),
       sameDisk,
       excluded: excluded.length > 0 ? { volume, keys: excluded } : undefined,
     },

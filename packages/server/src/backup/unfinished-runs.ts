@@ -11,7 +11,7 @@ import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { workerEnded } from '../tasks/run-task.ts';
-import { backupState, updateBackupState } from './guest-state.ts';
+import { backupState, resultOn, updateBackupState } from './guest-state.ts';
 import { usesStorage } from './options.ts';
 import { readableDefaults, reportRun } from './report.ts';
 import type { BackupServices } from './services.ts';
@@ -21,25 +21,33 @@ export interface DueBackups {
   readonly vmids: readonly number[];
   /** Start of the run, in seconds since the epoch. */
   readonly since: number;
+  /** Absent if the run uses the default storage, and in the records of earlier versions. */
+  readonly storage?: string | undefined;
 }
 
 /** Returns the backups that a run which starts now must add to the backup status of its guests. */
 export function dueBackups(options: RunOptions, guests: readonly { readonly vmid: number }[]): DueBackups {
   const counts = !options['test-only'] && usesStorage(withNodeDefaults(options, readableDefaults()));
-  return { vmids: counts ? guests.map(({ vmid }) => vmid) : [], since: Math.floor(Date.now() / 1000) };
+  const vmids = counts ? guests.map(({ vmid }) => vmid) : [];
+  return { vmids, since: Math.floor(Date.now() / 1000), storage: options.storage };
 }
 
 /** Records a failed backup for each guest that has no result since the run started. Never rejects. */
 export async function recordFailedRun(
   { store, log }: BackupServices,
-  { vmids, since }: DueBackups,
+  { vmids, since, storage }: DueBackups,
   problem: AnyText,
 ): Promise<void> {
   const backup = { time: Math.floor(Date.now() / 1000), ...withTexts({ problem }) };
   try {
-    for (const vmid of vmids)
-      if (guestOwner(store, vmid) && (backupState(store, vmid).backup?.time ?? 0) < since)
-        await updateBackupState(store, vmid, { backup });
+    for (const vmid of vmids.filter((id) => guestOwner(store, id))) {
+      const state = backupState(store, vmid);
+      const change = resultOn(state, storage, backup);
+      if ((state.backup?.time ?? 0) < since) await updateBackupState(store, vmid, { backup, ...change });
+      // Another job has backed up the guest while this one waited for its turn.
+      else if (change.failedOn && state.backup?.volume?.startsWith(`${storage}:`) === false)
+        await updateBackupState(store, vmid, change);
+    }
   } catch (error) {
     log.warn({ err: error }, 'a failed backup run could not be recorded for its guests');
   }

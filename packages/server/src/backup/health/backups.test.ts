@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { backupState, backupTimes, updateBackupState } from '../guest-state.ts';
+import { backupState, backupTimes, resultOn, updateBackupState } from '../guest-state.ts';
+import type { BackupServices } from '../services.ts';
+import { recordFailedRun } from '../unfinished-runs.ts';
 import { backupsCheck } from './backups.ts';
 import { bootTestsCheck } from './boot-tests.ts';
 
@@ -52,6 +54,34 @@ test.each([
   const { after } = await setUp(`schedule daily; all 1; ${option}`);
   expect(await after(100)).toEqual([expected]);
 });
+
+test('does not count a job whose schedule has no next run', async () => {
+  const { store, after } = await setUp('schedule 2027-01-04; all 1');
+  for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
+  expect(await after(1000)).toEqual(['warning backups-no-job']);
+});
+
+test.each([
+  ['storage far', ['warning backup-100']],
+  ['storage nas; copy-to far', ['warning backup-100']],
+  ['storage nas', []],
+])(
+  'a later backup to another storage does not hide a failure for a job with %s',
+  async (option, expected) => {
+    const { store, after } = await setUp(`schedule daily; all 1; ${option}`);
+    await store.commit([], [{ path: 'vmlist/100', text: 'qemu pve1\n' }]);
+    for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
+    await recordFailedRun(
+      { store } as unknown as BackupServices,
+      { vmids: [100], since: start, storage: 'far' },
+      'full',
+    );
+    await updateBackupState(store, 100, { ...good, ...resultOn(backupState(store, 100), 'nas', undefined) });
+    expect(await after(1)).toEqual(expected);
+    await updateBackupState(store, 100, resultOn(backupState(store, 100), 'far', undefined));
+    expect(await after(1)).toEqual([]);
+  },
+);
 
 test('reports boot tests that failed, are old or never ran', async () => {
   const store = new MemoryStore();

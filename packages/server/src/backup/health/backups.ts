@@ -33,6 +33,7 @@ export const backupsCheck = (
     const covered = withJobs(
       store,
       [...guests()].sort((a, b) => a.vmid - b.vmid),
+      nowMs(),
     );
     // Backups in a `dumpdir` are neither recorded nor listed.
     const tracked = covered.filter(({ own }) => own.some((job) => !sectionValue(job, 'dumpdir')));
@@ -49,9 +50,11 @@ export const backupsCheck = (
         : await inventory.statesOf(listed, AbortSignal.timeout(inventoryTimeoutMs));
     const dueAfter = dueTimes();
     return [
-      ...tracked.flatMap(({ guest, own }) =>
-        ageFindings(guest, states.get(guest.vmid) ?? {}, (afterMs) => dueAfter(own, afterMs), nowMs()),
-      ),
+      ...tracked.flatMap(({ guest, own }) => {
+        const state = states.get(guest.vmid) ?? {};
+        const found = ageFindings(guest, state, (afterMs) => dueAfter(own, afterMs), nowMs());
+        return found.length > 0 ? found : destinationFindings(guest, state, own);
+      }),
       ...sameDiskFindings(states),
       ...uncoveredFindings(vmids(uncovered), tracked.length + untracked.length > 0),
       ...untrackedFindings(vmids(untracked)),
@@ -59,11 +62,12 @@ export const backupsCheck = (
   },
 });
 
-/** Returns each guest with the enabled jobs that back it up. */
-function withJobs(store: ConfigStore, guests: readonly CheckedGuest[]) {
+/** Returns each guest with the jobs that will back it up: those that are enabled and have a next run. */
+function withJobs(store: ConfigStore, guests: readonly CheckedGuest[], nowMs: number) {
   const users = readUserConfig(store);
   const selections = jobs(store, jobSectionType)
     .filter((job) => isEnabled(job) && sectionValue(job, 'test-only') !== '1')
+    .filter((job) => nextRun(job, nowMs) !== undefined)
     .map((job) => ({ job, selects: selectionOf(selectionIn(job)) }));
   return guests.map((guest) => {
     const candidate = { ...guest, pool: poolOf(users, guest.vmid) };
@@ -83,6 +87,29 @@ function dueTimes(): (own: readonly Section[], afterMs: number) => number {
   return (own, afterMs) => Math.min(...own.map((job) => dueOf(job, afterMs)));
 }
 
+const remedy = msg(
+  'health.backupRemedy',
+)`Read the log of the last backup task, remove the cause, and back up the guest now.`;
+
+/** Reports a job or an off-site copy that fails, although the last backup of the guest has succeeded. */
+function destinationFindings(
+  { vmid }: CheckedGuest,
+  { failedOn = {} }: CheckedBackupState,
+  own: readonly Section[],
+): Finding[] {
+  for (const [storage, failure] of Object.entries(failedOn)) {
+    const isUsedBy = (job: Section) =>
+      ['storage', 'copy-to'].some((key) => sectionValue(job, key) === storage);
+    if (!failure || !own.some(isUsedBy)) continue;
+    const text = msg(
+      'health.backupFailedOn',
+    )`The last backup of guest ${vmid} to storage '${storage}' failed.`;
+    const evidence = textIn(failure, 'problem');
+    return [finding(`backup-${vmid}`, 'warning', text, { subject: `guest/${vmid}`, evidence, remedy })];
+  }
+  return [];
+}
+
 function ageFindings(
   { vmid, rtime = 0 }: CheckedGuest,
   state: CheckedBackupState,
@@ -90,9 +117,6 @@ function ageFindings(
   nowMs: number,
 ): Finding[] {
   const [id, subject] = [`backup-${vmid}`, `guest/${vmid}`] as const;
-  const remedy = msg(
-    'health.backupRemedy',
-  )`Read the log of the last backup task, remove the cause, and back up the guest now.`;
   if (state.lack === 'backup-unreadable') {
     const text = msg('health.backupUnreadable')`The backups of guest ${vmid} cannot be read.`;
     const advice = msg(
@@ -161,16 +185,16 @@ function uncoveredFindings(vmids: readonly number[], hasCoveredGuests: boolean):
   const text = hasCoveredGuests
     ? msg('health.someWithoutJob')`Some guests are in no backup job.`
     : msg('health.allWithoutJob')`No guest is in a backup job.`;
-  const remedy = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter > Backups.`;
+  const advice = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter > Backups.`;
   const severity = hasCoveredGuests ? 'info' : 'warning';
-  return [finding('backups-no-job', severity, text, { evidence: guestList(vmids), remedy })];
+  return [finding('backups-no-job', severity, text, { evidence: guestList(vmids), remedy: advice })];
 }
 
 function untrackedFindings(vmids: readonly number[]): Finding[] {
   if (vmids.length === 0) return [];
   const text = msg('health.untracked')`The age of backups in a dumpdir cannot be checked.`;
-  const remedy = msg(
+  const advice = msg(
     'health.untrackedRemedy',
   )`Add the folder as a storage, and select that storage in the job.`;
-  return [finding('backups-untracked', 'unknown', text, { evidence: guestList(vmids), remedy })];
+  return [finding('backups-untracked', 'unknown', text, { evidence: guestList(vmids), remedy: advice })];
 }
