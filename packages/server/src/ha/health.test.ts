@@ -51,3 +51,12 @@ test('reports a guest that fits on no other node, although their free memory add
   ]);
   expect(await findingsFor('', 12)).toMatchObject([{ severity: 'info' }]);
 });
+
+test('does not count the memory of a node in maintenance mode', async () => {
+  const state = stateOf({ resources: 'vm: 100\n' }, { 'vm:100': ['n1', 12], 'vm:101': ['n2', 7] });
+  const managerStatus = { value: { node_request: { n3: { maintenance: 1 } } } } as never;
+  expect(await capacityCheck(() => state).run()).toEqual([]);
+  expect(await capacityCheck(() => ({ ...state, managerStatus })).run()).toMatchObject([
+    { severity: 'warning' },
+  ]);
+});

@@ -57,7 +57,7 @@ export const failoverCheck = (stateForFailure: () => Promise<HaClusterState>): H
   },
 });
 
-type CapacityState = Pick<HaClusterState, 'configuration' | 'load' | 'nodes'>;
+type CapacityState = Pick<HaClusterState, 'configuration' | 'load' | 'nodes' | 'managerStatus'>;
 
 /**
  * Checks the loss of each node, because the node with the most memory is not always the hardest to replace. As in
@@ -92,7 +92,7 @@ export const capacityCheck = (state: () => CapacityState): HealthCheck => ({
   },
 });
 
-function worstShortfall({ load, nodes }: CapacityState, mustMove: (sid: string) => boolean) {
+function worstShortfall({ load, nodes, managerStatus }: CapacityState, mustMove: (sid: string) => boolean) {
   const online = nodes.filter((node) => node.online).map(({ name }) => name);
   if (online.length < 2) return undefined;
   const running = [...load.guests].filter(([, guest]) => guest.running);
@@ -101,7 +101,7 @@ function worstShortfall({ load, nodes }: CapacityState, mustMove: (sid: string) 
   const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
   const shortfalls = online.map((node) => {
     const room = online
-      .filter((other) => other !== node)
+      .filter((other) => other !== node && !managerStatus?.value.node_request?.[other]?.maintenance)
       .map((other) => Math.max(0, unallocated.get(other) ?? 0));
     const sizes = running.flatMap(([sid, guest]) =>
       guest.node === node && mustMove(sid) ? guest.size.memory : [],
