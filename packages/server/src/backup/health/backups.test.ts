@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
 import { backupState, backupTimes, resultOn, updateBackupState } from '../guest-state.ts';
 import type { BackupServices } from '../services.ts';
 import { recordFailedRun } from '../unfinished-runs.ts';
@@ -94,4 +95,15 @@ test('reports boot tests that failed, are old or never ran', async () => {
   expect(await after(1)).toEqual(['info boot-tests-never']);
   await updateBackupState(store, 101, { test: { time: start, problem: 'no login prompt' } });
   expect(await after(91)).toEqual(['info boot-test-100', 'warning boot-test-101']);
+});
+
+test('warns if a job backs up none of the disks of a guest', async () => {
+  const { store, after } = await setUp('schedule daily; all 1');
+  for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
+  const register = (vmid: number, config: string) =>
+    registerGuest(store, 'qemu', 'pve1', vmid, config, 'test');
+  await register(100, 'scsi0: local:100/vm-100-disk-0.raw\nscsi1: local:100/vm-100-disk-1.raw,backup=0\n');
+  expect(await after(1)).not.toContain('warning backups-no-disk');
+  await register(101, 'scsi0: local:101/vm-101-disk-0.raw,backup=0\n');
+  expect(await after(1)).toContain('warning backups-no-disk');
 });

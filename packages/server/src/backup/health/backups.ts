@@ -1,14 +1,17 @@
 /** Health check for the backups of all guests: their age, whether they still exist, and where they are. */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
 import type { GuestSummary } from '../../guests/core/summary.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
 import { isEnabled, jobs, nextRun } from '../../tasks/jobs.ts';
 import { readableTime } from '../../util/readable-time.ts';
+import { coveredDisks } from '../coverage.ts';
 import { backupState, lastGoodTime } from '../guest-state.ts';
 import { selectionIn, selectionOf } from '../job-selection.ts';
 import { jobSectionType } from '../jobs.ts';
@@ -55,6 +58,7 @@ export const backupsCheck = (
         const found = ageFindings(guest, state, (afterMs) => dueAfter(own, afterMs), nowMs());
         return found.length > 0 ? found : destinationFindings(guest, state, own);
       }),
+      ...noDiskFindings(vmids(tracked).filter((vmid) => excludesAllDisks(store, vmid))),
       ...sameDiskFindings(states),
       ...uncoveredFindings(vmids(uncovered), tracked.length + untracked.length > 0),
       ...untrackedFindings(vmids(untracked)),
@@ -157,6 +161,21 @@ function ageFindings(
 }
 
 const guestList = (vmids: readonly number[]) => msg('health.guestList')`Guests: ${listOf(vmids)}`;
+
+function excludesAllDisks(store: ConfigStore, vmid: number): boolean {
+  const owner = guestOwner(store, vmid);
+  const disks = owner ? coveredDisks(store, owner.type, owner.node, vmid) : [];
+  return disks.length > 0 && !disks.some(({ included }) => included);
+}
+
+function noDiskFindings(vmids: readonly number[]): Finding[] {
+  if (vmids.length === 0) return [];
+  const text = msg(
+    'health.noDiskBackedUp',
+  )`The backups of some guests contain only their configuration, because all of their disks are excluded.`;
+  const advice = msg('health.noDiskBackedUpRemedy')`Enable the option 'backup' on the disks that hold data.`;
+  return [finding('backups-no-disk', 'warning', text, { evidence: guestList(vmids), remedy: advice })];
+}
 
 function sameDiskFindings(states: ReadonlyMap<number, CheckedBackupState>): Finding[] {
   const byStorage = new Map<string, number[]>();

@@ -44,6 +44,9 @@ export const health = {
   'health.allWithoutJob': 'バックアップジョブの対象になっているゲストがありません。',
   'health.withoutJobRemedy':
     '「データセンター」の「バックアップ」で、ゲストを有効なジョブに追加してください。',
+  'health.noDiskBackedUp':
+    'すべてのディスクが除外されているため、バックアップに設定しか含まれないゲストがあります。',
+  'health.noDiskBackedUpRemedy': 'データのあるディスクで、オプション「backup」を有効にしてください。',
   'health.untracked': 'dumpdir に保存されたバックアップは、作成日時を確認できません。',
   'health.untrackedRemedy': 'フォルダをストレージとして追加し、ジョブでそのストレージを選択してください。',
   'health.bootTestRemedy':
