@@ -50,6 +50,11 @@ it('reports a failure of apt instead of an empty list, and does not cache it', a
   expect(await packages.updates()).toHaveLength(2);
 });
 
+it('hides the password of a repository in an error of apt', async () => {
+  const error = new Error('E: Conflicting values regarding source https://ann:secret@example.com/ trixie');
+  await expect(new Packages(() => Promise.reject(error)).plan()).rejects.toThrow('https://***@example.com/');
+});
+
 it('lists the installed key packages with their newest versions', async () => {
   expect(await new Packages(fakeRun).versions()).toMatchObject([
     { Package: 'lxc', CurrentState: 'Installed', OldVersion: '1:5.0.2-1', Version: '1:5.0.2-2' },

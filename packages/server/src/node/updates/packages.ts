@@ -4,7 +4,7 @@ import { statSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
 import { run } from '../../host/process/exec.ts';
-import { parseStanzas, type Stanza } from './apt.ts';
+import { hideCredentials, parseStanzas, type Stanza } from './apt.ts';
 
 export type Update = ResultOf<typeof nodeAptUpdates>[number];
 type Installed = ResultOf<typeof nodeAptVersions>[number];
@@ -130,8 +130,14 @@ export class Packages {
   }
 
   private async output(program: string, args: readonly string[]): Promise<string> {
-    return (await this.runProgram(program, args, { timeout: 120_000, env: { ...process.env, LC_ALL: 'C' } }))
-      .stdout;
+    try {
+      const options = { timeout: 120_000, env: { ...process.env, LC_ALL: 'C' } };
+      return (await this.runProgram(program, args, options)).stdout;
+    } catch (error) {
+      // apt quotes the URL of a faulty source with its password, and auditors can read the error.
+      if (error instanceof Error) error.message = hideCredentials(error.message);
+      throw error;
+    }
   }
 }
 
