@@ -102,3 +102,15 @@ it('reports a malformed file and still lists the others', () => {
   expect(errors).toMatchObject([{ error: 'malformed entry in line 2' }]);
   expect(files).toHaveLength(2);
 });
+
+it.each([
+  ['[signed-by=/keys/debian.pgp] ', 'Signed-By: /keys/debian.pgp\n'],
+  ['', ''],
+])('adds a component with the key of the existing entry "deb %s…"', async (options, signedBy) => {
+  const { root, repositories } = machine({
+    'etc/apt/sources.list': `deb ${options}https://deb.debian.org/debian/ trixie main\n`,
+  });
+  await repositories.add('debian-contrib');
+  const text = readFileSync(join(root, 'etc/apt/sources.list.d/debian-contrib.sources'), 'utf8');
+  expect(text.split('Components: contrib\n')[1]).toBe(signedBy);
+});

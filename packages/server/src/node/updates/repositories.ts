@@ -91,7 +91,7 @@ export class Repositories {
     if (found) return write(found.path, found.entry.withEnabled(true));
     // Appending keeps the file's other entries, also if it is damaged.
     const before = readTextIfPresent(path)?.trimEnd();
-    await write(path, `${before ? `${before}\n\n` : ''}${stanzaOf(standard, codename)}`);
+    await write(path, `${before ? `${before}\n\n` : ''}${stanzaOf(standard, codename, files)}`);
   }
 
   /** Only a file that `list` reports can be changed. */
@@ -153,15 +153,27 @@ function findStandard(files: readonly SourceFile[], { suffix, component }: Stand
   return found.find(({ entry }) => entry.repository.Enabled) ?? found[0];
 }
 
-const stanzaOf = ({ suffix, component }: Standard, codename: string): string =>
-  [
+/** apt rejects all sources if two entries of the same archive and suite name different keys. */
+function stanzaOf({ suffix, component }: Standard, codename: string, files: readonly SourceFile[]): string {
+  const archive = `deb.debian.org/debian${suffix === '-security' ? suffix : ''}`;
+  const suite = `${codename}${suffix}`;
+  const siblings = files
+    .flatMap(({ entries }) => entries.map(({ repository }) => repository))
+    .filter(({ URIs }) => URIs.some((uri) => uri.replace(/^\w+:\/\/|\/$/g, '') === archive))
+    .filter(({ Suites }) => Suites.includes(suite));
+  const sibling = siblings.find(({ Enabled }) => Enabled) ?? siblings[0];
+  const keys = sibling
+    ? sibling.Options?.find(({ Key }) => Key.toLowerCase() === 'signed-by')?.Values
+    : ['/usr/share/keyrings/debian-archive-keyring.gpg'];
+  return [
     'Types: deb',
-    `URIs: http://deb.debian.org/debian${suffix === '-security' ? suffix : ''}`,
-    `Suites: ${codename}${suffix}`,
+    `URIs: http://${archive}`,
+    `Suites: ${suite}`,
     `Components: ${component}`,
-    'Signed-By: /usr/share/keyrings/debian-archive-keyring.gpg',
+    ...(keys ? [`Signed-By: ${keys.join(' ')}`] : []),
     '',
   ].join('\n');
+}
 
 function infosOf({ URIs, Suites }: Repository, codename: string | undefined) {
   const isDebian = URIs.some(isDebianMirror);
