@@ -6,6 +6,7 @@ import {
   powerHost,
   resetByWatchdog,
 } from '../../../node/power.ts';
+import { assertNotInstalling } from '../../../node/updates/install.ts';
 import { FinalRuns } from '../../../replication/final-run.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -15,13 +16,19 @@ import { replicationParts } from '../migration/replication.ts';
 const haLeaveTimeoutMs = 10_000;
 
 export function powerHandlers(table: HandlerTable, services: DaemonServices): void {
+  const assertPowerSafe = () => {
+    assertPowerControlAvailable(services);
+    // A shutdown would kill dpkg, possibly between a new kernel and its initramfs.
+    assertNotInstalling(services);
+  };
   table.on(
     nodePower,
     async ({ command }) => {
+      assertPowerSafe();
       await powerHost(services, command);
       return null;
     },
-    { plan: () => assertPowerControlAvailable(services) },
+    { plan: assertPowerSafe },
   );
   const finalRuns = new FinalRuns(replicationParts(services));
   table.on(nodeLeaveHa, async ({ ending }) => {
