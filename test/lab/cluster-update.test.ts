@@ -166,18 +166,40 @@ test('a stopped update can be resumed on another node', async () => {
   await repository.add({
     name: 'lab-tool',
     version: 3,
-    postinst: 'until [ -e /run/go ]; do sleep 0.1; done',
+    postinst: 'touch /run/begun; until [ -e /run/go ]; do sleep 0.1; done',
   });
   await update(pve1, '--yes', '--detach', '--nodes', 'pve2');
   await expect.poll(() => stepsOf(pve1), { timeout: 120_000, interval: 1000 }).toEqual(['pve2 install']);
   expect((await update(pve3, 'resume')).stderr).toContain("still running on node 'pve1'");
   expect((await update(pve3, 'stop')).stdout).toContain('State: stopped');
+  await pve2.shell('until [ -e /run/begun ]; do sleep 0.1; done', { timeout: 120_000 });
+  await expect(pve2.shell('pvesh create /nodes/pve2/status --command reboot')).rejects.toThrow('installing');
   await pve2.shell('touch /run/go');
   expect((await update(pve3, 'resume')).stdout).toBe('State: done (coordinator: pve3)\npve2: done\n');
   expect(await versionOn(pve2)).toBe('3');
   expect((await update(pve3, 'cancel')).stderr).toContain('There is no unfinished cluster update');
   await expect.poll(guestPlaces, { timeout: 30_000 }).toContain('100 pve2 running');
 }, 600_000);
+
+test('stops if an HA guest cannot return to the updated node, and brings it back when resumed', async () => {
+  const qemu = '/usr/bin/qemu-system-x86_64';
+  const postinst = `mv ${qemu} /root/qemu; cp /bin/false ${qemu}`;
+  await repository.add({ name: 'lab-tool', version: 4, postinst });
+  const { code, stdout } = await update(pve3, '--yes', '--nodes', 'pve1');
+  expect(stdout).toContain("Guest 101: HA could not bring it back to node 'pve1'");
+  expect(code).toBe(1);
+  await pve1.shell(`mv /root/qemu ${qemu}`);
+  await expect(update(pve3, 'resume', '--reboot', 'never')).rejects.toThrow('--reboot has no effect');
+  expect((await update(pve3, 'resume')).stdout).toContain('State: done');
+  await expect.poll(guestPlaces, { timeout: 30_000 }).toContain('101 pve1 running');
+}, 600_000);
+
+test('does not call a node up to date while apt keeps an update back', async () => {
+  await pve2.shell('apt-mark hold lab-tool');
+  const { stdout } = await update(pve2, 'plan', '--nodes', 'pve2');
+  expect(stdout).toBe('pve2: nothing to install\n  keeps back lab-tool\n');
+  expect(await pve2.shell('pvenode updates install 2>&1')).toContain('cannot be met: lab-tool');
+}, 300_000);
 
 test('the writing guests were never restarted and lost no write', async () => {
   for (const vmid of writers) {

@@ -30,7 +30,7 @@ const parse = (args: string[]) =>
     {
       data: { type: 'string' },
       nodes: { type: 'string' },
-      reboot: { type: 'string', default: 'auto' },
+      reboot: { type: 'string' },
       'shutdown-guests': { type: 'boolean', default: false },
       'allow-removals': { type: 'boolean', default: false },
       'no-refresh': { type: 'boolean' },
@@ -50,6 +50,12 @@ export async function clusterUpdate(args: string[]): Promise<number> {
   );
   if (action === undefined)
     throw new Problem("use 'ryokan cluster update [plan|status|stop|resume|cancel]'", 2);
+  const fixed = (['nodes', 'reboot', 'no-refresh'] as const).find((name) => values[name] !== undefined);
+  if (action === 'resume' && fixed)
+    throw new Problem(
+      `--${fixed} has no effect on resume; omit it, or cancel the update and start a new one`,
+      2,
+    );
   return new UpdateCommand(values)[action || 'start']();
 }
 
@@ -59,7 +65,7 @@ class UpdateCommand {
   private readonly self: string;
 
   constructor(private readonly values: Values) {
-    const reboot = (['auto', 'always', 'never'] as const).find((name) => name === values.reboot);
+    const reboot = (['auto', 'always', 'never'] as const).find((name) => name === (values.reboot ?? 'auto'));
     if (!reboot) throw new Problem('--reboot takes auto, always or never', 2);
     this.options = {
       ...this.consents(),
@@ -220,7 +226,8 @@ function guestLine({ vmid, type, action, target, ha }: Plan['nodes'][number]['gu
 
 function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string[] {
   return nodes.flatMap((row) => {
-    if (row.skip) return [`${row.node}: up to date`];
+    const held = row.held?.length ? [`  keeps back ${row.held.join(', ')}`] : [];
+    if (row.skip) return [`${row.node}: ${held.length > 0 ? 'nothing to install' : 'up to date'}`, ...held];
     const rebootText = {
       auto: row['reboot-required'] ? 'reboot' : 'reboot if needed',
       always: 'reboot',
@@ -229,6 +236,7 @@ function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string
     return [
       `${row.node}: updates: ${row.updates} (security: ${row.security}), ${rebootText[reboot]}`,
       ...(row.removals.length > 0 ? [`  removes ${row.removals.join(', ')}`] : []),
+      ...held,
       ...row.guests.map(guestLine),
       ...row.blockers.map((text) => `  BLOCKED: ${text}`),
     ];

@@ -59,6 +59,7 @@ export const clusterUpdatePlan = defineMethod({
         updates: Type.Integer(),
         security: Type.Integer(),
         removals: Type.Array(Type.String()),
+        held: Optional(Type.Array(Type.String(), { description: 'Packages whose updates apt keeps back.' })),
         'reboot-required': Bit('The node already needs a reboot. The updates may also cause that.'),
         guests: Guests(),
         blockers: Type.Array(Type.String(), { description: 'Reasons why the update cannot start.' }),

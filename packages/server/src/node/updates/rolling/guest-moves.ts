@@ -12,6 +12,7 @@ import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { waitForHaRequest } from '../../../ha/request-outcome.ts';
+import type { ServiceStatus } from '../../../ha/status.ts';
 import { pollSeconds } from './cluster-client.ts';
 import { forGuest, type RunContext, waitUntilClear } from './context.ts';
 import { isInMaintenance, managerStatus, planDrain, runningGuests } from './placement.ts';
@@ -90,6 +91,11 @@ async function setMaintenance(context: RunContext, node: string, isOn: boolean):
 
 export async function bringBack(context: RunContext, progress: NodeProgress): Promise<void> {
   const { node, guests } = progress;
+  // HA tries a return only once, so a resumed update must request it again.
+  const abandoned = guests.filter(({ vmid }) => {
+    const status = activeHaStatus(context, vmid);
+    return status && status.maintenance_node !== node && status.target === undefined;
+  });
   if (progress.maintenance) {
     await setMaintenance(context, node, false);
     progress.maintenance = false;
@@ -111,10 +117,31 @@ export async function bringBack(context: RunContext, progress: NodeProgress): Pr
       );
     return;
   }
-  for (const move of moved.filter(({ vmid }) => !haGuests.has(vmid)))
+  for (const move of moved.filter((guest) => !haGuests.has(guest.vmid) || abandoned.includes(guest)))
     await forGuest(move.vmid, migrate(context, move, node));
   await waitForHa(context, moved, node, 'return');
+  for (const { vmid } of moved) await forGuest(vmid, assertHaReturned(context, vmid, node));
 }
+
+/** Returns undefined if HA does not manage the guest, or keeps it stopped. */
+function activeHaStatus({ store }: RunContext, vmid: number): ServiceStatus | undefined {
+  const [, status] =
+    Object.entries(managerStatus(store).service_status ?? {}).find(([sid]) => vmidOf(sid) === vmid) ?? [];
+  return status?.state === 'stopped' || status?.state === 'request_stop' ? undefined : status;
+}
+
+/** If the updated node cannot run a guest, HA runs it elsewhere. The other nodes must not be updated then. */
+async function assertHaReturned(context: RunContext, vmid: number, node: string): Promise<void> {
+  const { store, task } = context;
+  if (!activeHaStatus(context, vmid)) return;
+  await waitForHaRequest(store, { kind: 'start', vmid }, task.signal);
+  if (guestOwner(store, vmid)?.node !== node) throw new RyokanError('failed', notReturned(node));
+}
+
+const notReturned = (node: string) =>
+  msg(
+    'updates.haNotReturned',
+  )`HA could not bring it back to node '${node}'. The log of its migration or start task shows why`;
 
 /** Does nothing if the guest is already on the target or no longer exists. */
 async function migrate(context: RunContext, { vmid, type }: GuestMove, target = ''): Promise<void> {
@@ -134,6 +161,8 @@ async function migrate(context: RunContext, { vmid, type }: GuestMove, target = 
     : client.send(source, lxcMigrate, { ...params, restart: isRunning }));
   await client.waitForTask(upid);
   await context.catchUp();
+  if (parseUpid(upid)?.type === 'hamigrate')
+    await waitForHaRequest(store, { kind: 'migrate', vmid, target }, task.signal);
 }
 
 async function changePower(

@@ -127,6 +127,7 @@ export const planResult = (plan: readonly NodePlan[]): ResultOf<typeof clusterUp
     updates: status?.updates ?? 0,
     security: status?.security ?? 0,
     removals: status?.removals ?? [],
+    held: status?.held ?? [],
     'reboot-required': status?.['reboot-required'] ?? 0,
     guests: [...moves],
     ...withTexts({ blockers }),

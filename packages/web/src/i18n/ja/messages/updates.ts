@@ -12,6 +12,8 @@ export const updates = {
     'このアップデートは次のパッケージを削除します: {0}。許可する場合は allow-removals オプションを指定してください。',
   'updates.changed':
     '一覧の表示後に、利用可能なアップデートが変わりました。内容を確認してからやり直してください。',
+  'updates.keptBack':
+    '次のパッケージは、保留されているか依存関係を満たせないため、アップデートされません: {0}',
   'updates.nothingToInstall': 'インストールするアップデートはありません。',
   'updates.installing':
     'アップデートをインストールしています。タスクを停止してもインストールは続行されます。',
@@ -55,6 +57,8 @@ export const updates = {
   'updates.startsGuest': 'ゲスト {0} を起動しています',
   'updates.stopsGuest': 'ゲスト {0} をシャットダウンしています',
   'updates.haMoves': 'HA による {0} のマイグレーションを待っています',
+  'updates.haNotReturned':
+    'HA はゲストをノード {0} に戻せませんでした。原因はマイグレーションまたは起動のタスクのログで確認できます。',
   'updates.haStuck': 'HA は {0} をマイグレーションしませんでした。ha-manager status を確認してください。',
   'updates.stepDrain': 'ゲストを退避しています',
   'updates.stepInstall': 'タスク {0} でアップデートをインストールしています',

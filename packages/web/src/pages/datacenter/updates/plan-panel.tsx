@@ -98,7 +98,8 @@ export function PlanPanel() {
 function NodePlan({ row }: { row: Plan['nodes'][number] }) {
   const t = useT();
   const { updates, security, removals } = row;
-  if (row.skip) return <Badge tone="good">{t('updates.upToDate')}</Badge>;
+  const held = row.held?.length ? <span>{`${t('updates.held')}: ${row.held.join(', ')}`}</span> : null;
+  if (row.skip) return held ?? <Badge tone="good">{t('updates.upToDate')}</Badge>;
   return (
     <div className="ry-updates-lines">
       {updates > 0 || row.blockers.length === 0 ? (
@@ -106,6 +107,7 @@ function NodePlan({ row }: { row: Plan['nodes'][number] }) {
       ) : null}
       {row['reboot-required'] ? <Badge tone="warn">{t('updates.needsReboot')}</Badge> : null}
       {removals.length > 0 ? <span>{t('updates.removals', { packages: removals.join(', ') })}</span> : null}
+      {held}
       <GuestLines guests={row.guests} />
       {textsIn(row, 'blockers').map((text) => (
         <Alert key={String(text)} isInline isPlain component="p" variant="danger" title={localized(text)} />

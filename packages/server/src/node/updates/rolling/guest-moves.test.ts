@@ -1,0 +1,69 @@
+import { expect, it } from 'vitest';
+import { membersPath } from '../../../cluster/members-document.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { update } from '../../../config-store/store.ts';
+import { claimPath, guestOwner } from '../../../guests/core/guest-store.ts';
+import { haPaths } from '../../../ha/configuration.ts';
+import type { ServiceStatus } from '../../../ha/status.ts';
+import { ClusterClient, type Transport } from './cluster-client.ts';
+import type { RunContext } from './context.ts';
+import { bringBack } from './guest-moves.ts';
+import type { NodeProgress } from './record.ts';
+
+type Outcome = Partial<ServiceStatus> & { readonly node: string };
+
+/** HA has moved container 100 from node a to node b. Each request to HA ends with the next of `outcomes`. */
+async function drainedNode(...outcomes: Outcome[]) {
+  const store = new MemoryStore();
+  const report = async (outcome: Outcome) => {
+    const service_status = { 'ct:100': { state: 'started', running: 1, ...outcome } };
+    await update(store, claimPath(100), () => `lxc ${outcome.node}`);
+    await update(store, haPaths.managerStatus, () => JSON.stringify({ service_status }));
+  };
+  const nodes = { a: { id: 1 }, b: { id: 2 } };
+  await update(store, membersPath, () => JSON.stringify({ name: 'lab', version: 1, nodes }));
+  await update(store, haPaths.resources, () => 'ct: 100\n\tstate started\n');
+  await report({ node: 'b', maintenance_node: 'a' });
+  const transport: Transport = async (_node, { method, path }) => {
+    if (method === 'GET') return path.endsWith('/status') ? { status: 'stopped', exitstatus: 'OK' } : [];
+    const outcome = outcomes.shift();
+    if (!outcome) throw new Error(`unexpected request ${path}`);
+    await report(outcome);
+    return 'UPID:b:00000001:00000001:00000001:hamigrate:100:root@pam:';
+  };
+  const nothing = async () => {};
+  const context = {
+    client: new ClusterClient({ transport, user: 'root@pam', retrySeconds: 0, pause: nothing }),
+    store,
+    save: nothing,
+    catchUp: nothing,
+    task: { log: nothing, signal: new AbortController().signal },
+  } as unknown as RunContext;
+  const progress: NodeProgress = {
+    node: 'a',
+    step: 'return',
+    digest: '',
+    maintenance: true,
+    guests: [{ vmid: 100, type: 'lxc', action: 'restart', ha: 1 }],
+  };
+  return { store, returnGuests: () => bringBack(context, progress) };
+}
+
+it('fails if HA cannot bring a guest back, and requests the move again when repeated', async () => {
+  const { store, returnGuests } = await drainedNode({ node: 'b', failed_target: 'a' }, { node: 'a' });
+  await expect(returnGuests()).rejects.toThrow("could not bring it back to node 'a'");
+  await returnGuests();
+  expect(guestOwner(store, 100)?.node).toBe('a');
+});
+
+it('fails if a guest has returned but does not start', async () => {
+  const { returnGuests } = await drainedNode({ node: 'a', state: 'error' });
+  await expect(returnGuests()).rejects.toThrow('Guest 100');
+});
+
+it('leaves a guest that the user has stopped on the other node', async () => {
+  const { store, returnGuests } = await drainedNode({ node: 'b', state: 'stopped' });
+  await returnGuests();
+  await returnGuests();
+  expect(guestOwner(store, 100)?.node).toBe('b');
+});
