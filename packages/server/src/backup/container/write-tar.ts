@@ -12,6 +12,7 @@ import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.t
 import { configFolder, writeConfig } from './archived-config.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { excludeOptions, lostAndFoundPatterns } from './excludes.ts';
+import { longPathDetector } from './long-paths.ts';
 import type { ReadableTree } from './read-volumes.ts';
 
 export async function writeTrees(
@@ -23,11 +24,22 @@ export async function writeTrees(
 ): Promise<void> {
   const { vmid, ids } = owner;
   const config = await writeConfig(owner, task);
+  // A deduplicated backup fails on such a path before tar runs.
+  const longPaths = asTree
+    ? undefined
+    : longPathDetector((path) =>
+        task.warn(
+          msg(
+            'backup.pathTooLong',
+          )`CT ${vmid} has paths of 4 KiB or more, starting with '/${path.slice(0, 200)}'. This backup can only be restored with --ignore-unpack-errors, which skips them. Shorten or exclude these paths`,
+        ),
+      );
   try {
     const { blocks, bfree, bsize } = await statfs(root);
     const total = copy?.size ?? (blocks - bfree) * bsize;
     const onData = async (bytes: Buffer) => {
       await limit.throttle(bytes.length, task.signal);
+      await longPaths?.write(bytes);
       await output.write(bytes);
       task.progress(Math.min(0.99, output.taken / (total || 1)), `CT ${vmid}`);
     };
@@ -49,10 +61,12 @@ export async function writeTrees(
         { cause: error },
       );
     });
+    await longPaths?.finish();
     const unread = stderrLines.find(isUnreadAttribute)?.slice(0, 300);
     if (unread)
       task.warn(msg('backup.attributeUnread')`The backup of CT ${vmid} lacks an attribute or ACL: ${unread}`);
   } finally {
+    await longPaths?.close();
     await rm(config, { recursive: true, force: true });
   }
 }

@@ -38,6 +38,8 @@ export const backup = {
   'backup.nothingToCopy': 'ストレージ「{0}」には、選択したゲストの重複排除バックアップがありません',
   'backup.markerIgnored': 'マーカーは VM にのみ適用されます。コンテナの確認にはスクリプトを使用してください',
   'backup.attributeUnread': 'CT {0} のバックアップには、一部の属性または ACL が含まれていません: {1}',
+  'backup.pathTooLong':
+    'CT {0} には、「/{1}」で始まる 4 KiB 以上のパスがあります。このバックアップのリストアには --ignore-unpack-errors が必要で、これらのパスはスキップされます。パスを短くするか、除外してください',
   'backup.copyHidden':
     '「{1}」の日付の方が新しいため、「{0}」はコピーされませんでした。そのバックアップは、日付が未来であるか、別のゲストのものです。削除するか、別のストレージにコピーしてください',
   'backup.copyTimeTaken':
