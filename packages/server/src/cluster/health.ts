@@ -1,4 +1,4 @@
-/** Health checks for the quorum and the votes that it rests on. */
+/** Health checks for the quorum and the votes that it is based on. */
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import type { DataPaths } from '../host/paths.ts';

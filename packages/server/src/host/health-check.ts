@@ -13,9 +13,9 @@ export interface Finding {
   readonly id: string;
   /** `unknown` is for a single object that could not be checked. `info` is advice and sends no notification. */
   readonly severity: 'info' | 'warning' | 'danger' | 'unknown';
-  /** What is wrong. */
+  /** Description of the problem. */
   readonly text: string;
-  /** What was observed: figures, or the output of a program. Never a secret. */
+  /** Observed figures or program output. Must not contain secrets. */
   readonly evidence?: string;
   /** What the administrator should do. */
   readonly remedy?: string;

@@ -113,7 +113,7 @@ export class Outbox {
     for (const stop of this.stops.splice(0)) stop();
   }
 
-  /** Makes a delivery attempt for each queued message that is due. Never rejects. */
+  /** Tries to deliver each queued message that is due. Never rejects. */
   async flush(now = Date.now()): Promise<void> {
     try {
       const { entries, unreadable } = await readQueue(this.root);

@@ -10,7 +10,7 @@ export const asText = (value: unknown): string =>
 export const isTruthy = (value: unknown): boolean =>
   typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 
-/** Returns an own property only, so that a template cannot reach prototypes or functions. */
+/** Ignores inherited properties, so that a template cannot reach prototypes or functions. */
 export const member = (value: unknown, key: string): unknown =>
   typeof value === 'object' && value !== null && Object.hasOwn(value, key)
     ? (value as Readonly<Record<string, unknown>>)[key]

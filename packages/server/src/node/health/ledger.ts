@@ -38,7 +38,7 @@ export interface Changes {
   readonly absentSince: ReadonlyMap<string, number>;
 }
 
-/** Seconds for which a state must last before it is recorded, so that a reboot or a borderline value stays quiet. */
+/** Delay in seconds before a state is recorded, so that a reboot or a borderline value stays quiet. */
 const delays = { danger: 0, warning: 100, unknown: 280, resolved: 280 } as const;
 
 export function compareWithLedger(

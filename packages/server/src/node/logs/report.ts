@@ -18,7 +18,7 @@ export interface ReportSources {
   readonly store: Pick<ConfigStore, 'list'>;
   readonly node: string;
   readonly reader: Reader;
-  /** What the daemon knows about the node and about the cluster. */
+  /** The daemon's view of the node and the cluster. */
   readonly general: readonly ReportItem[];
   readonly cluster: readonly ReportItem[];
   readonly signal: AbortSignal;

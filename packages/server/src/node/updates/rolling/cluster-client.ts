@@ -59,7 +59,7 @@ export class ClusterClient {
     return this.options.transport(node, call) as Promise<ResultOf<M>>;
   }
 
-  /** Makes a change on `node`. It is never repeated. */
+  /** Sends a write request to `node`. It is never repeated. */
   send<M extends Method>(node: string, method: M, params: ParamsOf<M>): Promise<ResultOf<M>> {
     const { path, rest } = fillPath(method, params);
     const { transport, user } = this.options;
