@@ -122,10 +122,17 @@ function lockReason({ guests }: RequestServices, sid: string, alsoAllowed?: stri
 function noNodeReason(services: HaServices, sid: string): AnyText | undefined {
   const present = currentHaState(services);
   const owner = present.configuration.services.get(sid)?.node ?? '';
+  const outlook = new FailoverOutlook(present);
+  if (!present.nodes.some(({ name, online }) => name === owner && online)) {
+    const refusals = outlook.noTargetReason(sid, owner);
+    return (
+      refusals &&
+      msg('ha.strandedOnNode')`its node '${owner}' is offline, and no other node can start it (${refusals})`
+    );
+  }
   // The manager may make room by moving a guest that this one must not run with.
   if (plannedMove(present, sid, owner).blocking.some(({ cause }) => cause === 'resource-affinity'))
     return undefined;
-  const outlook = new FailoverOutlook(present);
   const ownReason = services.ha.env.startObstacle(sid) ?? outlook.refusal(sid, owner);
   return outlook.noTargetReason(sid, owner) === undefined ? undefined : ownReason;
 }
