@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import {
   assertChecksPassed,
+  assertRemovalKeepsWrites,
   checkHaGuestsThatStop,
   checkJobsThatEnd,
   checkLink,
@@ -73,4 +74,23 @@ test('names the HA guests that a running node stops when it is removed', async (
   );
   expect(String(checkHaGuestsThatStop(store, 'pve1')[0]?.text)).toContain('if they can: 100.');
   expect(checkHaGuestsThatStop(store, 'pve2')).toEqual([]);
+});
+
+test('refuses to remove a live node whose HA guests would continue from a replica', async () => {
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [
+      { path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{},"pve3":{}}}' },
+      { path: 'ha/resources.cfg', text: 'vm: 100\n\nvm: 101\n\nvm: 200\n' },
+      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve3\n\nlocal: 102-0\n\ttarget pve3\n' },
+      ...[100, 101, 102].map((vmid) => ({ path: `vmlist/${vmid}`, text: 'qemu pve1\n' })),
+      { path: 'vmlist/200', text: 'qemu pve2\n' },
+    ],
+  );
+  const remove = (name: string, online: boolean) => () =>
+    assertRemovalKeepsWrites(store, name, [{ name, online }]);
+  expect(remove('pve1', true)).toThrow('since the last replication: 100. Migrate them first');
+  expect(remove('pve1', false)).not.toThrow();
+  expect(remove('pve2', true)).not.toThrow();
 });

@@ -175,6 +175,30 @@ export function checkHaGuestsThatStop(store: ConfigStore, node: string): readonl
   return [check('warning', text)];
 }
 
+/**
+ * Throws if the removal would make HA restart guests of a live node from their replicas. `nodes` must reflect the
+ * heartbeats, because guests keep running while the node's API is down.
+ */
+export function assertRemovalKeepsWrites(
+  store: ConfigStore,
+  node: string,
+  nodes: readonly { readonly name: string; readonly online: boolean }[],
+): void {
+  if (!nodes.some(({ name, online }) => name === node && online)) return;
+  const managed = haGuests(store);
+  const jobs = replicationJobs(store).filter(({ target, removal }) => target !== node && !removal);
+  const vmids = guestsOfNode(store, node).filter(
+    (vmid) => managed.has(vmid) && jobs.some((job) => job.vmid === vmid),
+  );
+  if (vmids.length === 0) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'cluster.removalLosesWrites',
+    )`Node '${node}' was not removed, because it is running. These HA guests would continue from their copies and lose all writes since the last replication: ${vmids.join(', ')}. Migrate them first, or run 'pvecm leave' on that node to take it out together with its guests`,
+  );
+}
+
 async function checkRemoved({ store }: Parts, members: Members, name: string): Promise<readonly Check[]> {
   const node = members.nodes[name];
   if (!node) return [];

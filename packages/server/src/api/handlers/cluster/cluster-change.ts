@@ -12,12 +12,17 @@ import {
   clusterSetLinks,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { checkClusterCreation, checkNodeRemoval } from '../../../node/join/change-checks.ts';
+import {
+  assertRemovalKeepsWrites,
+  checkClusterCreation,
+  checkNodeRemoval,
+} from '../../../node/join/change-checks.ts';
 import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
 import { resolveLinks, selfOf } from '../../../node/join/links.ts';
 import { createCluster, leaveCluster, leaveFormerCluster } from '../../../node/join/membership-tasks.ts';
 import type { Check } from '../../../node/join/preflight.ts';
 import type { Services } from '../../../node/services.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function clusterTaskHandlers(table: HandlerTable, services: Services): void {
@@ -56,7 +61,7 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
 }
 
 /** Registers the handlers that run in the daemon. */
-export function clusterChangeHandlers(table: HandlerTable, services: Services): void {
+export function clusterChangeHandlers(table: HandlerTable, services: DaemonServices): void {
   const { membership, settings } = services;
   table.on(clusterJoinCheck, async ({ 'join-token': token, link0, link1, ...target }) => {
     const checks: Check[] = [];
@@ -78,7 +83,10 @@ export function clusterChangeHandlers(table: HandlerTable, services: Services): 
       membership.assertStandalone();
       await checkClusterCreation(services, await selfOf(services, links), report);
     } else {
-      if (change === 'remove') membership.assertRemovable(node);
+      if (change === 'remove') {
+        membership.assertRemovable(node);
+        assertRemovalKeepsWrites(services.store, node, services.ha.env.nodes());
+      }
       const name = change === 'remove' ? node : settings.node;
       await checkNodeRemoval(services, { name, how: change === 'remove' ? 'removed' : 'left' }, report);
     }

@@ -37,6 +37,7 @@ import {
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { admit, previewForApplicant } from '../../../node/join/admission.ts';
+import { assertRemovalKeepsWrites } from '../../../node/join/change-checks.ts';
 import { removeWithGuests } from '../../../node/join/departed-guests.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
@@ -132,9 +133,14 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     },
     { plan: () => membership.assertMember() },
   );
+  const assertRemovable = (node: string, withGuests: boolean | undefined) => {
+    membership.assertRemovable(node);
+    if (!withGuests) assertRemovalKeepsWrites(services.store, node, services.ha.env.nodes());
+  };
   table.on(
     clusterRemoveNode,
     async ({ node, 'with-guests': withGuests }) => {
+      assertRemovable(node, withGuests);
       // Do not wait for offline nodes. They learn of the removal when they come back.
       const offline = peers.offline();
       const remove = () =>
@@ -143,7 +149,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       await renewSharedKeys(services.store);
       return null;
     },
-    { plan: ({ node }) => membership.assertRemovable(node) },
+    { plan: ({ node, 'with-guests': withGuests }) => assertRemovable(node, withGuests) },
   );
 }
 
