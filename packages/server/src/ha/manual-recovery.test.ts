@@ -48,3 +48,19 @@ test('warns about a hibernated VM whose memory stayed on the failed node, and do
     expect.stringMatching(/stayed on node 'pve2'.*qm unlock 100 && qm start 100/),
   ]);
 });
+
+test('warns about a pending disk that stayed on the failed node, and does not start the guest', async () => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const { store, settings } = bed.services;
+  const withPending = (line: string) => `memory: 64\n\n[PENDING]\n${line}\n`;
+  await registerGuest(store, 'qemu', 'pve2', 100, withPending('sata0: local:100/vm-100-disk-0.raw'), 'test');
+  await registerGuest(store, 'qemu', 'pve2', 101, withPending('memory: 128'), 'test');
+  const task = { signal: new AbortController().signal, log() {}, warn: vi.fn() };
+  const recovery = { source: 'pve2', only: undefined };
+  expect(await recoverGuests(bed.services, recovery, 'test', task as never)).toEqual([101]);
+  expect(guestOwner(store, 100)?.node).toBe(settings.node);
+  expect(task.warn.mock.calls.map(String)).toEqual([
+    expect.stringMatching(/100 .*pending disks.*: sata0\..*qm set 100 --revert sata0/),
+  ]);
+});

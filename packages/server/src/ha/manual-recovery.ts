@@ -88,8 +88,10 @@ async function recoverGuest(
   const { type, vmid, from, to } = move;
   const { label, config } = guestDrivers[type];
   const age = replicaAge(store, vmid, to, []);
+  let missingPending: string[];
   try {
     await assertDisksAvailable(services, type, from, vmid);
+    missingPending = await missingPendingDisks(services, move);
     await handOver(store, move, author, (file) => withoutSafeLock(store, vmid, file));
   } catch (error) {
     context.warn(msg('guest.notRecovered')`${label} ${vmid} was not recovered: ${textOf(error)}`);
@@ -110,11 +112,20 @@ async function recoverGuest(
         'replication.recovered',
       )`${label} ${vmid} continues from its copy, which is ${Math.ceil(age / 60_000)} minutes old`,
     );
+  if (missingPending.length > 0) {
+    const command = `${type === 'lxc' ? 'pct' : 'qm'} set ${vmid} --revert ${missingPending.join(',')}`;
+    context.warn(
+      msg(
+        'guest.recoveredWithoutPending',
+      )`${label} ${vmid} cannot start yet, because its pending disks are not available on this node: ${missingPending.join(', ')}. To start without them, first run '${command}'`,
+    );
+  }
   try {
     await fenceDisks(services, config, vmid);
     await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
     const { lock, vmstate } = readGuest(store, type, to, vmid).file.properties;
-    if (lock !== 'suspended' || vmstate === undefined || (await isOnThisNode(services, vmstate))) return true;
+    if (lock !== 'suspended' || vmstate === undefined || (await isOnThisNode(services, vmstate)))
+      return missingPending.length === 0;
     context.warn(
       msg(
         'guest.recoveredWithoutMemory',
@@ -169,4 +180,31 @@ async function assertDisksAvailable(
         )`storage '${name}' with its disk ${key} is not available on this node`,
       );
   }
+}
+
+/**
+ * Returns the keys of the pending disks that this node lacks. They do not prevent the recovery, because the guest has
+ * not used them yet, and a pending change cannot be reverted while the guest belongs to the failed node.
+ */
+async function missingPendingDisks(
+  services: GuestServices,
+  { type, vmid, from, to }: Handover,
+): Promise<string[]> {
+  const { properties, pending } = readGuest(services.store, type, from, vmid).file;
+  const missing: string[] = [];
+  for (const [key, text] of Object.entries(pending.properties)) {
+    try {
+      const disks = disksToMove(guestDrivers[type], { ...properties, [key]: text });
+      const volid = disks.find((disk) => disk.key === key)?.volid;
+      if (volid === undefined) continue;
+      const { shared, active } = await services.storage.summary(volid.split(':')[0] ?? '');
+      const hasCopy = replicaAge(services.store, vmid, to, [volid]) !== undefined;
+      if (!active || !(shared || hasCopy)) missing.push(key);
+    } catch (error) {
+      // The disk is a path of the failed node, or its storage is unknown.
+      if (!(error instanceof RyokanError)) throw error;
+      missing.push(key);
+    }
+  }
+  return missing;
 }
