@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import * as localCall from '../cluster/rpc/local-call.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
-import { actOnGuests, shutdownAction, startAction } from './bulk-action.ts';
+import { actOnGuests, type BulkAction, shutdownAction, startAction, suspendAction } from './bulk-action.ts';
 import { registerGuest } from './core/guest-store.ts';
 import { stopInOrder } from './startup-order.ts';
 
@@ -80,4 +80,51 @@ test.each([
   );
   const request = call.mock.calls[1]?.[1];
   expect(request ? [request.path.split('/').at(-1), request.params] : []).toEqual(expected);
+});
+
+/** Returns the calls that begin and end the task of each guest, and the log. Aborts when a delay begins. */
+async function runInOrder(action: BulkAction, status: string, startups: readonly string[]) {
+  const store = new MemoryStore();
+  for (const [index, startup] of startups.entries())
+    await registerGuest(store, 'qemu', 'pve1', 100 + index, startup && `startup: ${startup}\n`, 'test');
+  const events: string[] = [];
+  const call = vi.spyOn(localCall, 'callOwnNode').mockImplementation(async (_services, { method, path }) => {
+    if (path.endsWith('/current')) return { status };
+    const vmid = path.split('/')[4];
+    events.push(`${method === 'POST' ? 'begin' : 'end'} ${vmid}`);
+    return method === 'POST' ? vmid : { status: 'stopped', exitstatus: 'OK' };
+  });
+  onTestFinished(() => call.mockRestore());
+  const abort = new AbortController();
+  const log = (text: unknown) => {
+    if (!String(text).includes('waiting')) return;
+    events.push(String(text));
+    abort.abort();
+  };
+  const task = { signal: abort.signal, warn() {}, log, progress() {} };
+  const services = { store, settings: { node: 'pve1' } };
+  const vmids = startups.map((_startup, index) => 100 + index);
+  await actOnGuests(services as never, vmids, action, task as never, async () => {}).catch(() =>
+    events.push('aborted'),
+  );
+  return events;
+}
+
+test.each([
+  ['start', startAction(undefined, 4), 'stopped', [102, 101, 100]],
+  ['shutdown', shutdownAction({}, 4, () => false), 'running', [100, 101, 102]],
+  ['suspend', suspendAction({}, 4), 'running', [100, 101, 102]],
+])('a bulk %s finishes each startup order before the next', async (_name, action, status, vmids) => {
+  expect(await runInOrder(action, status, ['up=3600', 'order=10', 'order=2'])).toEqual(
+    vmids.flatMap((vmid) => [`begin ${vmid}`, `end ${vmid}`]),
+  );
+});
+
+test('a bulk start waits for the startup delay before the next order', async () => {
+  expect(await runInOrder(startAction(undefined, 4), 'stopped', ['', 'order=1,up=3600'])).toEqual([
+    'begin 101',
+    'end 101',
+    'Guest 101: waiting 3600 s (startup delay)',
+    'aborted',
+  ]);
 });

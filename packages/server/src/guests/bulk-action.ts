@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { callOwnNode } from '../cluster/rpc/local-call.ts';
 import { callNode, type NodeCall } from '../cluster/rpc/node-calls.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
-import { ownShutdownTimeout } from './startup-order.ts';
+import { ownShutdownTimeout, startupGroups } from './startup-order.ts';
 
 interface BulkGuest {
   readonly vmid: number;
@@ -29,6 +29,8 @@ interface GuestState {
 export interface BulkAction {
   /** Maximum number of guests to process concurrently. */
   readonly workers: number;
+  /** Finishes all guests of one startup order before the next. `start` also waits for each startup delay. */
+  readonly order?: 'start' | 'reverse';
   /** Returns whether the action applies to a guest in this run state. */
   readonly appliesTo: (isRunning: boolean, vmid: number, isPaused?: boolean) => boolean;
   /** Builds the API request for each guest type that supports the action. */
@@ -44,6 +46,7 @@ interface Request {
 /** Also resumes paused VMs. `timeout` is the time in seconds that QEMU gets to respond. Containers have no such parameter. */
 export const startAction = (timeout: number | undefined, workers: number): BulkAction => ({
   workers,
+  order: 'start',
   appliesTo: (isRunning, _vmid, isPaused = false) => !isRunning || isPaused,
   requests: {
     qemu: ({ isPaused }): Request =>
@@ -66,6 +69,7 @@ export function shutdownAction(
   });
   return {
     workers,
+    order: 'reverse',
     appliesTo: (isRunning, vmid) => isRunning || isKeptByHa(vmid),
     requests: { qemu: request, lxc: request },
   };
@@ -73,6 +77,7 @@ export function shutdownAction(
 
 export const suspendAction = (params: Request['params'], workers: number): BulkAction => ({
   workers,
+  order: 'reverse',
   appliesTo: (isRunning) => isRunning,
   requests: { qemu: () => ({ path: 'status/suspend', params }) },
 });
@@ -112,13 +117,22 @@ export async function actOnGuests(
   task: TaskContext,
   followUp: FollowUp,
 ): Promise<void> {
-  const queue = vmids.values();
+  const groups = action.order
+    ? startupGroups(services.store, vmids)
+    : [vmids.map((vmid) => ({ vmid, up: 0 }))];
+  if (action.order === 'reverse') groups.reverse();
+  let begun = 0;
   let done = 0;
-  const work = async () => {
-    for (const vmid of queue) {
+  const work = async (queue: Iterable<{ readonly vmid: number; readonly up: number }>) => {
+    for (const { vmid, up } of queue) {
       task.signal.throwIfAborted();
+      begun++;
       try {
-        await actOn(services, vmid, action, task, followUp);
+        const hasActed = await actOn(services, vmid, action, task, followUp);
+        if (hasActed && action.order === 'start' && up > 0 && begun < vmids.length) {
+          task.log(msg('guest.bulkDelay')`Guest ${vmid}: waiting ${up} s (startup delay)`);
+          await sleep(up * 1000, undefined, { signal: task.signal });
+        }
       } catch (error) {
         task.signal.throwIfAborted();
         task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${textOf(error)}`);
@@ -126,33 +140,42 @@ export async function actOnGuests(
       task.progress(++done / vmids.length, msg('guest.bulkStep')`Guest ${vmid}`);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(action.workers, vmids.length) }, work));
+  for (const group of groups) {
+    const queue = group.values();
+    await Promise.all(Array.from({ length: Math.min(action.workers, group.length) }, () => work(queue)));
+  }
 }
 
+/** Returns true if the guest's task has run and succeeded. */
 async function actOn(
   services: GuestServices,
   vmid: number,
   { appliesTo, requests }: BulkAction,
   task: TaskContext,
   followUp: FollowUp,
-): Promise<void> {
+): Promise<boolean> {
+  const fail = (warning: Text) => {
+    task.warn(warning);
+    return false;
+  };
   const owner = guestOwner(services.store, vmid);
-  if (!owner) return task.warn(msg('guest.bulkGone')`Guest ${vmid} no longer exists`);
+  if (!owner) return fail(msg('guest.bulkGone')`Guest ${vmid} no longer exists`);
   const guest = { vmid, ...owner };
   const client = guestClientFor(services, guest, task);
   const current = await client.status();
   const isRunning = current.status === 'running';
   const isPaused = current.qmpstatus === 'paused';
-  if (!appliesTo(isRunning, vmid, isPaused)) return;
+  if (!appliesTo(isRunning, vmid, isPaused)) return false;
   const down = ownShutdownTimeout(services.store, vmid);
   const apiRequest = requests[guest.type]?.({ isRunning, isPaused, down });
-  if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
+  if (!apiRequest) return fail(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
   const { upid, status } = await client.run(apiRequest);
   if (status !== 'OK' && !status.startsWith('WARNINGS'))
-    return task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
+    return fail(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
   await followUp(vmid, upid, apiRequest.params);
   if (status === 'OK') task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
   else task.warn(msg('guest.bulkWarned')`Guest ${vmid}: done with warnings. See task ${upid}`);
+  return true;
 }
 
 /** Queries and controls a guest through the API of the node that owns it. */

@@ -48,6 +48,25 @@ export function ownShutdownTimeout(store: GuestServices['store'], vmid: number):
   );
 }
 
+/** Groups guests of any node by startup order, lowest first. Each guest comes with its startup delay in seconds. */
+export function startupGroups(
+  store: GuestServices['store'],
+  vmids: readonly number[],
+): { readonly vmid: number; readonly up: number }[][] {
+  const startupOf = (vmid: number) => {
+    const owner = guestOwner(store, vmid);
+    try {
+      return owner && salvageGuest(store, owner.type, owner.node, vmid).file.properties.startup;
+    } catch {
+      // The action on the guest reports its unreadable config.
+      return undefined;
+    }
+  };
+  const guests = vmids.map((vmid) => ({ vmid, ...parseStartup(startupOf(vmid)) }));
+  const orders = [...new Set(guests.map(({ order }) => order))].sort((a, b) => a - b);
+  return orders.map((order) => guests.filter((guest) => guest.order === order));
+}
+
 export interface BulkStart {
   readonly only: ReadonlySet<number> | undefined;
   /** Also start guests that do not have `onboot` set. */

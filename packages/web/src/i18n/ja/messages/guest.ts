@@ -9,6 +9,7 @@ export const guest = {
   'guest.alreadyTemplate': '{0} はすでにテンプレートです。',
   'guest.baseMade': '「{0}」をベースイメージ「{1}」に変換しました',
   'guest.bulkWarned': 'ゲスト {0}: 完了しましたが、警告があります。タスク {1} を確認してください',
+  'guest.bulkDelay': 'ゲスト {0}: {1} 秒待機します (起動遅延)',
   'guest.bulkDone': 'ゲスト {0}: 完了しました',
   'guest.bulkFailed': 'ゲスト {0}: {1}',
   'guest.bulkGone': 'ゲスト {0} はすでに存在しません',
