@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { membersPath } from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { replicasCheck } from './health.ts';
-import { statePath } from './jobs.ts';
+import { disabledJobProblem } from './job-state.ts';
+import { requireReplicationJob, statePath } from './jobs.ts';
 
 const ago = (seconds: number) => Math.floor(Date.now() / 1000) - seconds;
 
@@ -22,4 +23,20 @@ test.each([
     ],
   );
   expect((await replicasCheck(store, () => true).run()).map(({ severity }) => severity)).toEqual(severities);
+});
+
+test.each([
+  ['pve2', 'info', undefined],
+  ['pve3', 'warning', expect.stringContaining("'pve3' is no longer in the cluster")],
+])('rates a disabled job to node %s as %s', async (target, severity, reason) => {
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [
+      { path: membersPath, text: JSON.stringify({ nodes: { pve1: {}, pve2: {} } }) },
+      { path: 'replication.cfg', text: `local: 100-0\n\ttarget ${target}\n\tdisable 1\n` },
+    ],
+  );
+  expect(await replicasCheck(store, () => true).run()).toMatchObject([{ severity }]);
+  expect(disabledJobProblem(store, requireReplicationJob(store, '100-0'))?.toString()).toEqual(reason);
 });

@@ -3,7 +3,7 @@ import { msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { readableTime } from '../util/readable-time.ts';
-import { overdueReason } from './job-state.ts';
+import { disabledJobProblem, overdueReason } from './job-state.ts';
 import { type ReplicationJob, replicationJobs, replicationState } from './jobs.ts';
 
 /** With the delays between retries, this many failures in a row take about half an hour. */
@@ -28,8 +28,11 @@ function findingsOf(store: ConfigStore, job: ReplicationJob, isOnline: (node: st
     'health.replicaOutdated',
   )`The replica of guest ${vmid} on node '${target}' is not up to date.`;
   if (job.isDisabled) {
-    const remedy = msg('health.replicaDisabledRemedy')`Enable the job: pvesr enable ${id}`;
-    return [finding(`replica-${id}`, 'info', text, { subject, evidence: last, remedy })];
+    const problem = disabledJobProblem(store, job);
+    const remedy = problem ?? msg('health.replicaDisabledRemedy')`Enable the job: pvesr enable ${id}`;
+    return [
+      finding(`replica-${id}`, problem ? 'warning' : 'info', text, { subject, evidence: last, remedy }),
+    ];
   }
   const reason = state.failures > 0 ? (textIn(state, 'error') ?? '') : overdueReason(store, job, isOnline);
   if (reason === undefined) return [];

@@ -5,6 +5,7 @@ import { replicationCfg } from '../config-store/documents/replication-config.ts'
 import { changeSections, withValues } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
 import { notify } from '../notifications/outbox.ts';
 import {
   maxAttempts,
@@ -108,6 +109,16 @@ export async function recordFailure(
 
 export const isClusterMember = (store: ConfigStore, node: string): boolean =>
   readMembers(store)?.nodes[node] !== undefined;
+
+/** Returns why a disabled job could not run even if it were enabled. Such a job is never overdue. */
+export function disabledJobProblem(store: ConfigStore, job: ReplicationJob): Text | undefined {
+  const { vmid, target } = job;
+  const isTargetKnown = isClusterMember(store, target) || guestOwner(store, vmid)?.node === target;
+  if (!job.isDisabled || job.removal || isTargetKnown) return undefined;
+  return msg(
+    'replication.disabledTargetRemoved',
+  )`Node '${target}' is no longer in the cluster. Remove the job, and create one with another target`;
+}
 
 /** Returns why a job that is due has not run, or undefined if the job is on schedule. */
 export function overdueReason(

@@ -39,3 +39,22 @@ test.each([
     expect(replicaAge(store, 100, 'pve2', [volid]) !== undefined).toBe(isCopied);
   },
 );
+
+test.each([
+  ['sata0: local:100/vm-100-disk-1.raw', expect.stringContaining('are not replicated: sata0.')],
+  ['sata0: nas:100/vm-100-disk-1.raw', undefined],
+  [`scsi0: ${copied},cache=writeback`, undefined],
+])("reports the pending change '%s' only if it adds a local disk", async (line, expected) => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${copied}\n\n[PENDING]\n${line}\n`, 'test');
+  await store.commit(
+    [],
+    [
+      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve2\n' },
+      { path: statePath('100-0'), text: JSON.stringify({ lastSync: 1, volumes: [copied] }) },
+    ],
+  );
+  const config = (id: string) => ({ type: 'dir', properties: { shared: id === 'nas' ? '1' : '0' } });
+  const job = requireReplicationJob(store, '100-0');
+  expect(uncopiedDisksReason({ store, storage: { config } } as never, job)?.toString()).toEqual(expected);
+});

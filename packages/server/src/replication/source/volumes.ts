@@ -77,7 +77,7 @@ export async function replicaContents(
   return { volumes, writable, snapshots: replicaSnapshots(driver, file, isCopied) };
 }
 
-/** Returns why the replica of an earlier run no longer serves a failover: a disk was added, moved or renamed since. */
+/** Returns why the replica of an earlier run no longer serves a failover: a disk was added, moved or renamed since, or is pending. */
 export function uncopiedDisksReason(
   { store, storage }: Pick<GuestServices, 'store' | 'storage'>,
   { id, vmid, target, removal }: ReplicationJob,
@@ -86,22 +86,30 @@ export function uncopiedDisksReason(
   const { lastSync, volumes, removedVolumes = [] } = replicationState(store, id);
   if (!owner || owner.node === target || removal || lastSync === 0) return undefined;
   const copied = volumes.filter((volid) => !removedVolumes.includes(volid));
-  let keys: string[];
-  try {
-    const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
-    keys = replicationStrategies[owner.type]
+  const uncopiedKeys = (properties: GuestConfigFile['properties']) =>
+    replicationStrategies[owner.type]
       .volumesIn(properties)
       .filter(
         ({ volid, isWanted, isWritable }) => isWanted && isWritable && !copied.includes(withoutBase(volid)),
       )
       .filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)))
       .map(({ key }) => key);
+  let keys: string[];
+  let pendingKeys: string[];
+  try {
+    const { properties, pending } = salvageGuest(store, owner.type, owner.node, vmid).file;
+    keys = uncopiedKeys(properties);
+    pendingKeys = uncopiedKeys({ ...properties, ...pending.properties });
   } catch (error) {
     // One invalid config must not fail the list of all jobs.
     if (error instanceof RyokanError) return error.text;
     throw error;
   }
-  if (keys.length === 0) return undefined;
+  if (keys.length === 0 && pendingKeys.length === 0) return undefined;
+  if (keys.length === 0)
+    return msg(
+      'replication.pendingDisks',
+    )`These disks are pending and are not replicated: ${pendingKeys.join(', ')}. The guest cannot fail over to node '${target}'. Reboot the guest to apply the change, or revert it`;
   return msg(
     'replication.disksNotCopied',
   )`Node '${target}' has no copy of these disks yet: ${keys.join(', ')}. The guest cannot fail over to that node until the next run. To start it now: pvesr schedule-now ${id}`;

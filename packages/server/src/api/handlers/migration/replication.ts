@@ -28,7 +28,7 @@ import {
   updateReplicationJob,
   vmidOfJob,
 } from '../../../replication/job-changes.ts';
-import { overdueReason } from '../../../replication/job-state.ts';
+import { disabledJobProblem, overdueReason } from '../../../replication/job-state.ts';
 import {
   deleteReplicationJob,
   nextSync,
@@ -180,6 +180,7 @@ function statusRow(
   const problem = active
     ? undefined
     : (overdueReason(store, job, (node) => node === settings.node || peers.isOnline(node)) ??
+      disabledJobProblem(store, job) ??
       uncopiedDisksReason({ store, storage }, job));
   return {
     ...jobRow(job),
