@@ -1,4 +1,5 @@
 /** Edits the HA config documents: resources, rules and the manager's command queue. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
@@ -14,6 +15,7 @@ import { guestOwner } from '../guests/core/guest-store.ts';
 import { haPaths, sidOf, vmidOf } from './configuration.ts';
 import { type CrmCommand, formatCrmCommand } from './manager/crm-commands.ts';
 import { resourcesOf } from './rules.ts';
+import type { ManagerStatus } from './status.ts';
 
 export type Values = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -222,6 +224,13 @@ export async function queueCommands(
 ): Promise<void> {
   const lines = commands.map((command) => `${formatCrmCommand(command)}\n`).join('');
   await update(store, haPaths.commands, (before = '') => before + lines, { author });
+}
+
+/** Ends the maintenance mode of a node whose name stays in use after its removal, so that the manager sees no removal. */
+export async function endMaintenance(store: ConfigStore, node: string, author: string): Promise<void> {
+  const status = JSON.parse(store.get(haPaths.managerStatus)?.text ?? '{}') as Partial<ManagerStatus>;
+  if (status.node_request?.[node]?.maintenance)
+    await queueCommands(store, [{ kind: 'maintenance', node, on: false }], author);
 }
 
 function replaced(

@@ -77,6 +77,7 @@ export class ManagerRound {
     const lines = this.env.commands();
     const commands = lines.flatMap((line) => this.read(line) ?? []);
     for (const command of commands) this.applyCommand(command);
+    this.forgetRemovedMaintenanceNodes();
     if (this.disarm) this.proceedDisarming(this.disarm);
     else this.syncWithConfiguration();
     for (const command of commands) if ('sid' in command) this.steps.command(command);
@@ -96,6 +97,16 @@ export class ManagerRound {
       handledCommands: lines.length,
       failures: this.failures(),
     };
+  }
+
+  /** A service does not return to a node that has been removed from the cluster. */
+  private forgetRemovedMaintenanceNodes(): void {
+    const { services, nodes } = this.view;
+    for (const [sid, { maintenance_node }] of services.entries())
+      if (maintenance_node !== undefined && !nodes.members.includes(maintenance_node))
+        services.note(sid, { maintenance_node: undefined });
+    for (const [sid, node] of Object.entries(this.maintenanceNodes))
+      if (!nodes.members.includes(node)) delete this.maintenanceNodes[sid];
   }
 
   private withMaintenanceNodes({ mode, state }: Disarm): Disarm {

@@ -24,7 +24,10 @@ export class NodeTable {
     this.online = liveness.filter(({ online }) => online).map(({ name }) => name);
     this.withoutAgent = liveness.filter(({ isAgentDown }) => isAgentDown).map(({ name }) => name);
     this.before = before?.node_status ?? {};
-    const requests = Object.entries(before?.node_request ?? {});
+    // The request of a removed node must not apply to the next node that joins under its name.
+    const requests = Object.entries(before?.node_request ?? {}).filter(([name]) =>
+      this.members.includes(name),
+    );
     this.maintenance = new Set(
       requests.filter(([, request]) => request.maintenance === 1).map(([name]) => name),
     );

@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { applicantApiVersion } from '../../cluster/features.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
 import { anyGuestHasUid } from '../../guests/core/identity.ts';
+import { endMaintenance } from '../../ha/documents.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
 import type { Services } from '../services.ts';
 import { comparableConfigs } from './guest-comparison.ts';
@@ -96,8 +97,10 @@ export async function admit(
     );
   // Do not wait for the other members to apply the removal. That way they restart only once, for both the
   // removal and the new node.
-  if (force && membership.hasConflictingMember(name, authority))
+  if (force && membership.hasConflictingMember(name, authority)) {
+    await endMaintenance(store, name, 'cluster');
     await membership.remove(name, 'removed', () => false);
+  }
   const { endpoints, ...admission } = await membership.admit({
     name,
     address,

@@ -6,7 +6,7 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { haPaths, readConfiguration, vmidOf } from '../../ha/configuration.ts';
-import { purgeResource } from '../../ha/documents.ts';
+import { endMaintenance, purgeResource } from '../../ha/documents.ts';
 import { keptReplicaNotices, replicatedGuests } from '../../replication/target/after-leave.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { Services } from '../services.ts';
@@ -65,6 +65,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   for (const vmid of managed)
     if (guestOwner(services.store, vmid)?.node !== settings.node)
       await purgeResource(services.store, vmid, task.user);
+  await endMaintenance(services.store, settings.node, task.user);
   task.log(
     msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
   );
