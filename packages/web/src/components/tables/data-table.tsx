@@ -53,6 +53,8 @@ export interface DataTableProps<T> {
   readonly rowClass?: (row: T) => string | undefined;
   /** Sizes the table to its rows, up to a maximum height, instead of filling the page. */
   readonly inline?: boolean;
+  /** Wraps long cell contents instead of truncating them. */
+  readonly wraps?: boolean;
   readonly selection?: Selection<T>;
   readonly menu?: RowActions<T>;
 }
@@ -186,7 +188,7 @@ function TableBody<T>(props: BodyProps<T>) {
   const after = virtual.getTotalSize() - (items[items.length - 1]?.end ?? 0);
   return (
     <div ref={scroller} className="ry-table-scroller" tabIndex={0} role="region" aria-label={label}>
-      <table className="ry-table" aria-rowcount={rows.length + 1}>
+      <table className={props.wraps ? 'ry-table ry-wrapping' : 'ry-table'} aria-rowcount={rows.length + 1}>
         <caption className="ry-hidden">{label}</caption>
         <colgroup>
           {selection ? <col style={{ inlineSize: '44px' }} /> : null}

@@ -101,17 +101,17 @@ function Moves({ moves }: { moves: readonly Move[] }) {
       title: t('haRules.guest'),
       render: (move) => <Link to={`/${move.type}/${move.vmid}/summary`}>{guestDisplayName(move)}</Link>,
     },
-    { key: 'from', title: t('column.node'), width: '16rem', wide: true, render: ({ node }) => node },
+    { key: 'from', title: t('column.node'), width: '10rem', wide: true, render: ({ node }) => node },
     {
       key: 'to',
       title: t('haRules.target'),
-      width: 'min(16rem, 24vw)',
+      width: 'min(10rem, 24vw)',
       render: ({ target }) => target,
     },
     {
       key: 'imbalance',
       title: t('haRules.imbalanceAfter'),
-      width: 'min(16rem, 28vw)',
+      width: 'min(14rem, 28vw)',
       numeric: true,
       render: ({ imbalance }) => format.percent(imbalance),
     },
@@ -119,6 +119,7 @@ function Moves({ moves }: { moves: readonly Move[] }) {
   return (
     <DataTable<Move>
       inline
+      wraps
       label={t('haRules.balance')}
       rows={moves}
       rowKey={({ vmid }) => String(vmid)}

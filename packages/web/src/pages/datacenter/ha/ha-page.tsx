@@ -151,6 +151,7 @@ function Resources(props: {
   return (
     <DataTable<Row>
       inline
+      wraps
       label={t('ha.resources')}
       rows={rows}
       rowKey={({ id }) => id}
@@ -168,14 +169,14 @@ function Resources(props: {
         {
           key: 'node',
           title: t('column.node'),
-          width: 'min(16rem, 17vw)',
+          width: 'min(10rem, 17vw)',
           sort: ({ node }) => node,
           render: ({ node }) => node,
         },
         {
           key: 'state',
           title: t('column.status'),
-          width: 'min(20rem, 29vw)',
+          width: 'min(16rem, 29vw)',
           sort: ({ state }) => state,
           render: (row) => (
             <>
@@ -191,7 +192,7 @@ function Resources(props: {
         {
           key: 'wanted',
           title: t('ha.requested'),
-          width: '16rem',
+          width: 'min(10rem, 13vw)',
           wide: true,
           render: ({ request_state = '' }) => textOf(request_state),
         },
@@ -224,6 +225,7 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
   return (
     <DataTable<Row>
       inline
+      wraps
       label={t('summary.nodes')}
       rows={agents}
       rowKey={({ id }) => id}

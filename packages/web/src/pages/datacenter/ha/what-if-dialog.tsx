@@ -51,6 +51,7 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
               ))}
             <DataTable<GuestOutcome>
               inline
+              wraps
               label={t('ha.whatIfTitle', { node })}
               rows={guests}
               rowKey={({ vmid }) => String(vmid)}
