@@ -3,8 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import {
   assertChecksPassed,
-  assertRemovalKeepsWrites,
-  checkHaGuestsThatStop,
+  assertRemovalSparesGuests,
   checkJobsThatEnd,
   checkLink,
   checkSharedDisks,
@@ -62,7 +61,7 @@ test('warns a leaving node of the shared storages that the guests of other nodes
   expect(await warningsOf('pve2')).toEqual([expect.stringContaining('disks of 100')]);
 });
 
-test('names the HA guests that a running node stops when it is removed', async () => {
+test('refuses to remove a live node that has HA guests', async () => {
   const store = new MemoryStore();
   await store.commit(
     [],
@@ -70,27 +69,12 @@ test('names the HA guests that a running node stops when it is removed', async (
       { path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{}}}' },
       { path: 'ha/resources.cfg', text: 'vm: 100\n' },
       ...[100, 101].map((vmid) => ({ path: `vmlist/${vmid}`, text: 'qemu pve1\n' })),
-    ],
-  );
-  expect(String(checkHaGuestsThatStop(store, 'pve1')[0]?.text)).toContain('if they can: 100.');
-  expect(checkHaGuestsThatStop(store, 'pve2')).toEqual([]);
-});
-
-test('refuses to remove a live node whose HA guests would continue from a replica', async () => {
-  const store = new MemoryStore();
-  await store.commit(
-    [],
-    [
-      { path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{},"pve3":{}}}' },
-      { path: 'ha/resources.cfg', text: 'vm: 100\n\nvm: 101\n\nvm: 200\n' },
-      { path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve3\n\nlocal: 102-0\n\ttarget pve3\n' },
-      ...[100, 101, 102].map((vmid) => ({ path: `vmlist/${vmid}`, text: 'qemu pve1\n' })),
       { path: 'vmlist/200', text: 'qemu pve2\n' },
     ],
   );
   const remove = (name: string, online: boolean) => () =>
-    assertRemovalKeepsWrites(store, name, [{ name, online }]);
-  expect(remove('pve1', true)).toThrow('since the last replication: 100. Migrate them first');
+    assertRemovalSparesGuests(store, name, [{ name, online }]);
+  expect(remove('pve1', true)).toThrow('without a shutdown: 100. Migrate them first');
   expect(remove('pve1', false)).not.toThrow();
   expect(remove('pve2', true)).not.toThrow();
 });

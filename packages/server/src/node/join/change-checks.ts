@@ -164,38 +164,24 @@ async function clockOf(member: NodeAddress): Promise<Check[]> {
   return Number.isNaN(time) ? [] : [checkClock(time, sent, Date.now(), 999)];
 }
 
-/** Warns that a running node stops its HA guests when it is removed, because its heartbeats fail. */
-export function checkHaGuestsThatStop(store: ConfigStore, node: string): readonly Check[] {
-  const managed = haGuests(store);
-  const vmids = guestsOfNode(store, node).filter((vmid) => managed.has(vmid));
-  if (vmids.length === 0) return [];
-  const text = msg(
-    'preflight.haGuestsStop',
-  )`High availability: '${node}' stops these guests without a shutdown, and other nodes take them over if they can: ${vmids.join(', ')}. To avoid this, migrate them first`;
-  return [check('warning', text)];
-}
-
 /**
- * Throws if the removal would make HA restart guests of a live node from their replicas. `nodes` must reflect the
- * heartbeats, because guests keep running while the node's API is down.
+ * Throws if the node is alive and has HA guests. Its heartbeats would fail after the removal, so its guard would kill
+ * them. `nodes` must reflect the heartbeats, because guests keep running while the node's API is down.
  */
-export function assertRemovalKeepsWrites(
+export function assertRemovalSparesGuests(
   store: ConfigStore,
   node: string,
   nodes: readonly { readonly name: string; readonly online: boolean }[],
 ): void {
   if (!nodes.some(({ name, online }) => name === node && online)) return;
   const managed = haGuests(store);
-  const jobs = replicationJobs(store).filter(({ target, removal }) => target !== node && !removal);
-  const vmids = guestsOfNode(store, node).filter(
-    (vmid) => managed.has(vmid) && jobs.some((job) => job.vmid === vmid),
-  );
+  const vmids = guestsOfNode(store, node).filter((vmid) => managed.has(vmid));
   if (vmids.length === 0) return;
   throw new RyokanError(
     'state',
     msg(
-      'cluster.removalLosesWrites',
-    )`Node '${node}' was not removed, because it is running. These HA guests would continue from their copies and lose all writes since the last replication: ${vmids.join(', ')}. Migrate them first, or run 'pvecm leave' on that node to take it out together with its guests`,
+      'cluster.removalStopsGuests',
+    )`Node '${node}' was not removed, because it is running and would stop these HA guests without a shutdown: ${vmids.join(', ')}. Migrate them first, or run 'pvecm leave' on that node to take it out together with its guests`,
   );
 }
 
@@ -212,7 +198,6 @@ async function checkRemoved({ store }: Parts, members: Members, name: string): P
           'preflight.stillOn',
         )`Node: '${name}' is running. Its guests without high availability keep running there, and it can change nothing any more. To take it out together with its guests, run 'pvecm leave' on it instead`,
       ),
-      ...checkHaGuestsThatStop(store, name),
     );
   const guests = store.list('vmlist/').filter(({ text }) => text.trim().endsWith(` ${name}`)).length;
   if (guests > 0)

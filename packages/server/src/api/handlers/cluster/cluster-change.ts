@@ -13,7 +13,7 @@ import {
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import {
-  assertRemovalKeepsWrites,
+  assertRemovalSparesGuests,
   checkClusterCreation,
   checkNodeRemoval,
 } from '../../../node/join/change-checks.ts';
@@ -85,7 +85,7 @@ export function clusterChangeHandlers(table: HandlerTable, services: DaemonServi
     } else {
       if (change === 'remove') {
         membership.assertRemovable(node);
-        assertRemovalKeepsWrites(services.store, node, services.ha.env.nodes());
+        assertRemovalSparesGuests(services.store, node, services.ha.env.nodes());
       }
       const name = change === 'remove' ? node : settings.node;
       await checkNodeRemoval(services, { name, how: change === 'remove' ? 'removed' : 'left' }, report);

@@ -37,7 +37,7 @@ import {
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { admit, previewForApplicant } from '../../../node/join/admission.ts';
-import { assertRemovalKeepsWrites } from '../../../node/join/change-checks.ts';
+import { assertRemovalSparesGuests } from '../../../node/join/change-checks.ts';
 import { removeWithGuests } from '../../../node/join/departed-guests.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
@@ -135,7 +135,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   );
   const assertRemovable = (node: string, withGuests: boolean | undefined) => {
     membership.assertRemovable(node);
-    if (!withGuests) assertRemovalKeepsWrites(services.store, node, services.ha.env.nodes());
+    if (!withGuests) assertRemovalSparesGuests(services.store, node, services.ha.env.nodes());
   };
   table.on(
     clusterRemoveNode,
