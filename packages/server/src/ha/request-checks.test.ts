@@ -15,7 +15,7 @@ test('refuses only the requested state started for a template', () => {
 });
 
 /** Guest 100 waits in `recovery` on pve2. `obstacle` is what keeps pve1 from running it. */
-function afterFailureOfOwner(nodes, obstacle) {
+function afterFailureOfOwner(nodes: object[], obstacle: string | undefined) {
   const resources = 'vm: 100\n\tstate started\n';
   const status = { service_status: { 'vm:100': { node: 'pve2', state: 'recovery' } }, node_status: {} };
   const env = {
@@ -25,7 +25,7 @@ function afterFailureOfOwner(nodes, obstacle) {
     load: () => ({ nodes: {}, services: {} }),
     agentStatus: () => undefined,
     startObstacle: () => undefined,
-    blockingReason: (_sid, node) => (node === 'pve1' ? obstacle : undefined),
+    blockingReason: (_sid: string, node: string) => (node === 'pve1' ? obstacle : undefined),
   };
   return { guests: new Map(), store: new Map(), membership: {}, ha: { env } } as never;
 }
