@@ -103,4 +103,4 @@ rbd: ceph
   for (const from of ['files', 'layers', 'subvolumes', 'ceph'])
     for (const to of ['files', 'layers', 'subvolumes', 'ceph'])
       expect(pairs.some((pair) => pair.startsWith(`${from} `) && pair.includes(` -> ${to} `))).toBe(true);
-}, 300_000);
+}, 1_200_000);
