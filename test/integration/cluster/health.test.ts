@@ -32,6 +32,7 @@ test('reports the single vote of two nodes, and a third node whose clock is ahea
   await third.up().finally(() => vi.unstubAllEnvs());
   await joinCluster(third, first);
   await expectFindings(first, ['warning clocks'], ['single-vote', 'votes-missing', 'node-pve2', 'node-pve3']);
+  expect(await first.get('/cluster/config/voters')).toMatchObject(Array(3).fill({ started: 1 }));
 });
 
 test('records a finding once, although every node has announced it and the coordinator has failed', async () => {

@@ -2,6 +2,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import type { DataPaths } from '../host/paths.ts';
+import type { MemberHealth } from './etcd/health.ts';
 import { type Members, votersOf } from './members-document.ts';
 import { quorumLoss } from './quorum.ts';
 
@@ -26,17 +27,22 @@ export const votesCheck = (
   members: () => Members | undefined,
   /** Returns those of the voters that cannot vote now. */
   missingVoters: (members: Members) => Promise<readonly string[]>,
+  hasQuorum: () => boolean,
 ): HealthCheck => ({
   id: 'votes',
   scope: 'cluster',
   intervalMs: 60_000,
   async run() {
     const present = members();
-    return present ? voteFindings(present, await missingVoters(present)) : [];
+    return present ? voteFindings(present, await missingVoters(present), hasQuorum()) : [];
   },
 });
 
-function voteFindings(members: Members, missing: readonly string[]): Finding[] {
+/** A node that has just joined is a voter in cluster.json before etcd has added and promoted its member. */
+export const isVoting = (name: string, health: readonly MemberHealth[]): boolean =>
+  health.some((member) => member.name === name && member.state?.isLearner === false);
+
+function voteFindings(members: Members, missing: readonly string[], hasQuorum: boolean): Finding[] {
   const voters = votersOf(members);
   const [only = ''] = voters;
   if (voters.length === 1 && Object.keys(members.nodes).length > 1) {
@@ -51,12 +57,14 @@ function voteFindings(members: Members, missing: readonly string[]): Finding[] {
   if (missing.length === 0) return [];
   const votes = voters.length - missing.length;
   const needed = Math.floor(voters.length / 2) + 1;
-  const text = msg(
-    'health.votesMissing',
-  )`The cluster has ${votes} of ${voters.length} votes and needs ${needed}.`;
+  // Until its new members vote, a growing cluster has quorum with fewer votes than it will need.
+  const isGrowing = votes < needed && hasQuorum;
+  const text = isGrowing
+    ? msg('health.votesPending')`Only ${votes} of ${voters.length} members of the cluster vote.`
+    : msg('health.votesMissing')`The cluster has ${votes} of ${voters.length} votes and needs ${needed}.`;
   return [
-    finding('votes-missing', votes < needed ? 'danger' : 'warning', text, {
-      evidence: msg('health.noAnswerFrom')`No answer from: ${missing.join(', ')}`,
+    finding('votes-missing', votes < needed && !isGrowing ? 'danger' : 'warning', text, {
+      evidence: msg('health.noVoteFrom')`No vote from: ${missing.join(', ')}`,
       remedy: msg('health.quorumRemedy')`Start the missing members, or repair the network between them.`,
     }),
   ];

@@ -5,7 +5,7 @@ import type { DaemonServices } from '../api/daemon-services.ts';
 import { backupsCheck } from '../backup/health/backups.ts';
 import { bootTestsCheck } from '../backup/health/boot-tests.ts';
 import { BackupInventory } from '../backup/retention/backup-inventory.ts';
-import { quorumCheck, votesCheck } from '../cluster/health.ts';
+import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
 import { type Members, votersOf } from '../cluster/members-document.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
@@ -52,6 +52,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     votesCheck(
       () => membership.members,
       (members) => missingVoters(services, members),
+      () => services.quorum.hadQuorum,
     ),
     backupsCheck(store, guests, new BackupInventory(services)),
     bootTestsCheck(store, guests),
@@ -78,14 +79,12 @@ async function missingVoters(
   members: Members,
 ): Promise<string[]> {
   const voters = votersOf(members);
-  const isHealthy =
-    etcdMaintenance.current.every(({ state }) => state) &&
-    voters.every((name) => !members.nodes[name] || peers.isOnline(name));
+  const isHealthy = voters.every(
+    (name) => !members.nodes[name] || (isVoting(name, etcdMaintenance.current) && peers.isOnline(name)),
+  );
   const [health, witness] = await Promise.all([
     isHealthy ? etcdMaintenance.current : etcdMaintenance.checkHealth(),
     witnessOf(members),
   ]);
-  return voters.filter((name) =>
-    name === witness?.name ? !witness.online : health.some((member) => member.name === name && !member.state),
-  );
+  return voters.filter((name) => (name === witness?.name ? !witness.online : !isVoting(name, health)));
 }

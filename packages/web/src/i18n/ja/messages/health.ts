@@ -36,6 +36,8 @@ export const health = {
   'health.backupNoneRemedy': 'ジョブを今すぐ実行するか、次回の実行を待ってください。',
   'health.backupOverdue': 'ゲスト {0} のバックアップが予定どおりに作成されていません。',
   'health.backupDue': '{0}次のバックアップは {1} の予定でした。',
+  'health.votesPending': 'クラスタの {1} メンバーのうち、投票しているのは {0} メンバーだけです。',
+  'health.noVoteFrom': '票がないメンバー: {0}',
   'health.guestList': 'ゲスト: {0}',
   'health.sameDisk': 'ストレージ「{0}」のバックアップは、ゲストと同じディスクにあります。',
   'health.sameDiskRemedy':
