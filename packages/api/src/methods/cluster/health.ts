@@ -227,6 +227,13 @@ export const nodeHealth = defineMethod({
       }),
     ),
     cluster: Optional(Type.Boolean({ description: 'Include the checks of the whole cluster.' })),
+    known: Optional(
+      Type.String({
+        pattern: '^[0-9a-f,]*$',
+        maxLength: 4096,
+        description: 'Revisions whose findings the caller has cached. The response omits these findings.',
+      }),
+    ),
   }),
   returns: Type.Object({
     clock: Type.Number({ description: 'Time of the node in milliseconds since the epoch.' }),
@@ -237,6 +244,7 @@ export const nodeHealth = defineMethod({
         scope: Enum(['node', 'cluster']),
         time: Time('When the check last ended'),
         complete: Bit('0: the check failed or has not ended, so findings may be missing.'),
+        revision: Optional(Type.String({ description: 'Changes whenever the findings do.' })),
         findings: Type.Array(Type.Object({ ...described, ...details, shared: Optional(Bit()) })),
       }),
     ),

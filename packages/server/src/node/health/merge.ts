@@ -1,6 +1,6 @@
 /** Pure functions that merge the results of all nodes into the findings of the cluster. */
 import type { ReportedFinding } from '../../host/health-reader.ts';
-import { type CheckResult, rankOf, type Severity } from './results.ts';
+import { type CheckResult, rankOf, type SeenFinding, type Severity } from './results.ts';
 
 /** A result with the node that has produced it. */
 export interface NodeResult extends CheckResult {
@@ -21,15 +21,19 @@ export interface ClusterHealth {
 export function mergeFindings(results: readonly NodeResult[]): MergedFinding[] {
   const merged = new Map<string, MergedFinding>();
   for (const { node, check, scope, findings } of results)
-    for (const { shared, ...found } of findings) {
-      const origin =
-        scope === 'cluster' ? {} : shared ? { seenBy: node } : { node, id: `${node}:${found.id}` };
-      const next = { ...found, check, ...origin };
+    for (const found of findings) {
+      const next = scope === 'cluster' ? { check, ...found } : withOrigin(found, check, node);
       const other = merged.get(next.id);
       if (!other || rankOf(next.severity) > rankOf(other.severity)) merged.set(next.id, next);
     }
   return [...merged.values()].sort((a, b) => rankOf(b.severity) - rankOf(a.severity));
 }
+
+const withOrigin = ({ shared, ...found }: SeenFinding, check: string, node: string): MergedFinding => ({
+  ...found,
+  check,
+  ...(shared ? { seenBy: node } : { node, id: `${node}:${found.id}` }),
+});
 
 export type Status = 'ok' | Exclude<Severity, 'info'>;
 

@@ -33,6 +33,7 @@ async function cluster(names = ['a', 'b', 'c'], older: readonly string[] = []) {
     isOutboxFull: false,
   };
   const sent: string[] = [];
+  const transferred: string[] = [];
   const monitors = new Map<string, HealthMonitor>();
   const on = (node: string) => monitors.get(node) as HealthMonitor;
   const check = (id: string, source: string): HealthCheck => ({
@@ -47,7 +48,8 @@ async function cluster(names = ['a', 'b', 'c'], older: readonly string[] = []) {
   async function get(node: string, path: string) {
     const query = new URL(path, 'https://node').searchParams;
     if (path.includes('/history')) return on(node).localHistory();
-    const report = await on(node).answerPeer(query.get('run') as RunMode, query.get('cluster') === '1');
+    const report = await on(node).answerPeer(query.get('run') as RunMode, query.get('cluster') === '1', query.get('known')?.split(','));
+    transferred.push(...report.results.flatMap(({ findings }) => findings.map(({ id }) => id)));
     return { ...report, clock: report.clock + (state.clocksAheadMs[node] ?? 0) };
   }
   const restart = () => {
@@ -83,7 +85,7 @@ async function cluster(names = ['a', 'b', 'c'], older: readonly string[] = []) {
   }
   const list = async (node: string) =>
     (await on(node).collect('quick')).findings.map(({ id, severity }) => `${severity} ${id}`);
-  return { root, store, state, sent, on, restart, minutes, list };
+  return { root, store, state, sent, transferred, on, restart, minutes, list };
 }
 
 const warning = (id: string, isShared = false) => finding(id, 'warning', id, { isShared });
@@ -219,4 +221,17 @@ test('sends one summary per cluster and week', async () => {
   expect(await minutes(2)).toEqual(['Health summary: no problems']);
   restart();
   expect(await minutes(2)).toEqual([]);
+});
+
+test('transfers findings between nodes only when they change', async () => {
+  const { state, transferred, list } = await cluster(['a', 'b']);
+  state.found = { a: [warning('disk')], cluster: [warning('backup')] };
+  const first = await list('b');
+  expect(await list('b')).toEqual(first);
+  expect(transferred.splice(0)).toEqual(['disk', 'backup']);
+  state.found.a = [danger('disk')];
+  expect(await list('b')).toEqual(['danger a:disk', 'warning backup']);
+  state.found.cluster = [];
+  expect(await list('b')).toEqual(['danger a:disk']);
+  expect(transferred).toEqual(['disk']);
 });

@@ -124,21 +124,24 @@ export class HealthMonitor implements HealthReader {
     ];
     const earlier = new Map(this.latest?.findings.map(({ id, since }) => [id, since]));
     const recorded = this.recorded('cluster');
-    const findings = mergeFindings(results).map((found) => ({
-      ...found,
-      since: Math.min(found.since, recorded[found.id]?.since ?? earlier.get(found.id) ?? found.since),
-    }));
+    const findings = mergeFindings(results).map((found) =>
+      withSince(found, Math.min(found.since, recorded[found.id]?.since ?? earlier.get(found.id) ?? found.since)),
+    );
     this.latest = { findings, results };
     return { findings: this.muted(findings), results };
   }
 
-  async answerPeer(mode: RunMode, withCluster: boolean): Promise<NodeReport> {
+  /** Omits the findings of the revisions in `known`, which the other node has cached. */
+  async answerPeer(mode: RunMode, withCluster: boolean, known: readonly string[] = []): Promise<NodeReport> {
     const report = await this.ownReport(mode, withCluster);
     if (mode === 'all') {
       const results = report.results.map((result) => ({ ...result, node: this.parts.node }));
       await this.announce('node', { findings: this.muted(mergeFindings(results)), results }, true);
     }
-    return { ...report, clock: Date.now() };
+    const results = report.results.map((result) =>
+      result.revision && known.includes(result.revision) ? { ...result, findings: [] } : result,
+    );
+    return { ...report, results, clock: Date.now() };
   }
 
   findings(): ReportedFinding[] {
@@ -167,10 +170,7 @@ export class HealthMonitor implements HealthReader {
     const recorded = this.recorded('node');
     const dated = results.map((result) => ({
       ...result,
-      findings: result.findings.map((found) => ({
-        ...found,
-        since: recorded[`${node}:${found.id}`]?.since ?? found.since,
-      })),
+      findings: result.findings.map((found) => withSince(found, recorded[`${node}:${found.id}`]?.since)),
     }));
     return { versions: await versions(), results: dated, clock: Date.now() };
   }
@@ -207,6 +207,10 @@ export class HealthMonitor implements HealthReader {
   private readonly logFailure = (error: unknown): void =>
     this.parts.log.warn({ reason: messageOf(error) }, 'health findings could not be collected or announced');
 }
+
+/** Copies a finding only if its time differs, because a cluster can have thousands. */
+const withSince = <Found extends { readonly since: number }>(found: Found, since = found.since): Found =>
+  since === found.since ? found : { ...found, since };
 
 /** A finding whose node has left the cluster, or whose check no longer exists, counts as checked. */
 function isChecked(open: OpenFinding, results: readonly NodeResult[], members: readonly string[]): boolean {

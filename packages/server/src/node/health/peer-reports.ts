@@ -49,8 +49,17 @@ export class PeerReports {
     if (this.isOlder(node)) return { node, isOlder: true };
     try {
       const sent = Date.now();
-      const path = `/nodes/${node}/health?run=${mode}&cluster=${Number(withCluster)}`;
-      const report = await get<NodeReport>(node, path, timeoutMs);
+      const cached = this.last.get(node)?.answer.report?.results ?? [];
+      const known = new Map(
+        cached.flatMap(({ revision, findings }) => (revision ? [[revision, findings]] : [])),
+      );
+      const query = `run=${mode}&cluster=${Number(withCluster)}&known=${[...known.keys()].join(',')}`;
+      const received = await get<NodeReport>(node, `/nodes/${node}/health?${query}`, timeoutMs);
+      const results = received.results.map((result) => ({
+        ...result,
+        findings: known.get(result.revision ?? '') ?? result.findings,
+      }));
+      const report = { ...received, results };
       const answer = { node, report, clockOffsetMs: clockOffset(report.clock, sent, Date.now()) };
       this.last.set(node, { answer, atMs: performance.now() });
       return answer;

@@ -22,6 +22,8 @@ export interface CheckResult {
   /** If 0, the absence of a finding proves nothing. */
   readonly complete: 0 | 1;
   readonly findings: SeenFinding[];
+  /** Changes whenever the findings do. Absent if there are none. */
+  readonly revision?: string;
 }
 
 export interface NodeReport {

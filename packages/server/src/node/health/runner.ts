@@ -1,5 +1,7 @@
 /** Runs the health checks of this node when they are due, and caches their results. */
+import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
@@ -112,5 +114,7 @@ function resultWith(
     const id = found.id.replace(/\s/g, '_');
     return { ...found, id, since: firstSeen.get(id) ?? time };
   });
-  return { check, scope, time, complete, findings: seen };
+  if (previous && isDeepStrictEqual(seen, previous.findings)) return { ...previous, time, complete };
+  const revision = seen.length === 0 ? {} : { revision: randomBytes(6).toString('hex') };
+  return { check, scope, time, complete, findings: seen, ...revision };
 }

@@ -38,7 +38,9 @@ export function healthHandlers(table: HandlerTable, { health, store }: DaemonSer
   table.on(healthHistory, async ({ subject, ...filter }, call) =>
     (await health.history({ ...filter, subject: subject as Subject | undefined })).filter(visibleTo(call)),
   );
-  table.on(nodeHealth, ({ run = 'due', cluster = false }) => health.answerPeer(run, cluster));
+  table.on(nodeHealth, ({ run = 'due', cluster = false, known = '' }) =>
+    health.answerPeer(run, cluster, known.split(',')),
+  );
   table.on(nodeHealthHistory, ({ subject, ...filter }) =>
     health.localHistory({ ...filter, subject: subject as Subject | undefined }),
   );
