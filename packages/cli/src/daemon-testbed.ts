@@ -18,6 +18,7 @@ export interface ReceivedRequest {
 
 export interface FakeResponse {
   readonly status?: number;
+  /** A string is sent as plain text. */
   readonly body?: unknown;
 }
 
@@ -103,6 +104,8 @@ export class FakeDaemon {
     this.received.push(received);
     if (received.path === '/cluster/events' && this.hasEvents) return this.stream(response);
     const { status = 200, body: answer } = this.taskResponse(received) ?? this.handle(received) ?? {};
+    if (typeof answer === 'string')
+      return void response.writeHead(status, { 'Content-Type': 'text/plain;charset=UTF-8' }).end(answer);
     response.writeHead(status, { 'Content-Type': 'application/json;charset=UTF-8' });
     response.end(JSON.stringify(answer ?? { data: null }));
   }

@@ -142,6 +142,7 @@ function connectionError(error: NodeJS.ErrnoException, socketPath: string): Erro
 async function readEnvelope(response: IncomingMessage): Promise<Envelope> {
   const status = response.statusCode ?? 0;
   const text = await readText(response);
+  if (status === 200 && response.headers['content-type']?.startsWith('text/plain')) return { data: text };
   const body = parseEnvelope(text);
   if (status >= 200 && status < 300 && body) return { ...body, data: body.data ?? null };
   const message = body?.message?.trimEnd() || response.statusMessage || `HTTP status ${status}`;
