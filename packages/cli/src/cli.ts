@@ -25,10 +25,14 @@ export async function runCli(argv: readonly string[], system: System): Promise<n
   try {
     return await dispatch(argv, system);
   } catch (error) {
-    system.err(errorText(error));
-    if (error instanceof UsageError) system.err(usageHint(error, system));
+    printError(error, system);
     return exitCodeOf(error);
   }
+}
+
+function printError(error: unknown, system: System): void {
+  system.err(errorText(error));
+  if (error instanceof UsageError) system.err(usageHint(error, system));
 }
 
 async function dispatch(argv: readonly string[], system: System): Promise<number> {
@@ -54,7 +58,11 @@ async function dispatch(argv: readonly string[], system: System): Promise<number
   }
   if (name === 'pvesh') return pvesh(system, words, globals);
   const found = findCommand(manifest, name, normalizeAgentCommand(name, words));
-  return runCommand(system, name, found, [...found.rest, ...globals]);
+  return runCommand(system, name, found, [...found.rest, ...globals]).catch((error: unknown) => {
+    if (found.local?.errorExitCode === undefined) throw error;
+    printError(error, system);
+    return found.local.errorExitCode;
+  });
 }
 
 const isHelp = (word: string | undefined): boolean =>

@@ -12,6 +12,8 @@ export interface LocalCommand {
   readonly inherits?: { readonly method: string; readonly except: readonly string[] };
   /** Print the tables of this command without borders. */
   readonly plain?: true;
+  /** Replaces the usual exit codes of errors, for a command whose own results use them. */
+  readonly errorExitCode?: number;
   /** Runs the command and returns its exit code. */
   readonly run: (session: Session, parsed: ParsedArguments) => Promise<number>;
 }

@@ -40,3 +40,10 @@ it('exits with 3 and valid JSON if the node is not running', async () => {
   });
   expect([code, JSON.parse(out).status]).toEqual([3, 'unknown']);
 });
+
+it.each([['--typo'], ['--output-format=xml'], ['extra']])(
+  'exits with 3 for the usage error %s',
+  async (word) => {
+    expect(await doctor('ok', [], word)).toMatchObject({ code: 3, out: '', err: expect.stringMatching(/./) });
+  },
+);

@@ -34,6 +34,7 @@ export const doctorCommand: LocalCommand = {
   paramHelp: {
     refresh: { description: 'Also run the slow checks again, and notify of the changes at once.' },
   },
+  errorExitCode: exitCodes.unknown,
   async run(session, parsed) {
     const report = await fetchReport(session, singleParam(parsed, 'refresh') === '1');
     const { system, output } = session;
