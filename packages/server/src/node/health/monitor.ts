@@ -21,7 +21,7 @@ import { eventOf, type Message, summaryMessage } from './messages.ts';
 import { activeMutes, withMutes } from './mutes.ts';
 import { type PeerAccess, PeerReports } from './peer-reports.ts';
 import { type NodeReport, nowSeconds, type RunMode } from './results.ts';
-import { CheckRunner, roundMs } from './runner.ts';
+import { CheckRunner, roundMs, unfinishedId } from './runner.ts';
 import { claimSummary } from './summary.ts';
 
 export interface MonitorParts extends PeerAccess {
@@ -125,7 +125,10 @@ export class HealthMonitor implements HealthReader {
     const earlier = new Map(this.latest?.findings.map(({ id, since }) => [id, since]));
     const recorded = this.recorded('cluster');
     const findings = mergeFindings(results).map((found) =>
-      withSince(found, Math.min(found.since, recorded[found.id]?.since ?? earlier.get(found.id) ?? found.since)),
+      withSince(
+        found,
+        Math.min(found.since, recorded[found.id]?.since ?? earlier.get(found.id) ?? found.since),
+      ),
     );
     this.latest = { findings, results };
     return { findings: this.muted(findings), results };
@@ -187,7 +190,9 @@ export class HealthMonitor implements HealthReader {
   private announce(scope: 'node' | 'cluster', health: ClusterHealth, isImmediate: boolean): Promise<void> {
     const node = scope === 'node' ? this.parts.node : undefined;
     const observation = {
-      findings: health.findings.filter((found) => found.node === node),
+      findings: health.findings.filter(
+        (found) => found.node === node && !found.id.endsWith(unfinishedId(found.check)),
+      ),
       isChecked: (open: OpenFinding) => isChecked(open, health.results, this.peers.nodes()),
       now: nowSeconds(),
       isImmediate,

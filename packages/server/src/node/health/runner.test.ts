@@ -18,12 +18,15 @@ test('runs a slow check only when it is due or all checks are requested', async 
   expect(await runsAfter('due')).toBe(3);
 });
 
-test('reports a check that hangs as unknown, and does not start it again', async () => {
+test('reports a check that outlasts a refresh or hangs as unknown, and does not start it again', async () => {
   let [now, runs] = [0, 0];
   const run = () => (++runs === 1 ? [] : new Promise<never>(() => {}));
   const runner = new CheckRunner([{ id: 'hung', run }], log, () => now);
   await runner.results('all', true, 60_000);
-  expect(await runner.results('all', true, 1)).toMatchObject([{ complete: 1, findings: [] }]);
+  expect(await runner.results('all', true, 1)).toMatchObject([
+    { complete: 0, findings: [{ id: 'unfinished-hung', severity: 'unknown' }] },
+  ]);
+  expect(await runner.results('quick', true, 1)).toMatchObject([{ complete: 1, findings: [] }]);
   now += 600_000;
   expect(await runner.results('all', true, 60_000)).toMatchObject([
     { complete: 0, findings: [{ id: 'unchecked-hung', severity: 'unknown' }] },

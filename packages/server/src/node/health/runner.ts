@@ -34,7 +34,7 @@ export class CheckRunner {
 
   /**
    * Starts the checks that `mode` selects, and returns all results after at most `waitMs`. A check that is still
-   * running contributes its previous result, and is never started a second time.
+   * running contributes its previous result, which the mode `all` marks as such. It is never started a second time.
    */
   async results(mode: RunMode, withCluster: boolean, waitMs: number): Promise<CheckResult[]> {
     const checks = this.checks.filter(({ scope }) => withCluster || scope !== 'cluster');
@@ -47,7 +47,11 @@ export class CheckRunner {
       }),
     ]);
     clearTimeout(timer);
-    return checks.map((check) => this.resultOf(check));
+    return checks.map((check) => {
+      const result = this.resultOf(check);
+      const isStale = mode === 'all' && result.complete && this.states.get(check)?.running;
+      return isStale ? unfinishedResult(check, result) : result;
+    });
   }
 
   /** Returns the run to wait for. */
@@ -89,6 +93,18 @@ export class CheckRunner {
       );
     return state?.result ?? failedResult(check, msg('health.checkRuns')`It is still running.`, undefined);
   }
+}
+
+/** ID of the finding that marks a previous result. It describes one request, and is never announced. */
+export const unfinishedId = (check: string): string => `unfinished-${check}`;
+
+function unfinishedResult(check: HealthCheck, previous: CheckResult): CheckResult {
+  const text = msg(
+    'health.unfinished',
+  )`The check '${check.id}' is still running, so this is its previous result.`;
+  const remedy = msg('health.unfinishedRemedy')`Wait a few minutes, then run 'ryokan doctor'.`;
+  const findings = [...previous.findings, finding(unfinishedId(check.id), 'unknown', text, { remedy })];
+  return { ...resultWith(check, findings, 0, previous), time: previous.time };
 }
 
 /** Keeps the previous findings, because nothing shows that they are resolved. */

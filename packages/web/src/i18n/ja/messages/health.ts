@@ -38,6 +38,8 @@ export const health = {
   'health.backupDue': '{0}次のバックアップは {1} の予定でした。',
   'health.votesPending': 'クラスタの {1} メンバーのうち、投票しているのは {0} メンバーだけです。',
   'health.noVoteFrom': '票がないメンバー: {0}',
+  'health.unfinished': 'チェック「{0}」はまだ実行中のため、前回の結果を表示しています。',
+  'health.unfinishedRemedy': '数分待ってから「ryokan doctor」を実行してください。',
   'health.guestList': 'ゲスト: {0}',
   'health.sameDisk': 'ストレージ「{0}」のバックアップは、ゲストと同じディスクにあります。',
   'health.sameDiskRemedy':
