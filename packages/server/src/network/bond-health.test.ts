@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { bondsCheck } from './bond-health.ts';
 
 const healthy = {
+  interfaces: 'iface bond0 inet manual\n\tbond-slaves eno1 eno2',
   bonding_masters: 'bond0',
   'bond0/flags': '0x1403',
   'bond0/bonding/mode': '802.3ad 4',
@@ -29,6 +30,16 @@ test.each([
     { 'eno1/operstate': 'down', 'eno2/operstate': 'down' },
     ['danger eno1: down, eno2: down'],
   ],
+  ['has lost a NIC', { 'bond0/bonding/slaves': 'eno1' }, ['warning eno1: up, eno2: missing']],
+  [
+    'lacks a NIC that names it as its master',
+    {
+      interfaces: 'iface bond0\n bond-slaves none\niface eno2\n bond-master bond0',
+      'bond0/bonding/slaves': '',
+    },
+    ['danger eno2: missing'],
+  ],
+  ['is configured with alternative names', { interfaces: 'iface bond0\n bond-slaves enp1s0 enp2s0' }, []],
   ['is turned off', { 'bond0/flags': '0x1402', 'bond0/bonding/slaves': '' }, []],
 ])('rates a bond that %s', async (_name, changes, expected) => {
   const root = mkdtempSync(join(tmpdir(), 'ryokan-sysfs-'));
@@ -37,7 +48,9 @@ test.each([
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), `${text}\n`);
   }
-  expect((await bondsCheck(root).run()).map(({ severity, evidence }) => `${severity} ${evidence}`)).toEqual(
-    expected,
-  );
+  expect(
+    (await bondsCheck(root, () => join(root, 'interfaces')).run()).map(
+      ({ severity, evidence }) => `${severity} ${evidence}`,
+    ),
+  ).toEqual(expected);
 });

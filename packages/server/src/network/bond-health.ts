@@ -3,22 +3,45 @@ import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { interfacesPath } from './host/draft.ts';
+import { includedFiles } from './host/included-files.ts';
+import { InterfacesFile } from './interfaces-file.ts';
 
 /** IFF_UP from linux/if.h. */
 const enabledFlag = 1;
 
-export const bondsCheck = (folder = '/sys/class/net'): HealthCheck => ({
+export const bondsCheck = (folder = '/sys/class/net', configPath = interfacesPath): HealthCheck => ({
   id: 'bonds',
   intervalMs: 60_000,
   run() {
     const read = (...path: string[]) => readTextIfPresent(join(folder, ...path))?.trim() ?? '';
-    return wordsOf(read('bonding_masters')).flatMap((bond) => findingsOf(bond, read));
+    return wordsOf(read('bonding_masters')).flatMap((bond) =>
+      findingsOf(bond, configuredPorts(bond, configPath()), read),
+    );
   },
 });
 
-const wordsOf = (text: string): string[] => text.split(' ').filter(Boolean);
+const wordsOf = (text: string): string[] => text.split(/\s+/).filter(Boolean);
 
-function findingsOf(bond: string, read: (...path: string[]) => string): Finding[] {
+/** The kernel forgets the port of a NIC that has vanished, so only the configuration shows that it is missing. */
+function configuredPorts(bond: string, path: string): string[] {
+  const main = InterfacesFile.parse(readTextIfPresent(path) ?? '');
+  const ports = [main, ...includedFiles(main).values()].flatMap((file) =>
+    file.ifaces().flatMap((stanza) => {
+      if (stanza.name !== bond) return file.values(stanza, 'bond-master').includes(bond) ? stanza.name : [];
+      return ['bond-slaves', 'slaves'].flatMap((key) => file.values(stanza, key)).flatMap(wordsOf);
+    }),
+  );
+  // ifupdown2 expands these keywords to the interfaces that exist.
+  if (ports.some((port) => ['regex', 'glob', 'all'].includes(port))) return [];
+  return [...new Set(ports)].filter((port) => port !== 'none');
+}
+
+function findingsOf(
+  bond: string,
+  configured: readonly string[],
+  read: (...path: string[]) => string,
+): Finding[] {
   if ((Number(read(bond, 'flags')) & enabledFlag) === 0) return [];
   const aggregator = read(bond, 'bonding/mode').startsWith('802.3ad')
     ? read(bond, 'bonding/ad_aggregator')
@@ -30,9 +53,15 @@ function findingsOf(bond: string, read: (...path: string[]) => string): Finding[
     const isAggregated = aggregator === '' || read(port, 'bonding_slave/ad_aggregator_id') === aggregator;
     return { port, state: isAggregated ? 'up' : 'not aggregated' };
   });
+  const total = Math.max(configured.length, ports.length);
+  // The configuration may use the alternative name of a NIC, so the numbers decide whether one is missing.
+  if (configured.length > ports.length) {
+    const missing = configured.filter((name) => !ports.some(({ port }) => port === name));
+    ports.push(...missing.map((port) => ({ port, state: 'missing' })));
+  }
   const working = ports.filter(({ state }) => state === 'up').length;
-  if (working > 0 && working === ports.length) return [];
-  const text = msg('health.bondDegraded')`Bond '${bond}' has ${working} of ${ports.length} links working.`;
+  if (working > 0 && working === total) return [];
+  const text = msg('health.bondDegraded')`Bond '${bond}' has ${working} of ${total} links working.`;
   return [
     finding(`bond-${bond}`, working === 0 ? 'danger' : 'warning', text, {
       subject: `interface/${bond}`,
