@@ -74,6 +74,11 @@ test('prints findings with a remedy, and exits with 0 once all are muted', async
   await expect(node.cli('ryokan', 'health', 'mute', 'typo')).rejects.toThrow("no finding 'typo'");
 });
 
+test('prints the findings as Prometheus metrics with pvesh', async () => {
+  const { stdout } = await node.cli('pvesh', 'get', '/cluster/metrics/prometheus');
+  expect(stdout).toMatch(/^ryokan_health_finding\{.*finding="backup-100"/m);
+});
+
 test('hides the findings about a guest from an auditor without VM.Audit', async () => {
   const [userid, password] = ['monitor@pve', 'long enough'];
   await admin.call('POST', '/access/roles', { roleid: 'Monitor', privs: 'Sys.Audit' });
@@ -84,6 +89,10 @@ test('hides the findings about a guest from an auditor without VM.Audit', async 
   await admin.call('POST', '/cluster/health/mutes', { id: 'backup-100' });
   for (const path of ['/cluster/health', '/cluster/health/history', '/cluster/health/mutes'])
     expect(JSON.stringify(await monitor.get(path))).not.toContain('backup-100');
+  const neverTested = async (session: ApiSession) =>
+    (await session.get<Report>('/cluster/health')).findings.find(({ id }) => id === 'boot-tests-never');
+  expect(await neverTested(admin)).toHaveProperty('evidence', 'Guests: 100');
+  expect(await neverTested(monitor)).not.toHaveProperty('evidence');
 });
 
 test('reports a storage whose file system is not mounted', async () => {

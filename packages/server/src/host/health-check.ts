@@ -1,6 +1,6 @@
 /** The interface through which a module reports problems that an administrator should know about or fix. */
 import { createHash } from 'node:crypto';
-import { type AnyText, type TextsByProperty, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, msg, type TextsByProperty, withTexts } from '@ryokan/api/text.ts';
 
 /** The object that a finding is about, such as `guest/100` or `storage/local`. */
 export type Subject = `${'guest' | 'storage' | 'node' | 'disk' | 'pool' | 'interface'}/${string}`;
@@ -17,6 +17,8 @@ export interface Finding {
   readonly text: string;
   /** Observed figures or program output. Must not contain secrets. */
   readonly evidence?: string;
+  /** The guests that the evidence names. Only a user who may view all of them gets the evidence. */
+  readonly guests?: number[];
   /** What the administrator should do. */
   readonly remedy?: string;
   /** Absent if the finding is about the node or the cluster as a whole. */
@@ -46,6 +48,8 @@ export interface HealthCheck {
 
 export interface FindingDetails {
   readonly evidence?: AnyText | undefined;
+  /** Lists these guests as the evidence. */
+  readonly guests?: readonly number[];
   readonly remedy?: AnyText | undefined;
   readonly subject?: Subject | undefined;
   readonly isShared?: boolean;
@@ -55,13 +59,18 @@ export const finding = (
   id: string,
   severity: Finding['severity'],
   text: AnyText,
-  { evidence, remedy, subject, isShared }: FindingDetails = {},
+  { evidence, guests, remedy, subject, isShared }: FindingDetails = {},
 ): Finding => ({
   id,
   severity,
   ...(subject === undefined ? {} : { subject }),
   ...(isShared ? { shared: 1 } : {}),
-  ...withTexts({ text, evidence, remedy }),
+  ...(guests ? { guests: guests.slice(0, maxListed) } : {}),
+  ...withTexts({
+    text,
+    evidence: guests ? msg('health.guestList')`Guests: ${listOf(guests)}` : evidence,
+    remedy,
+  }),
 });
 
 /** Returns a number for the ID of a finding that only its text identifies. */

@@ -245,7 +245,14 @@ export const nodeHealth = defineMethod({
         time: Time('When the check last ended'),
         complete: Bit('0: the check failed or has not ended, so findings may be missing.'),
         revision: Optional(Type.String({ description: 'Changes whenever the findings do.' })),
-        findings: Type.Array(Type.Object({ ...described, ...details, shared: Optional(Bit()) })),
+        findings: Type.Array(
+          Type.Object({
+            ...described,
+            ...details,
+            shared: Optional(Bit()),
+            guests: Optional(Type.Array(Type.Integer())),
+          }),
+        ),
       }),
     ),
   }),

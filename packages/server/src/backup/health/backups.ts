@@ -8,7 +8,7 @@ import { type Section, sectionValue } from '../../config-store/documents/section
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import type { GuestSummary } from '../../guests/core/summary.ts';
-import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { isEnabled, jobs, nextRun } from '../../tasks/jobs.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import { coveredDisks } from '../coverage.ts';
@@ -160,8 +160,6 @@ function ageFindings(
   return [finding(id, hasMissedTwo ? 'danger' : 'warning', text, { subject, evidence, remedy })];
 }
 
-const guestList = (vmids: readonly number[]) => msg('health.guestList')`Guests: ${listOf(vmids)}`;
-
 function excludesAllDisks(store: ConfigStore, vmid: number): boolean {
   const owner = guestOwner(store, vmid);
   const disks = owner ? coveredDisks(store, owner.type, owner.node, vmid) : [];
@@ -174,7 +172,7 @@ function noDiskFindings(vmids: readonly number[]): Finding[] {
     'health.noDiskBackedUp',
   )`The backups of some guests contain only their configuration, because all of their disks are excluded.`;
   const advice = msg('health.noDiskBackedUpRemedy')`Enable the option 'backup' on the disks that hold data.`;
-  return [finding('backups-no-disk', 'warning', text, { evidence: guestList(vmids), remedy: advice })];
+  return [finding('backups-no-disk', 'warning', text, { guests: vmids, remedy: advice })];
 }
 
 function sameDiskFindings(states: ReadonlyMap<number, CheckedBackupState>): Finding[] {
@@ -190,7 +188,7 @@ function sameDiskFindings(states: ReadonlyMap<number, CheckedBackupState>): Find
     )`Backups on storage '${storage}' are on the same disk as their guests.`;
     return finding(`backups-same-disk-${storage}`, 'warning', text, {
       subject: `storage/${storage}`,
-      evidence: guestList(vmids),
+      guests: vmids,
       remedy: msg(
         'health.sameDiskRemedy',
       )`Back up to another disk or machine, so that one disk failure cannot destroy both.`,
@@ -206,7 +204,7 @@ function uncoveredFindings(vmids: readonly number[], hasCoveredGuests: boolean):
     : msg('health.allWithoutJob')`No guest is in a backup job.`;
   const advice = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter > Backups.`;
   const severity = hasCoveredGuests ? 'info' : 'warning';
-  return [finding('backups-no-job', severity, text, { evidence: guestList(vmids), remedy: advice })];
+  return [finding('backups-no-job', severity, text, { guests: vmids, remedy: advice })];
 }
 
 function untrackedFindings(vmids: readonly number[]): Finding[] {
@@ -215,5 +213,5 @@ function untrackedFindings(vmids: readonly number[]): Finding[] {
   const advice = msg(
     'health.untrackedRemedy',
   )`Add the folder as a storage, and select that storage in the job.`;
-  return [finding('backups-untracked', 'unknown', text, { evidence: guestList(vmids), remedy: advice })];
+  return [finding('backups-untracked', 'unknown', text, { guests: vmids, remedy: advice })];
 }

@@ -1,7 +1,7 @@
 /** Health check for the boot tests, which prove that the backups of a guest can be restored. */
 import { msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import { backupState, lastGoodTime } from '../guest-state.ts';
 import type { CheckedGuest } from './backups.ts';
@@ -46,7 +46,7 @@ export const bootTestsCheck = (
     }
     if (untested.length === 0) return findings;
     const text = msg('health.neverTested')`The backups of some guests have never had a boot test.`;
-    const evidence = msg('health.guestList')`Guests: ${listOf(untested.sort((a, b) => a - b))}`;
-    return [...findings, finding('boot-tests-never', 'info', text, { evidence, remedy })];
+    const sorted = untested.sort((a, b) => a - b);
+    return [...findings, finding('boot-tests-never', 'info', text, { guests: sorted, remedy })];
   },
 });

@@ -44,6 +44,15 @@ export function statusOf(findings: readonly ReportedFinding[]): Status {
   return worst === 'info' ? 'ok' : worst;
 }
 
+function withoutEvidence({
+  evidence: _evidence,
+  texts = {},
+  ...found
+}: Omit<ReportedFinding, 'guests'>): Omit<ReportedFinding, 'guests'> {
+  const { evidence: _translatable, ...others } = texts;
+  return { ...found, texts: others };
+}
+
 /** Returns the API response for a caller who may see what `isVisible` accepts. */
 export function reportOf(
   { findings, results }: ClusterHealth,
@@ -63,7 +72,9 @@ export function reportOf(
   });
   return {
     status: statusOf(visible),
-    findings: visible.map(({ seenBy: _seenBy, ...found }) => found),
+    findings: visible.map(({ seenBy: _seenBy, guests = [], ...found }) =>
+      guests.every((vmid) => isVisible({ subject: `guest/${vmid}` })) ? found : withoutEvidence(found),
+    ),
     checks: checks.filter(isVisible),
   };
 }

@@ -6,7 +6,7 @@ import { membersPath } from '../../cluster/members-document.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { createLogger } from '../../host/log.ts';
-import { statusOf } from './merge.ts';
+import { reportOf, statusOf } from './merge.ts';
 import { HealthMonitor } from './monitor.ts';
 import { addMute } from './mutes.ts';
 import { nowSeconds, type RunMode } from './results.ts';
@@ -48,7 +48,11 @@ async function cluster(names = ['a', 'b', 'c'], older: readonly string[] = []) {
   async function get(node: string, path: string) {
     const query = new URL(path, 'https://node').searchParams;
     if (path.includes('/history')) return on(node).localHistory();
-    const report = await on(node).answerPeer(query.get('run') as RunMode, query.get('cluster') === '1', query.get('known')?.split(','));
+    const report = await on(node).answerPeer(
+      query.get('run') as RunMode,
+      query.get('cluster') === '1',
+      query.get('known')?.split(','),
+    );
     transferred.push(...report.results.flatMap(({ findings }) => findings.map(({ id }) => id)));
     return { ...report, clock: report.clock + (state.clocksAheadMs[node] ?? 0) };
   }
@@ -234,4 +238,14 @@ test('transfers findings between nodes only when they change', async () => {
   state.found.cluster = [];
   expect(await list('b')).toEqual(['danger a:disk']);
   expect(transferred).toEqual(['disk']);
+});
+
+test('omits a list of guests for a user who may not view all of them', async () => {
+  const { state, on } = await cluster();
+  state.found = { cluster: [finding('no-job', 'warning', 'No job', { guests: [100, 101] })] };
+  const health = await on('b').collect('quick');
+  expect(reportOf(health, () => true).findings).toMatchObject([{ evidence: 'Guests: 100, 101' }]);
+  const { findings } = reportOf(health, ({ subject }) => subject !== 'guest/101');
+  expect(findings).toMatchObject([{ id: 'no-job' }]);
+  expect(JSON.stringify(findings)).not.toMatch(/\b101\b/);
 });

@@ -25,6 +25,7 @@ import { runHealthChecks } from '../../../node/health/run-checks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { visibleTo } from '../cluster/health.ts';
 
 const nodeStates = ['online', 'offline'] as const;
 
@@ -106,7 +107,9 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       plan: ({ accelerator }) => void skipInDryRun(`runs guests with '${accelerator}' from their next start`),
     },
   );
-  table.on(nodeWarnings, () => runHealthChecks(services.healthChecks, services.log));
+  table.on(nodeWarnings, async (_params, call) =>
+    (await runHealthChecks(services.healthChecks, services.log)).filter(visibleTo(call)),
+  );
   table.on(nodeReviews, async () =>
     (await usesToReview(services)).map((review) => ({ ...review, paths: [...review.paths] })),
   );
