@@ -11,7 +11,7 @@ import {
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type EgressPolicy, egressConnectOptions } from '../host/net/egress-policy.ts';
-import { defaultMatcher, editSections, reachKey, requireSection, secretsOf } from './config.ts';
+import { defaultMatcher, editSections, originOf, reachKey, requireSection, secretsOf } from './config.ts';
 import { isHttpTarget, requestOf, resolveSecrets } from './http-request.ts';
 import { parseExpression, parseFieldRule, parseTimes, severities } from './match.ts';
 import { testEvent } from './send.ts';
@@ -38,6 +38,7 @@ export async function createSection(
       (section) => section.id === name && (section.type === 'matcher') === (type === 'matcher'),
     );
     if (isTaken) throw new ParameterError({ name: msg('notification.exists')`'${name}' already exists` });
+    assertTargetsExist(sections, empty, values);
     if (isHttpTarget(empty)) assertClusterSupport(store);
     const { section, secrets } = applyValues(store, empty, empty, values, editor.reach);
     const matchers = sections
@@ -64,8 +65,9 @@ export async function updateSection(
 ): Promise<void> {
   if (removed.includes(reachKey) && reach !== 'any') throw forbidden('/nodes', ['Sys.Modify']);
   const changes = { ...Object.fromEntries(removed.map((key) => [key, undefined])), ...values };
-  await editSections(store, { type, id: name, lines: [] }, { author, digest }, () => {
+  await editSections(store, { type, id: name, lines: [] }, { author, digest }, (sections) => {
     const current = requireSection(store, type, name);
+    assertTargetsExist(sections, current, values);
     const { section, secrets } = applyValues(store, current, secretsOf(store, current), changes, reach);
     return { sections: [section], secrets };
   });
@@ -77,10 +79,32 @@ export async function removeSection(
   name: string,
   author: string,
 ): Promise<void> {
-  await editSections(store, requireSection(store, type, name), { author }, () => ({
-    sections: [],
-    secrets: [],
-  }));
+  const section = requireSection(store, type, name);
+  await editSections(store, section, { author }, (sections) => {
+    // Deleting a built-in target only restores its defaults.
+    if (type !== 'matcher' && originOf(section) === 'user-created') assertUnused(sections, name);
+    return { sections: [], secrets: [] };
+  });
+}
+
+function assertUnused(sections: readonly Section[], target: string): void {
+  const users = sections.filter((other) => other.type === 'matcher' && sectionValues(other, 'target').includes(target));
+  if (users.length === 0) return;
+  const names = users.map(({ id }) => id).join(', ');
+  throw new ParameterError({
+    name: msg('notification.targetInUse')`the target '${target}' is in use. Remove it from these matchers first: ${names}`,
+  });
+}
+
+/** Accepts the names that the matcher already has, so that one with a missing target can still be edited. */
+function assertTargetsExist(sections: readonly Section[], matcher: Section, values: Values): void {
+  const targets = sections.filter(({ type }) => type !== 'matcher').map(({ id }) => id);
+  const accepted = [...targets, ...sectionValues(matcher, 'target')];
+  const missing = linesOf(values).target?.find((name) => !accepted.includes(name));
+  if (missing === undefined) return;
+  throw new ParameterError({
+    target: msg('notification.noSuchTarget')`the target '${missing}' does not exist. Create it first`,
+  });
 }
 
 const secretKeys: readonly string[] = ['password', 'token', 'secret'];

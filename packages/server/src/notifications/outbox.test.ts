@@ -120,6 +120,7 @@ test('fails at once on a permanent error, and can send the message again', async
 test('records the failure if the target was removed in the meantime', async () => {
   const { bed } = await withWebhook();
   await bed.notify();
+  await bed.change('matcher', 'default-matcher', {}, ['target']);
   await removeSection(bed.store, 'webhook', 'hook', 'test');
   await bed.flush();
   expect(await bed.history()).toMatchObject([

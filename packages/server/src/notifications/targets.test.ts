@@ -92,6 +92,7 @@ test('keeps, replaces and removes secrets together with their target', async () 
   await bed.change('webhook', 'hook', { secret: ['name=a', formatPair('c', '3')] });
   await bed.change('webhook', 'hook', { comment: 'x' });
   expect(stored()).toBe('webhook: hook\n\tsecret name=a,value=MQ==\n\tsecret name=c,value=Mw==\n');
+  await bed.change('matcher', 'default-matcher', {}, ['target']);
   await removeSection(bed.store, 'webhook', 'hook', 'test');
   expect(stored()).toBe('');
 });
@@ -163,4 +164,17 @@ test('restores the defaults when a modified built-in target is deleted', async (
   expect(notificationSections(store, 'sendmail').map(originOf)).toEqual(['modified-builtin']);
   await removeSection(store, 'sendmail', 'mail-to-root', 'test');
   expect(notificationSections(store, 'sendmail').map(originOf)).toEqual(['builtin']);
+});
+
+test('rejects a matcher with a missing target, and the removal of a target in use', async () => {
+  const bed = await notificationTestbed();
+  const missing = { errors: { target: expect.stringContaining("'typo'") } };
+  await bed.add('sendmail', 'local', { mailto: ['root'] });
+  await expect(bed.add('matcher', 'new', { target: ['local', 'typo'] })).rejects.toMatchObject(missing);
+  await expect(bed.change('matcher', 'default-matcher', { target: ['typo'] })).rejects.toMatchObject(missing);
+  await expect(removeSection(bed.store, 'sendmail', 'local', 'test')).rejects.toMatchObject({
+    errors: { name: expect.stringContaining('default-matcher') },
+  });
+  await bed.store.commit([], [{ path: 'notifications.cfg', text: 'matcher: old\n\ttarget gone\n' }]);
+  await bed.change('matcher', 'old', { target: ['gone', 'mail-to-root'] });
 });

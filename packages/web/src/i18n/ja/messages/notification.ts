@@ -20,6 +20,7 @@ export const notification = {
   'notification.noFailedDelivery': '失敗した配信「{0}」は、このノードに存在しません',
   'notification.noSendmail':
     'ターゲット「{0}」に必要なプログラム {1} が、このノードにインストールされていません',
+  'notification.noSuchTarget': 'ターゲット「{0}」は存在しません。先に作成してください',
   'notification.noTarget': '有効なターゲットを持つマッチャーがないため、通知は送信されません。',
   'notification.noToken': 'トークンが必要です',
   'notification.olderNodes':
@@ -29,6 +30,7 @@ export const notification = {
   'notification.secretTwice': 'シークレット「{0}」が重複しています',
   'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません',
   'notification.targetDisabled': 'ターゲット「{0}」は無効になっています',
+  'notification.targetInUse': 'ターゲット「{0}」は使用中です。先に次のマッチャーから外してください: {1}',
   'notification.targetRemedy':
     '「データセンター → 通知」でメールサーバか Webhook を追加し、動作しないターゲットは修正するか無効にしてください。',
   'notification.targetUnusable': 'ターゲット「{0}」に通知を送信できません。',

@@ -86,8 +86,8 @@ export function TargetTable() {
     { key: 'comment', title: t('access.comment'), wide: true, render: ({ comment }) => commentText(comment) },
   ];
   const remove = async ({ name, type, origin }: Target) => {
-    await api.call(targetMethods[type].remove, { name });
     for (const rule of origin === 'user-created' ? rules : []) await setSubscribed(rule.name, name, false);
+    await api.call(targetMethods[type].remove, { name });
   };
   const unusable = (answer.data ?? []).filter((target) => stateOf(target) === 'unusable');
   return (
