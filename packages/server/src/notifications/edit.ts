@@ -1,6 +1,7 @@
 /** Creates, changes and removes notification targets and matchers. */
 import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { rootUser } from '../access/user-config.ts';
 import { hasFeature } from '../cluster/features.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import {
@@ -13,6 +14,7 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { type EgressPolicy, egressConnectOptions } from '../host/net/egress-policy.ts';
 import { defaultMatcher, editSections, originOf, reachKey, requireSection, secretsOf } from './config.ts';
 import { isHttpTarget, requestOf, resolveSecrets } from './http-request.ts';
+import { assertSecretsStay } from './kept-secrets.ts';
 import { parseExpression, parseFieldRule, parseTimes, severities } from './match.ts';
 import { testEvent } from './send.ts';
 
@@ -68,7 +70,11 @@ export async function updateSection(
   await editSections(store, { type, id: name, lines: [] }, { author, digest }, (sections) => {
     const current = requireSection(store, type, name);
     assertTargetsExist(sections, current, values);
-    const { section, secrets } = applyValues(store, current, secretsOf(store, current), changes, reach);
+    const before = { section: current, secrets: secretsOf(store, current) };
+    const { section, secrets } = applyValues(store, current, before.secrets, changes, reach);
+    // root@pam can read the secrets anyway.
+    if (author !== rootUser)
+      assertSecretsStay(before, { section, secrets: { ...section, lines: secrets } }, linesOf(values));
     return { sections: [section], secrets };
   });
 }
@@ -88,11 +94,15 @@ export async function removeSection(
 }
 
 function assertUnused(sections: readonly Section[], target: string): void {
-  const users = sections.filter((other) => other.type === 'matcher' && sectionValues(other, 'target').includes(target));
+  const users = sections.filter(
+    (other) => other.type === 'matcher' && sectionValues(other, 'target').includes(target),
+  );
   if (users.length === 0) return;
   const names = users.map(({ id }) => id).join(', ');
   throw new ParameterError({
-    name: msg('notification.targetInUse')`the target '${target}' is in use. Remove it from these matchers first: ${names}`,
+    name: msg(
+      'notification.targetInUse',
+    )`the target '${target}' is in use. Remove it from these matchers first: ${names}`,
   });
 }
 

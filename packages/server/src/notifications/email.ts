@@ -95,6 +95,12 @@ function rejectionError(target: Section, rejections: readonly MailError[]): Deli
   );
 }
 
+export function smtpEndpoint(target: Section) {
+  const mode = sectionValue(target, 'mode') ?? 'tls';
+  const port = Number(sectionValue(target, 'port') ?? ports[mode]);
+  return { host: sectionValue(target, 'server') ?? '', port, mode };
+}
+
 /**
  * Creates the mail transport for a target. Imports nodemailer lazily because it is large and most nodes
  * rarely send email.
@@ -103,11 +109,11 @@ async function transportOf(store: ConfigStore, target: Section) {
   const { createTransport } = await import('nodemailer');
   if (target.type === 'sendmail')
     return createTransport({ sendmail: true, path: sendmailPath, newline: 'unix' });
-  const mode = sectionValue(target, 'mode') ?? 'tls';
+  const { host, port, mode } = smtpEndpoint(target);
   const user = sectionValue(target, 'username');
   return createTransport({
-    host: sectionValue(target, 'server') ?? '',
-    port: Number(sectionValue(target, 'port') ?? ports[mode]),
+    host,
+    port,
     secure: mode === 'tls',
     requireTLS: mode === 'starttls',
     ignoreTLS: mode === 'insecure',

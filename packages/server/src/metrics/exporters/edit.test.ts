@@ -145,3 +145,16 @@ it.each([
   [status, body] = [200, response];
   expect(await sendOnce()).toEqual(failures);
 });
+
+it('asks for the token again before it goes to another server or over a weaker connection', async () => {
+  await createMetricServer(store, 'flux', 'influxdb', flux({ influxdbproto: 'https', disable: true }));
+  const update = (values: ServerChange['values'], author = 'ops@pve') =>
+    updateMetricServer(store, 'flux', change(values, { author }));
+  const changes = [{ server: 'localhost' }, { port: 1 }, { 'verify-certificate': false }];
+  for (const values of [...changes, { influxdbproto: 'http', disable: false }])
+    await expect(update(values)).rejects.toMatchObject({ errors: { token: expect.any(String) } });
+  expect(requests).toEqual([]);
+  await update({ ...address, 'verify-certificate': true, bucket: 'other' });
+  await update({ server: 'localhost', token: 'hush' });
+  await update({ port: 1 }, 'root@pam');
+});

@@ -2,6 +2,7 @@
 import { digestMismatch, ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { MetricServerType } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { rootUser } from '../../access/user-config.ts';
 import {
   formatSections,
   parseSections,
@@ -18,6 +19,7 @@ import {
   credentialPath,
   fieldsOf,
   isDisabled,
+  publicOptions,
   reachKey,
   requireMetricServer,
   type ServerSection,
@@ -63,7 +65,9 @@ export function updateMetricServer(store: ConfigStore, id: string, change: Serve
       if (change.digest !== undefined && change.digest !== sectionsDigest(store, statusCfg))
         throw digestMismatch();
       const section = requireMetricServer(store, id);
-      return applyChange({ section, credential: credentialOf(store, section) }, change);
+      const next = applyChange({ section, credential: credentialOf(store, section) }, change);
+      assertCredentialStays(section, next, change);
+      return next;
     },
     change.author,
   );
@@ -128,6 +132,33 @@ function applyChange({ section, credential }: StoredServer, change: ServerChange
   const next = key !== undefined && Object.hasOwn(lines, key) ? lines[key]?.[0] : credential;
   if (key !== undefined) lines[key] = undefined;
   return { section: { ...withValues(section, lines), type: section.type }, credential: next };
+}
+
+/** Keeps a user from sending the stored credential to another destination. root@pam can read it anyway. */
+function assertCredentialStays(
+  before: ServerSection,
+  next: StoredServer,
+  { values, author }: ServerChange,
+): void {
+  const key = credentialKeys[before.type];
+  if (key === undefined || next.credential === undefined || values[key] !== undefined || author === rootUser)
+    return;
+  const [old, now] = [endpointOf(before), endpointOf(next.section)];
+  if (old.address === now.address && (old.isExposed || !now.isExposed)) return;
+  throw new ParameterError({
+    [key]: msg(
+      'metrics.secretForNewServer',
+    )`the stored value is not sent to a new address or over a less secure connection. Enter it again, or delete it`,
+  });
+}
+
+function endpointOf(section: ServerSection) {
+  const options = publicOptions(section);
+  const isPlain = (options.influxdbproto ?? options['otel-protocol']) === 'http';
+  const isUnverified = /^(?:0|no|off|false)$/i.test(
+    String(options['verify-certificate'] ?? options['otel-verify-ssl']),
+  );
+  return { address: `${options.server} ${options.port}`, isExposed: isPlain || isUnverified };
 }
 
 function assertValidChange(type: MetricServerType, { values, removed = [] }: ServerChange): void {

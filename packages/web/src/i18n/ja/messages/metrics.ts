@@ -13,6 +13,8 @@ export const metrics = {
   'metrics.notOfType': '「{0}」は種類 {1} のオプションではありません',
   'metrics.pointsRejected': 'サーバが {0} 個のデータポイントを拒否しました',
   'metrics.requiredOption': '必須のオプション「{0}」は削除できません',
+  'metrics.secretForNewServer':
+    '保存済みの値は、新しいアドレスや安全性の低い接続には送信されません。再入力するか、削除してください',
   'metrics.serverExists': 'メトリクスサーバ「{0}」はすでに存在します',
   'metrics.serverMissing': 'メトリクスサーバ「{0}」は存在しません',
   'metrics.setAndDelete': '「{0}」の設定と削除を同時に行うことはできません',

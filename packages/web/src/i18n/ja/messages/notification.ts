@@ -27,6 +27,8 @@ export const notification = {
     'Webhook、Gotify、マッチャーの式には、新しいバージョンの Ryokan が必要です。先に次のノードを更新してください: {0}',
   'notification.recipientsRefused': '「{0}」のメールサーバが、次の宛先を受け付けませんでした: {1}',
   'notification.requestFailed': '「{0}」に通知できませんでした: {1}',
+  'notification.secretForNewServer':
+    '保存済みのシークレットは、新しいアドレスや安全性の低い接続には送信されません。次の値を再入力してください: {0}',
   'notification.secretTwice': 'シークレット「{0}」が重複しています',
   'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません',
   'notification.targetDisabled': 'ターゲット「{0}」は無効になっています',
