@@ -1,5 +1,6 @@
 /** Checks the findings of a real cluster while it grows, has a wrong clock, and loses its nodes one by one. */
-import { afterAll, expect, test, vi } from 'vitest';
+import { totalmem } from 'node:os';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { ResultOf } from '../../../packages/api/src/method.ts';
 import type { healthHistory, healthReport } from '../../../packages/api/src/methods/cluster/health.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
@@ -44,6 +45,18 @@ test('records a finding once, although every node has announced it and the coord
   await expectFindings(third, ['unknown node-pve1', 'warning votes-missing', 'warning replica-100-0']);
   const history = await third.get<ResultOf<typeof healthHistory>>('/cluster/health/history');
   expect(history.filter(({ id }) => id === 'backups-no-job')).toMatchObject([{ change: 'new' }]);
+});
+
+test('reports that the remaining node could not take over the guests of the other', async () => {
+  // The guests have no operating system, so they touch almost none of this memory.
+  const memory = String(Math.round((totalmem() * 0.55) / 1024 ** 2));
+  for (const [vmid, node] of Object.entries({ 101: second, 102: third })) {
+    await expectFindings(node, [], ['capacity']);
+    await node.cli('qm', 'create', vmid, '--memory', memory);
+    onTestFinished(async () => void (await node.cli('qm', 'stop', vmid)));
+    await node.cli('qm', 'start', vmid);
+  }
+  await expectFindings(second, ['info capacity']);
 });
 
 test('answers without quorum', async () => {

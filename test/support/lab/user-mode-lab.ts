@@ -146,12 +146,12 @@ async function runKernel(
 
 /**
  * Runs the test file `name` from test/lab/inside on User-Mode Linux, with the host's file system as a
- * read-only root. This boots in a second and needs no image. Used by a few LVM tests.
+ * read-only root. This boots in a second and needs no image. `modules` names further kernel modules to load.
  */
 export async function runTestsOnHostRoot(
   cacheDir: string,
   name: string,
-  options: UserModeOptions,
+  options: UserModeOptions & { readonly modules?: readonly string[] },
 ): Promise<string> {
   const kernel = await userModeKernel(cacheDir);
   const program = await bundleInside(`${name}.test`);
@@ -166,7 +166,7 @@ mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t tmpfs run /run
 mkdir -p /run/lock /run/lvm
-modprobe -d '${folder}' -a dm_mod dm_thin_pool dm_snapshot
+modprobe -d '${folder}' -a dm_mod dm_thin_pool dm_snapshot ${options.modules?.join(' ') ?? ''}
 rm -f /dev/[pt]ty[a-z]?
 cd '${projectRoot}'
 LD_PRELOAD='${quickFork}' '${process.execPath}' '${program}' > /dev/console 2>&1
