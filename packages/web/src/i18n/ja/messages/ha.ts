@@ -108,7 +108,7 @@ export const ha = {
   'ha.notGuarded': 'ノード「{0}」のウォッチドッグは、このゲストをまだ監視していません',
   'ha.ownerLeft':
     'このゲストのノード「{0}」は、クラスタに属していません。ゲストがそのノードとともにクラスタを離れた場合は、ha-manager remove {1} を実行してください。ノードの電源が切れている場合は、pvecm recover-guests {2} --powered-off 1 を実行してください',
-  'ha.strandedOnNode': 'ノード「{0}」はオフラインで、起動できるノードがほかにありません（{1}）',
+  'ha.strandedOnNode': 'ノード「{0}」はオフラインで、起動できるノードがほかにありません ({1})',
   'ha.noNodeFree': '実行できるノードは、ほかのゲストが使用します',
   'ha.isQueued': 'HA マネージャがまだ登録していません',
   'ha.noQuorum': 'このノードにはクォーラムがありません',
