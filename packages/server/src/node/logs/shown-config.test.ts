@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { maySeeDocument, shownLine } from './shown-config.ts';
+import { maySeeDocument, shownLine, shownText } from './shown-config.ts';
 import { shownChanges } from './timeline-config.ts';
 
 const vm = 'nodes/pve1/qemu-server/100.conf';
@@ -25,6 +25,9 @@ test.each([
   ['/etc/network/interfaces', '  wpa-psk SECRET'],
   ['/etc/network/interfaces', '  post-up curl -u a:SECRET example.org'],
   ['/etc/apt/sources.list', 'deb https://a:SECRET@example.org/debian trixie main'],
+  ['/etc/apt/sources.list', 'deb [arch=amd64] https://example.org/SECRET/org/deb/debian trixie main'],
+  ['/etc/apt/sources.list.d/a.sources', 'URIs: https://example.org/debian https://example.org/priv/SECRET'],
+  ['/etc/apt/sources.list.d/a.sources', ' https://example.org/SECRET/'],
 ])('hides the secret in %s: %s', (path, line) => {
   expect(shownLine(path, line)).not.toContain('SECRET');
 });
@@ -58,4 +61,14 @@ test('omits locks and the content of snapshots, and names the section of other l
   expect(shownChanges('storage.cfg', 'dir: a\n\tpath /a\n', 'dir: a\n\tpath /a\n\tdisable\n')).toEqual([
     '+[dir: a] disable',
   ]);
+});
+
+test('hides the continuation lines of an interface hook', () => {
+  const text = 'iface a\n  post-up curl \\\n    -u a:SECRET \\ \n    SECRET\n  mtu 9000';
+  expect(shownText('/etc/network/interfaces.d/a', text)).toBe('iface a\n  post-up ***\n  mtu 9000');
+});
+
+test('shows the repositories of Debian', () => {
+  const line = 'deb http://security.debian.org/debian-security trixie-security main';
+  expect(shownText('/etc/apt/sources.list', line)).toBe(line);
 });

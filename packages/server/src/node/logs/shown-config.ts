@@ -65,7 +65,8 @@ export function shownLine(path: string, line: string): string {
   const isOption = /^\s/.test(line);
   if (freeTextKey.test(key) || secretKey.test(key) || (isOption && key !== '' && namesOnly.has(path)))
     return `${start}${hidden}`;
-  return withoutCredentials(line)
+  const shown = withoutCredentials(line);
+  return (path.startsWith('/etc/apt/') ? withoutRepositoryPaths(shown) : shown)
     .replace(/#.*/, `#${hidden}`)
     .replace(/\bdescription=[^,]*/, `description=${hidden}`);
 }
@@ -89,8 +90,17 @@ function shownAccessLine(line: string): string {
 
 /** Returns a whole config file without its secrets and comments. */
 export const shownText = (path: string, text: string): string =>
-  text
+  (path.startsWith('/etc/network/') ? joinContinuedLines(text) : text)
     .split('\n')
     .filter((line) => !/^\s*#/.test(line))
     .map((line) => shownLine(path, line))
     .join('\n');
+
+/** In interfaces(5), a backslash at the end of a line continues its option on the next line. */
+const joinContinuedLines = (text: string): string => text.replace(/\\[ \t\r]*\n/g, ' ');
+
+/** Private repositories put their access token into the path, so only the usual paths of distributions are shown. */
+const withoutRepositoryPaths = (line: string): string =>
+  line.replace(/(:\/\/[^\s/]+\/)(\S+)/g, (url, origin: string, path: string) =>
+    /^(?:debian(?:-security|\/pve)?|ubuntu)\/?$/.test(path) ? url : `${origin}${hidden}`,
+  );
