@@ -6,7 +6,7 @@ import { isIssuedByNode, loadCertificate } from '../../cluster/pki/node-certific
 import { ServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import { adoptInstalledCertificate } from './adoption.ts';
 import { userCertificate } from './certificates.fixture.ts';
-import { readWebCertificate, replaceWebCertificate } from './web-certificate.ts';
+import { parseWebCertificate, readWebCertificate, replaceWebCertificate } from './web-certificate.ts';
 
 let pki: string;
 beforeEach(() => {
@@ -16,7 +16,8 @@ afterEach(() => rmSync(pki, { recursive: true }));
 
 const read = (name: string) => readFileSync(join(pki, name), 'utf8');
 const write = (name: string, text: string) => writeFileSync(join(pki, name), text);
-const adopt = () => adoptInstalledCertificate(pki, 'pve1', readWebCertificate(pki));
+const adopt = (onSetAside = async (_file: string) => {}) =>
+  adoptInstalledCertificate(pki, 'pve1', readWebCertificate(pki), onSetAside);
 const webFingerprint = () => readWebCertificate(pki)?.leaf.fingerprint256;
 const cluster = (areAllOnline: boolean) => ({
   canChange: () => true,
@@ -91,4 +92,19 @@ test("keeps a copy of a user's certificate whose key is missing at a start", asy
   write('node.pem', own.cert);
   await ServedCertificate.open(pki, 'pve1');
   expect(read('node.pem.unmatched')).toBe(own.cert);
+});
+
+test('keeps an ACME certificate when a deploy hook runs, and reports the unused one once', async () => {
+  await ServedCertificate.open(pki, 'pve1');
+  const [ordered, deployed] = [await userCertificate(pki), await userCertificate(pki)];
+  await replaceWebCertificate(pki, parseWebCertificate(ordered.cert, ordered.key, 'acme'));
+  write('node.pem', deployed.cert);
+  write('node.key', deployed.key);
+  const reported: string[] = [];
+  const report = async (file: string) => void reported.push(readFileSync(file, 'utf8'));
+  await adopt(report);
+  await adopt(report);
+  expect(readWebCertificate(pki)).toMatchObject({ cert: ordered.cert, source: 'acme' });
+  expect(reported).toEqual([deployed.key + deployed.cert]);
+  expect(isIssuedByNode(pki)).toBe(true);
 });

@@ -5,6 +5,7 @@
  */
 import { lstatSync } from 'node:fs';
 import { copyFile, readlink, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   certificateFiles,
@@ -12,7 +13,7 @@ import {
   readStoredCertificate,
 } from '../../cluster/pki/node-certificate.ts';
 import { restoreIdentity } from '../../cluster/pki/served-certificate.ts';
-import { readTextIfPresent } from '../../host/files.ts';
+import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import {
   linkedFiles,
   parseWebCertificate,
@@ -21,11 +22,16 @@ import {
   writeWebCertificate,
 } from './web-certificate.ts';
 
-/** Returns true if the web certificate has changed. The caller must have published the identity in `served.pem`. */
+/**
+ * Returns true if the web certificate has changed. The caller must have published the identity in `served.pem`.
+ * A certificate from ACME is kept, because a forgotten hook would end its renewal. `onSetAside` then gets the file
+ * that holds the installed pair.
+ */
 export async function adoptInstalledCertificate(
   pki: string,
   node: string,
   current: WebCertificate | undefined,
+  onSetAside: (file: string) => Promise<void>,
 ): Promise<boolean> {
   const files = certificateFiles(pki);
   const cert = readTextIfPresent(files.cert) ?? '';
@@ -39,6 +45,13 @@ export async function adoptInstalledCertificate(
   const installed = parsePair(cert, key) ?? (current && parsePair(cert, current.key));
   // The user has not replaced both files yet.
   if (!installed) return false;
+  if (current?.source === 'acme') {
+    const file = join(pki, 'not-adopted.pem');
+    await writeFileAtomic(file, `${installed.key}${installed.cert}`, { mode: 0o600 });
+    await restoreIdentity(pki, node);
+    await onSetAside(file);
+    return false;
+  }
   await replaceWebCertificate(pki, installed);
   if (lstatSync(files.cert).isSymbolicLink()) {
     await keepLink(files.cert, linkedFiles(pki).cert);

@@ -36,7 +36,8 @@ export class WebCertificateService {
     try {
       this.read();
       if (!hasServedCertificate(paths.pki)) return;
-      if (!(await adoptInstalledCertificate(paths.pki, settings.node, this.certificate))) return;
+      const report = (file: string) => this.reportSetAside(file);
+      if (!(await adoptInstalledCertificate(paths.pki, settings.node, this.certificate, report))) return;
       log.info('the certificate that was installed as node.pem is now the custom certificate, web.pem');
       this.read();
     } catch (error) {
@@ -78,6 +79,27 @@ export class WebCertificateService {
       clearInterval(timer);
       watcher?.close();
     };
+  }
+
+  private reportSetAside(file: string): Promise<void> {
+    const { node } = this.parts.settings;
+    this.parts.log.warn(
+      { file },
+      'a certificate was installed as node.pem, but the ACME certificate is kept',
+    );
+    return notify(this.parts, {
+      severity: 'warning',
+      time: Date.now(),
+      fields: { type: 'acme', hostname: node },
+      subject: `A certificate that was installed on node '${node}' is not used`,
+      text: [
+        `A certificate was installed as node.pem on node '${node}', probably by the deploy hook of another ACME client.`,
+        'The node keeps the certificate that it has ordered itself, and continues to renew it.',
+        '',
+        `Remove the hook, or switch to its certificate with 'pvenode cert set ${file} --force 1'.`,
+        '',
+      ].join('\n'),
+    });
   }
 
   private read(): void {
