@@ -1,9 +1,9 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { createServer, request, type Server } from 'node:http';
+import { createServer, type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { EgressPolicy } from './egress-policy.ts';
 import { withEgressProxy } from './egress-proxy.ts';
 
@@ -60,4 +60,26 @@ test("reports the blocked address instead of the program's error, and removes th
   await withEgressProxy('network', { folder }, async () => expect(await readdir(folder)).toHaveLength(1));
   expect(await readdir(folder)).toEqual([]);
   await rm(folder, { recursive: true });
+});
+
+test("forwards to the datacenter's proxy with its password, except for loopback and blocked addresses", async () => {
+  const seen: string[] = [];
+  const record = ({ method, url, headers }: IncomingMessage) =>
+    seen.push(`${method} ${url} ${headers['proxy-authorization']}`);
+  // This proxy answers by itself, so nothing connects to the documentation address.
+  const upstream = createServer((incoming, response) => response.end(`proxied ${record(incoming)}`));
+  upstream.on('connect', (incoming, socket) => {
+    record(incoming);
+    socket.on('error', () => {}).end('HTTP/1.1 200 OK\r\n\r\n');
+  });
+  await new Promise<void>((done) => upstream.listen(0, '127.0.0.1', done));
+  onTestFinished(() => void upstream.close());
+  const address = `http://a:b@127.0.0.1:${(upstream.address() as AddressInfo).port}`;
+  const through = (reach: EgressPolicy, method: 'GET' | 'CONNECT', path: string) =>
+    withEgressProxy(reach, 'loopback', (proxy) => proxyRequest(proxy, method, path), address);
+  expect(await through('network', 'GET', 'http://192.0.2.1/debian')).toBe('200 proxied 1');
+  expect(await through('any', 'CONNECT', '192.0.2.1:443')).toBe('200');
+  expect(await through('any', 'GET', `http://${host}/`)).toBe('200 inside');
+  expect(await through('network', 'CONNECT', host)).toBe('403');
+  expect(seen).toEqual(['GET http://192.0.2.1/debian Basic YTpi', 'CONNECT 192.0.2.1:443 Basic YTpi']);
 });

@@ -4,6 +4,7 @@
  * Redirects are checked too, because the program follows them through the proxy.
  */
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import {
   createServer,
@@ -16,6 +17,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type EgressPolicy, egressConnectOptions } from './egress-policy.ts';
+import { openTunnel, proxyFor, proxyRequest } from './egress-request.ts';
 
 /** Path of the proxy socket inside a sandbox. See egress-relay.ts. */
 export const proxySocket = '/egress.sock';
@@ -23,15 +25,16 @@ export const proxySocket = '/egress.sock';
 /**
  * Runs `work` with a temporary proxy, passing either its socket path in `folder` or its loopback URL. If
  * `work` fails after the proxy has blocked an address, rejects with the proxy's error, because programs
- * report it poorly.
+ * report it poorly. `upstream` is the datacenter option `http_proxy`; the program never sees its password.
  */
 export async function withEgressProxy<T>(
   reach: EgressPolicy,
   where: { readonly folder: string } | 'loopback',
   work: (proxy: string) => Promise<T>,
+  upstream?: string,
 ): Promise<T> {
   let refusal: RyokanError | undefined;
-  const server = egressProxy(reach, (error) => {
+  const server = egressProxy({ reach, proxy: upstream }, (error) => {
     refusal ??= error;
   });
   const path =
@@ -52,13 +55,20 @@ export async function withEgressProxy<T>(
   }
 }
 
-function egressProxy(reach: EgressPolicy, onRefusal: (error: RyokanError) => void): Server {
+interface Route {
+  readonly reach: EgressPolicy;
+  readonly proxy: string | undefined;
+}
+
+const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1');
+
+function egressProxy(route: Route, onRefusal: (error: RyokanError) => void): Server {
   const explain = (error: unknown): { readonly status: number; readonly text: string } => {
     const refused = error instanceof RyokanError && error.code === 'forbidden';
     if (refused) onRefusal(error);
     return { status: refused ? 403 : 502, text: messageOf(error) };
   };
-  const server = createServer((request, response) => forward(request, response, reach, explain));
+  const server = createServer((request, response) => void forward(request, response, route, explain));
   // HTTPS: open a CONNECT tunnel. The client negotiates TLS with the server directly.
   server.on('connect', (request: IncomingMessage, client: Socket, head: Buffer) => {
     const fail = (error: unknown) => {
@@ -66,33 +76,37 @@ function egressProxy(reach: EgressPolicy, onRefusal: (error: RyokanError) => voi
       client.end(`HTTP/1.1 ${status} ${text.replace(/[^ -~]/g, '?')}\r\nconnection: close\r\n\r\n`);
     };
     client.on('error', () => {});
-    try {
-      const { hostname, port } = new URL(`http://${request.url}`);
-      const host = hostname.replace(/^\[(.*)\]$/, '$1');
-      const target = connect({ host, port: Number(port || 80), ...egressConnectOptions(host, reach) });
-      let connected = false;
-      target.on('connect', () => {
-        connected = true;
-        client.write('HTTP/1.1 200 Connection established\r\n\r\n');
-        target.write(head);
-        target.pipe(client).pipe(target);
-      });
-      target.on('error', (error) => (connected ? client.destroy() : fail(error)));
+    const closed = new AbortController();
+    client.on('close', () => closed.abort());
+    connectTo(request.url ?? '', route, closed.signal).then((target) => {
+      target.on('error', () => client.destroy());
+      if (closed.signal.aborted) return void target.destroy();
       client.on('close', () => target.destroy());
-    } catch (error) {
-      fail(error);
-    }
+      client.write('HTTP/1.1 200 Connection established\r\n\r\n');
+      target.write(head);
+      target.pipe(client).pipe(target);
+    }, fail);
   });
   return server;
 }
 
+async function connectTo(authority: string, route: Route, signal: AbortSignal): Promise<Socket> {
+  const url = new URL(`http://${authority}`);
+  const [host, port] = [hostOf(url), Number(url.port || 80)];
+  const proxy = await proxyFor(host, route);
+  if (proxy) return openTunnel(proxy, `${url.hostname}:${port}`, signal);
+  const target = connect({ host, port, signal, ...egressConnectOptions(host, route.reach) });
+  await once(target, 'connect');
+  return target;
+}
+
 /** Forwards a plain HTTP request, in which the client sends an absolute URL. */
-function forward(
+async function forward(
   request: IncomingMessage,
   response: ServerResponse,
-  reach: EgressPolicy,
+  route: Route,
   explain: (error: unknown) => { readonly status: number; readonly text: string },
-): void {
+): Promise<void> {
   const fail = (error: unknown) => {
     const { status, text } = explain(error);
     if (response.headersSent) response.destroy();
@@ -101,20 +115,29 @@ function forward(
   try {
     const url = new URL(request.url ?? '');
     if (url.protocol !== 'http:') throw new Error(`'${url.protocol}' does not go through this proxy`);
-    const headers = Object.entries(request.headers).filter(([name]) => !/^proxy-/.test(name));
-    const outgoing = requestHttp(url, {
-      method: request.method,
-      headers: Object.fromEntries(headers),
-      agent: false,
-      ...egressConnectOptions(url.hostname, reach),
-    });
+    const headers = Object.fromEntries(
+      Object.entries(request.headers).filter(([name]) => !/^proxy-/.test(name)),
+    );
+    const { method = 'GET' } = request;
+    const closed = new AbortController();
+    response.on('close', () => closed.abort());
+    const { signal } = closed;
+    const proxy = await proxyFor(hostOf(url), route);
+    const outgoing = proxy
+      ? proxyRequest(proxy, method, url.href, headers, signal)
+      : requestHttp(url, {
+          method,
+          headers,
+          signal,
+          agent: false,
+          ...egressConnectOptions(url.hostname, route.reach),
+        });
     outgoing.on('error', fail);
     outgoing.on('response', (upstreamResponse) => {
       response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
       upstreamResponse.pipe(response);
       upstreamResponse.on('error', () => response.destroy());
     });
-    response.on('close', () => outgoing.destroy());
     request.pipe(outgoing);
   } catch (error) {
     fail(error);

@@ -2,7 +2,12 @@
  * Sends one HTTP request to an address that a user configured, such as a webhook or a metric server. The
  * request follows the egress policy (egress-policy.ts), has a time limit, and does not follow redirects.
  */
-import { type ClientRequest, type IncomingMessage, request as requestHttp } from 'node:http';
+import {
+  type ClientRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  request as requestHttp,
+} from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -93,14 +98,11 @@ export async function openRequest(
     ...(method === 'GET' && body.length === 0 ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
   };
   const tls = isTls ? { secureContext: trustedAuthorities(), rejectUnauthorized: verifyCertificates } : {};
-  if (request.proxy === undefined || isLoopback(host)) {
+  const proxy = await proxyFor(host, request);
+  if (!proxy) {
     const options = { method, headers, signal, agent: false, ...tls, ...egressConnectOptions(host, reach) };
     return clientFor(url)(url, options);
   }
-  // The proxy resolves the name itself, so the policy can be checked only beforehand.
-  await assertEgressAllowed(host, reach);
-  if (!URL.canParse(request.proxy)) throw proxyError('invalid URL');
-  const proxy = new URL(request.proxy);
   if (!isTls)
     return proxyRequest(proxy, method, `${url.origin}${url.pathname}${url.search}`, headers, signal);
   const socket = await openTunnel(proxy, `${url.hostname}:${url.port || 443}`, signal);
@@ -109,11 +111,23 @@ export async function openRequest(
   return requestHttps(url, { method, headers, signal, createConnection });
 }
 
-function proxyRequest(
+/** Returns the proxy for a connection to `host`, or undefined if the connection is direct. */
+export async function proxyFor(
+  host: string,
+  { proxy, reach }: Pick<EgressRequest, 'proxy' | 'reach'>,
+): Promise<URL | undefined> {
+  if (proxy === undefined || isLoopback(host)) return undefined;
+  // The proxy resolves the name itself, so the policy can be checked only beforehand.
+  await assertEgressAllowed(host, reach);
+  if (!URL.canParse(proxy)) throw proxyError('invalid URL');
+  return new URL(proxy);
+}
+
+export function proxyRequest(
   proxy: URL,
   method: string,
   path: string,
-  headers: Readonly<Record<string, string>>,
+  headers: OutgoingHttpHeaders,
   signal: AbortSignal,
 ): ClientRequest {
   const isTls = proxy.protocol === 'https:';
@@ -129,7 +143,7 @@ function proxyRequest(
   });
 }
 
-function openTunnel(proxy: URL, authority: string, signal: AbortSignal): Promise<Socket> {
+export function openTunnel(proxy: URL, authority: string, signal: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {
     proxyRequest(proxy, 'CONNECT', authority, { host: authority }, signal)
       .on('connect', ({ statusCode = 0 }, socket) => {

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-policy.ts';
 import { withEgressProxy } from '../../host/net/egress-proxy.ts';
@@ -78,7 +79,8 @@ export async function buildTemplate(
     );
     // The default mirrors of the node and the distribution are not restricted, because the caller has no
     // influence on them.
-    await runDebootstrap(plan, tree, params.mirror === undefined ? 'any' : reach, task);
+    const upstream = datacenterOption(services.store, 'http_proxy');
+    await runDebootstrap(plan, tree, params.mirror === undefined ? 'any' : reach, upstream, task);
     await cleanTree(plan, tree);
     task.progress(0.9, msg('templates.packing')`packing`);
     await pack(tree, archive, task.signal);
@@ -96,6 +98,7 @@ async function runDebootstrap(
   plan: BuildPlan,
   tree: string,
   reach: EgressPolicy,
+  upstream: string | undefined,
   task: TaskContext,
 ): Promise<void> {
   const progress = new BuildProgress();
@@ -118,11 +121,14 @@ async function runDebootstrap(
       env,
     });
   try {
-    if (reach === 'any') await build({ ...baseEnv, ...proxyEnv() });
+    if (reach === 'any' && upstream === undefined) await build({ ...baseEnv, ...proxyEnv() });
     else {
       await assertEgressAllowed(new URL(plan.mirror).hostname, reach);
-      await withEgressProxy(reach, 'loopback', (proxy) =>
-        build({ ...baseEnv, http_proxy: proxy, https_proxy: proxy }),
+      await withEgressProxy(
+        reach,
+        'loopback',
+        (proxy) => build({ ...baseEnv, http_proxy: proxy, https_proxy: proxy }),
+        upstream,
       );
     }
   } catch (cause) {

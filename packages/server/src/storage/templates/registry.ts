@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import { installedPath } from '../../host/install-layout.ts';
 import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-policy.ts';
 import { proxySocket, withEgressProxy } from '../../host/net/egress-proxy.ts';
@@ -28,6 +30,7 @@ const isLocal = (reference: string): boolean => /^(localhost|127(\.\d+){3})(:\d+
 /** Context of a registry request, including the addresses that the caller may connect to. */
 export interface RegistryAccess {
   readonly paths: DataPaths;
+  readonly store: ConfigStore;
   readonly reach: EgressPolicy;
 }
 
@@ -73,7 +76,7 @@ export async function pullImage(
   reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
-  const { storage, paths } = services;
+  const { storage, paths, store } = services;
   const { reference } = params;
   const folder = await newStagingPath(storage, paths, { storage: params.storage, content: 'vztmpl' });
   task.undo(stagedFileUndo, { path: folder });
@@ -82,7 +85,7 @@ export async function pullImage(
     task.log(msg('templates.pulling')`pulling ${reference}`);
     const args = ['--tmpdir', '/folder', 'copy', `--src-tls-verify=${!isLocal(reference)}`];
     await runSkopeo(
-      { paths, reach },
+      { paths, store, reach },
       reference,
       [...args, `docker://${reference}`, 'oci-archive:/folder/image.tar:latest'],
       {
@@ -120,11 +123,11 @@ type SkopeoOptions = Pick<RunOptions, 'signal' | 'timeout' | 'onLine'>;
 
 /**
  * Runs skopeo. A registry can redirect its clients to any address for tokens and layers. skopeo therefore
- * gets the host network only if the caller may connect to every address. Otherwise skopeo can reach the
- * network only through the egress proxy.
+ * gets the host network only if the caller may connect to every address and no HTTP proxy is set. Otherwise
+ * skopeo can reach the network only through the egress proxy.
  */
 async function runSkopeo(
-  { paths, reach }: RegistryAccess,
+  { paths, store, reach }: RegistryAccess,
   reference: string,
   args: readonly string[],
   sandbox: SkopeoSandbox,
@@ -133,21 +136,27 @@ async function runSkopeo(
   // Skip the signature policy. The caller decides whether to trust an image, and the policy directory may not
   // exist.
   const command = [skopeo, '--insecure-policy', ...args];
-  if (reach === 'any') {
+  const upstream = isLocal(reference) ? undefined : datacenterOption(store, 'http_proxy');
+  if (reach === 'any' && upstream === undefined) {
     return runSandboxed(reference, { read: {}, network: true, ...sandbox }, command, options);
   }
   const host = registryHost(reference);
   if (host !== undefined) await assertEgressAllowed(host, reach);
-  return withEgressProxy(reach, { folder: paths.run }, (socket) => {
-    const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
-    const write = { ...sandbox.write, [proxySocket]: socket };
-    return runSandboxed(
-      reference,
-      { read, write },
-      ['/program/node', '/program/relay.mjs', ...command],
-      options,
-    );
-  });
+  return withEgressProxy(
+    reach,
+    { folder: paths.run },
+    (socket) => {
+      const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
+      const write = { ...sandbox.write, [proxySocket]: socket };
+      return runSandboxed(
+        reference,
+        { read, write },
+        ['/program/node', '/program/relay.mjs', ...command],
+        options,
+      );
+    },
+    upstream,
+  );
 }
 
 /**

@@ -40,7 +40,11 @@ export function templateHandlers(table: HandlerTable, services: Services): void 
     run: (params, task) => downloadTemplate(services, params, urlReach(services, task.user), task),
   });
   table.on(ociTags, ({ reference }, call) =>
-    repositoryTags({ paths: services.paths, reach: urlReach(services, call.user) }, reference, call.signal),
+    repositoryTags(
+      { paths: services.paths, store: services.store, reach: urlReach(services, call.user) },
+      reference,
+      call.signal,
+    ),
   );
   table.onTask(ociPull, {
     check: (params) => checkPull(services, params),
