@@ -9,6 +9,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
+import { editAndRemoveEntries } from '../../../components/tables/row-entries.ts';
 import { useT } from '../../../i18n/index.ts';
 import { PluginDialog, type PluginRow } from './plugin-dialog.tsx';
 
@@ -47,15 +48,7 @@ export function AcmePlugins() {
             ]}
             menu={{
               nameOf: ({ plugin }) => plugin,
-              entries: (row) => [
-                { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ mode: 'edit', row }) },
-                {
-                  key: 'remove',
-                  label: t('action.remove'),
-                  danger: true,
-                  onClick: () => setOpen({ mode: 'remove', row }),
-                },
-              ],
+              entries: (row) => editAndRemoveEntries(t, (mode) => setOpen({ mode, row })),
             }}
             empty={<Empty title={t('certs.noPlugins')}>{t('certs.noPluginsBody')}</Empty>}
             actions={

@@ -8,6 +8,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded, type QueryState } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
+import { editAndRemoveEntries } from '../../../components/tables/row-entries.ts';
 import { useT } from '../../../i18n/index.ts';
 import { MappingDialog } from './mapping-dialog.tsx';
 import { entryText, type MappingRow, mappingKinds, mappingLists, mappingRow } from './mapping-kinds.ts';
@@ -59,15 +60,7 @@ export default function Mappings() {
             ]}
             menu={{
               nameOf: ({ id }) => id,
-              entries: (row) => [
-                { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ mode: 'edit', row }) },
-                {
-                  key: 'remove',
-                  label: t('action.remove'),
-                  danger: true,
-                  onClick: () => setOpen({ mode: 'remove', row }),
-                },
-              ],
+              entries: (row) => editAndRemoveEntries(t, (mode) => setOpen({ mode, row })),
             }}
             empty={<Empty title={t('mappings.none')}>{t('mappings.noneBody')}</Empty>}
             actions={
