@@ -9,6 +9,7 @@ import {
 import { nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
 import type { Services } from '../../../node/services.ts';
 import { ClusterClient } from '../../../node/updates/rolling/cluster-client.ts';
+import { withLocalEnd } from '../../../node/updates/rolling/local-end.ts';
 import { nodesInOrder, planResult, planUpdate } from '../../../node/updates/rolling/plan.ts';
 import { assertNoUnfinishedRun, cancelRun, readRun, statusOf } from '../../../node/updates/rolling/record.ts';
 import { resumeUpdate, startUpdate, surroundingsOf } from '../../../node/updates/rolling/run.ts';
@@ -16,11 +17,12 @@ import { assertResumable } from '../../../node/updates/rolling/supervisor.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 export function clusterUpdateHandlers(table: HandlerTable, services: Services): void {
-  const { store } = services;
+  const { store, paths } = services;
+  const currentRun = () => withLocalEnd(paths, readRun(store));
   const self = services.settings.node;
   const clientFor = ({ signal, user }: Call) =>
     new ClusterClient({ ...surroundingsOf(services, signal), user, retrySeconds: 0 });
-  table.on(clusterUpdateStatus, () => statusOf(readRun(store)));
+  table.on(clusterUpdateStatus, () => statusOf(currentRun()));
   table.on(clusterUpdatePlan, async (options, call) =>
     planResult(await planUpdate({ client: clientFor(call), store, self }, options)),
   );
@@ -33,7 +35,7 @@ export function clusterUpdateHandlers(table: HandlerTable, services: Services): 
   });
   table.onTask(clusterUpdateResume, {
     check: (_params, call) =>
-      assertResumable(readRun(store), (node) => clientFor(call).getOnce(node, nodeVersion, { node })),
+      assertResumable(currentRun(), (node) => clientFor(call).getOnce(node, nodeVersion, { node })),
     run: (params, task) => resumeUpdate(services, params, task, surroundingsOf(services, task.signal)),
   });
   table.on(clusterUpdateCancel, async (_params, call) => {

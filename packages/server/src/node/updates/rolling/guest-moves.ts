@@ -15,7 +15,7 @@ import { waitForHaRequest } from '../../../ha/request-outcome.ts';
 import type { ServiceStatus } from '../../../ha/status.ts';
 import { pollSeconds } from './cluster-client.ts';
 import { forGuest, type RunContext, waitUntilClear } from './context.ts';
-import { isInMaintenance, managerStatus, planDrain, runningGuests } from './placement.ts';
+import { isInMaintenance, managerStatus, type Placement, planDrain, runningGuests } from './placement.ts';
 import type { GuestMove, NodeProgress } from './record.ts';
 
 /** Consoles stay open indefinitely, and the cluster update must not wait for itself. */
@@ -24,6 +24,7 @@ const endlessTasks = /proxy$|shell$|^clusterupdate$/;
 const tasksTimeoutSeconds = 12 * 3600;
 /** How long HA may be idle although guests are still to be moved. */
 const haIdleTimeoutSeconds = 180;
+const settleSeconds = 60;
 const shutdownTimeoutSeconds = 600;
 /** Guests may start on the node while others leave. */
 const maxDrainRounds = 3;
@@ -43,11 +44,10 @@ export const waitForTasks = (context: RunContext, node: string, vmid?: number): 
 
 /** Resolves once no guest and no task runs on the node. */
 export async function drain(context: RunContext, progress: NodeProgress): Promise<void> {
-  const { client, store, run } = context;
   const { node } = progress;
   for (let round = 0; ; round++) {
     await waitForTasks(context, node);
-    const { moves, blockers } = await planDrain(client, store, node, run.options['shutdown-guests'] === true);
+    const { moves, blockers } = await settledPlacement(context, node);
     if (blockers.length > 0) throw new RyokanError('state', joinTexts(blockers, '; '));
     if (round === maxDrainRounds && moves.length > 0)
       throw new RyokanError('state', stillRunning(moves.map(({ vmid }) => vmid)));
@@ -65,6 +65,15 @@ export async function drain(context: RunContext, progress: NodeProgress): Promis
     // These go last, so that they stay up if a migration fails.
     for (const move of moves.filter(({ action }) => action === 'shutdown'))
       await forGuest(move.vmid, changePower(context, move, node, 'stop'));
+  }
+}
+
+/** Does not give up on a migration at once, because a node or storage may be unavailable for a moment. */
+async function settledPlacement({ client, store, run }: RunContext, node: string): Promise<Placement> {
+  for (let waited = 0; ; waited += pollSeconds) {
+    const placement = await planDrain(client, store, node, run.options['shutdown-guests'] === true);
+    if (!placement.isTentative || waited >= settleSeconds) return placement;
+    await client.pause();
   }
 }
 

@@ -26,11 +26,15 @@ export interface Candidate extends RunningGuest {
   readonly allowed: readonly string[];
   /** Why the guest cannot migrate at all. */
   readonly obstacle?: AnyText;
+  /** Why the node could not tell where the guest can migrate. */
+  readonly queryError?: AnyText;
 }
 
 export interface Placement {
   readonly moves: GuestMove[];
   readonly blockers: AnyText[];
+  /** Whether a shutdown or blocker may have a temporary cause: a failed query, or the state of the other nodes. */
+  isTentative?: true;
 }
 
 /** Share of a node's memory that stays free. */
@@ -72,7 +76,7 @@ export async function planDrain(
     for (const guest of queue) {
       const targets = await targetsOf(client, node, guest).catch((error) => ({
         allowed: [],
-        obstacle: textOf(error),
+        queryError: textOf(error),
       }));
       candidates.push({ ...guest, isHa: haGuests.has(guest.vmid), ...targets });
     }
@@ -120,14 +124,23 @@ export function place(
   const ordered = [...candidates].sort(
     (a, b) => a.allowed.length - b.allowed.length || b.memoryBytes - a.memoryBytes || a.vmid - b.vmid,
   );
-  for (const { vmid, type, memoryBytes, isHa, allowed, obstacle } of ordered) {
+  for (const { vmid, type, memoryBytes, isHa, allowed, obstacle, queryError } of ordered) {
+    if (queryError !== undefined) {
+      placement.isTentative = true;
+      placement.blockers.push(
+        msg('updates.guestUnchecked')`Failed to check whether guest ${vmid} can migrate: ${queryError}`,
+      );
+      continue;
+    }
     const guest = { vmid, type, ...(isHa ? { ha: 1 as const } : {}) };
     const [target] = allowed.filter((node) => free.has(node)).sort((a, b) => freeOn(b) - freeOn(a));
     if (target !== undefined && freeOn(target) >= memoryBytes) {
       free.set(target, freeOn(target) - memoryBytes);
       placement.moves.push({ ...guest, action: type === 'qemu' ? 'migrate' : 'restart', target });
-    } else if (mayShutDown) placement.moves.push({ ...guest, action: 'shutdown' });
-    else {
+    } else if (mayShutDown) {
+      if (obstacle === undefined) placement.isTentative = true;
+      placement.moves.push({ ...guest, action: 'shutdown' });
+    } else {
       const reason =
         target === undefined
           ? (obstacle ?? msg('updates.noTarget')`no other node can run it`)

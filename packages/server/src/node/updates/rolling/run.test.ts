@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { expect, it, vi } from 'vitest';
 import { membersPath } from '../../../cluster/members-document.ts';
 import type { NodeCall } from '../../../cluster/rpc/node-calls.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
@@ -7,6 +8,7 @@ import { claimPath, guestOwner } from '../../../guests/core/guest-store.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { folderWith } from '../folder-testbed.ts';
+import { storeLocalEnd } from './local-end.ts';
 import { cancelRun, type RunOptions, readRun } from './record.ts';
 import { resumeUpdate, startUpdate } from './run.ts';
 
@@ -25,8 +27,10 @@ class FakeCluster {
   readonly abort = new AbortController();
   /** Runs before each change, and may return the error of its task. */
   onChange: (change: string) => unknown = () => undefined;
+  /** Runs before each query, and may throw or replace the response. */
+  onQuery: (path: string) => unknown = () => undefined;
   private readonly results = new Map<string, string>();
-  private readonly services = {
+  readonly services = {
     store: this.store,
     paths: dataPaths(folderWith({})),
     settings: { node: 'a' },
@@ -103,7 +107,7 @@ class FakeCluster {
         members: names.map((other) => ({ name: other, vote: 1, online: this.node(other).online })),
       },
     };
-    return responses[path] ?? [];
+    return this.onQuery(path) ?? responses[path] ?? [];
   }
 
   private async change(name: string, path: string, { params = {}, user }: NodeCall): Promise<string> {
@@ -196,4 +200,48 @@ it.each([
   await expect(cluster.start()).rejects.toThrow();
   expect(cluster.changes.at(-1)).toBe('b install');
   expect(readRun(cluster.store)?.state).toBe(state);
+});
+
+const failQuery = () => {
+  throw new Error('timeout');
+};
+
+/** Lets `fault` answer the first `count` migration checks after the plan. */
+function clusterWithFault(count: number, fault: () => unknown): FakeCluster {
+  const cluster = new FakeCluster();
+  let left = count;
+  cluster.onQuery = (path) =>
+    path === '/qemu/100/migrate' && cluster.changes.length > 0 && left-- > 0 ? fault() : undefined;
+  return cluster;
+}
+
+it.each([
+  ['its migration check fails', failQuery],
+  ['no node can take it', () => ({ local_resources: [], local_disks: [], allowed_nodes: [] })],
+])('migrates a guest instead of shutting it down if %s for a moment', async (_title, fault) => {
+  const cluster = clusterWithFault(3, fault);
+  await cluster.start({ nodes: 'b', 'shutdown-guests': true });
+  expect(cluster.changes).toEqual(['b download', ...nodeB]);
+});
+
+it('stops instead of shutting down a guest whose migration check keeps failing', async () => {
+  const cluster = clusterWithFault(Infinity, failQuery);
+  await expect(cluster.start({ nodes: 'b', 'shutdown-guests': true })).rejects.toThrow('timeout');
+  expect(cluster.changes).toEqual(['b download']);
+});
+
+it('records a stop without quorum once the quorum has returned', async () => {
+  const cluster = new FakeCluster();
+  const { store, paths } = cluster.services;
+  const commit = vi.spyOn(store, 'commit');
+  cluster.onChange = (change) => {
+    if (change !== 'b install') return;
+    commit.mockRejectedValue(new RyokanError('unavailable', 'no quorum'));
+    cluster.abort.abort();
+  };
+  await expect(cluster.start()).rejects.toThrow();
+  expect(readRun(store)?.state).toBe('running');
+  commit.mockRestore();
+  await storeLocalEnd(store, paths, 'a');
+  expect(readRun(store)?.state).toBe('stopped');
 });

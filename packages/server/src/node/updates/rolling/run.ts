@@ -14,6 +14,7 @@ import type { Services } from '../../services.ts';
 import { stillInstalling, updatesChanged } from '../install.ts';
 import { ClusterClient, pauseWith, pollSeconds, type Transport, transportOf } from './cluster-client.ts';
 import { onNode, type RunContext, waitUntilClear } from './context.ts';
+import { withLocalEnd, writeLocalEnd } from './local-end.ts';
 import { planDigest, planUpdate } from './plan.ts';
 import {
   assertNoUnfinishedRun,
@@ -93,7 +94,7 @@ export async function resumeUpdate(
   const { store } = services;
   let isRetry = false;
   await changeRun(store, task.user, (previous) => {
-    const run = requireUnfinished(previous);
+    const run = requireUnfinished(withLocalEnd(services.paths, previous));
     isRetry = run.state !== 'running';
     const granted = Object.fromEntries(Object.entries(consents).filter(([, value]) => value));
     return {
@@ -120,6 +121,14 @@ async function execute(
   isRetry: boolean,
 ): Promise<void> {
   const context = contextOf(services, run, task, surroundings);
+  const warn = (cause: unknown) => task.warn(textOf(cause));
+  // The worker may be killed while it still waits for the store.
+  let stopNoted: Promise<void> | undefined;
+  const noteStop = () => {
+    if (run.state === 'running' && !isShuttingDown(services.paths))
+      stopNoted = writeLocalEnd(services.paths, { upid: run.upid, state: 'stopped' }).catch(warn);
+  };
+  task.signal.addEventListener('abort', noteStop);
   try {
     if (isRetry) await forgetIgnoredReboot(context);
     if (!run.isPrepared) await prepare(context, isRetry);
@@ -134,13 +143,17 @@ async function execute(
       await context.save();
     }
   } catch (error) {
+    await stopNoted;
     // The daemon resumes the update after the boot.
     if (isShuttingDown(services.paths) || !isOwnedBy(readRun(services.store), task)) throw error;
     run.state = task.signal.aborted ? 'stopped' : 'failed';
     if (run.state === 'failed') run.failure = withTexts({ error: textOf(error) });
-    await context.save().catch((cause: unknown) => task.warn(textOf(cause)));
+    await writeLocalEnd(services.paths, run).catch(warn);
+    await context.save().catch(warn);
     if (run.state === 'failed') await announceEnd(services, run);
     throw error;
+  } finally {
+    task.signal.removeEventListener('abort', noteStop);
   }
   run.state = 'done';
   await context.save();

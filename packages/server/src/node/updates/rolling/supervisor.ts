@@ -7,6 +7,7 @@ import { wasRestoredAfter } from '../../../config-store/documents/restore-time.t
 import { isShuttingDown } from '../../../ha/kept-running.ts';
 import { bootId } from '../../../network/host/trial/state.ts';
 import type { Services } from '../../services.ts';
+import { storeLocalEnd } from './local-end.ts';
 import { changeRun, currentNode, nowSeconds, readRun, requireUnfinished, type UpdateRun } from './record.ts';
 import { announceEnd } from './run.ts';
 import { rebootTimeoutSeconds } from './steps.ts';
@@ -55,6 +56,7 @@ export async function superviseOnce(services: Services): Promise<void> {
   if (!orphanedRun() || quorumLoss(paths)) return;
   // Another node may have taken over while this one was down.
   await membership.catchUp();
+  await storeLocalEnd(store, paths, settings.node);
   const run = orphanedRun();
   if (!run) return;
   const refusal = resumeRefusal(services, run);

@@ -40,6 +40,7 @@ export const updates = {
   'updates.usesLocal': 'このノードの {0} を使用しています',
   'updates.noTarget': '実行できるノードがほかにありません',
   'updates.noMemory': '空きメモリが十分なノードがほかにありません',
+  'updates.guestUnchecked': 'ゲスト {0} をマイグレーションできるか確認できませんでした: {1}',
   'updates.guestStuck':
     'ゲスト {0} をマイグレーションできません: {1}。原因を解消するか、ゲストをシャットダウンするか、shutdown-guests オプションを指定してください。',
   'updates.noCluster':
