@@ -6,7 +6,8 @@ import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
-import { type ProcessId, readPidFile } from '@ryokan/server/host/process/pidfile.ts';
+import { type ProcessId, readPidFileAcrossNamespaces } from '@ryokan/server/host/process/pidfile.ts';
+import { ownPid } from '@ryokan/server/host/process/procfs.ts';
 import { Problem } from './terminal.ts';
 
 export const defaultDataDir = '/var/lib/ryokan';
@@ -45,14 +46,25 @@ export function daemonPidFile(paths: DataPaths): string {
 
 /** Returns the daemon process that is running on this data directory, if any. */
 export function runningDaemon(paths: DataPaths): ProcessId | undefined {
-  return readPidFile(daemonPidFile(paths));
+  return readPidFileAcrossNamespaces(daemonPidFile(paths));
+}
+
+/** Returns true for a node with its own PID namespace, as in a lab. The PID files of its guests are not valid here. */
+export const isInOtherNamespace = ({ pid }: ProcessId): boolean => (ownPid(pid) ?? pid) !== pid;
+
+export function assertGuestsVisible(paths: DataPaths): void {
+  const daemon = runningDaemon(paths);
+  if (daemon && isInOtherNamespace(daemon))
+    throw new Problem(
+      `the node runs in another PID namespace, so this command cannot see its guests; run 'ryokan pvenode stopall --data ${paths.root}'`,
+    );
 }
 
 /** Returns the ready file of the daemon with this `pid`, or undefined while that daemon is still starting. */
 export function readReady(paths: DataPaths, pid: number): Ready | undefined {
   try {
     const ready = JSON.parse(readTextIfPresent(paths.ready) ?? 'null') as Ready | null;
-    return ready?.pid === pid ? ready : undefined;
+    return ready && [pid, ownPid(pid)].includes(ready.pid) ? ready : undefined;
   } catch {
     // The file is not readable by this user or is only partially written.
     return undefined;

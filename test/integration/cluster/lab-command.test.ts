@@ -60,6 +60,14 @@ test('creates a lab, partitions and heals a node, kills and restarts another, an
     waitOptions,
   );
 
+  // Each node has its own PID namespace.
+  const onNode = (...args: string[]) => run(program, [...args, '--data', join(data, 'pve1')]);
+  const { stdout } = await onNode('status', '--output-format', 'json');
+  expect(JSON.parse(stdout)).toMatchObject({ running: true, ready: true, guests: null });
+  expect((await onNode('cluster', 'update', 'status')).stdout).toContain('No cluster update has run yet');
+  await expect(onNode('restore-config')).rejects.toThrow('a node runs on');
+  await expect(onNode('down', '--guests')).rejects.toThrow('cannot see its guests');
+
   await lab('cut', 'pve2');
   expect((await status()).nodes[1]?.state).toBe('cut');
   await vi.waitFor(async () => expect(await onlineNodesOf('pve1')).toEqual(['pve1', 'pve3']), waitOptions);

@@ -1,7 +1,7 @@
 /** Implements `ryokan down`, which stops the node. Guests keep running unless --guests is given. */
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { noteOtherServiceNode, stopNode } from '../node-service.ts';
-import { pathsOf, runningDaemon } from '../node-settings.ts';
+import { assertGuestsVisible, pathsOf, runningDaemon } from '../node-settings.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 import { shutDownAllGuests } from './shutdown-guests.ts';
 
@@ -23,6 +23,7 @@ export async function down(args: string[]): Promise<number> {
   }
   const paths = pathsOf(values.data);
   if (values.data === undefined) noteOtherServiceNode(paths);
+  if (values.guests) assertGuestsVisible(paths);
   const running = runningVmids(paths);
   if (values.guests && running.length > 0) {
     if (!runningDaemon(paths)) {

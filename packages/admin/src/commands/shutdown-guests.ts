@@ -10,7 +10,7 @@ import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { noteOtherServiceNode } from '../node-service.ts';
-import { pathsOf, readReady, runningDaemon } from '../node-settings.ts';
+import { assertGuestsVisible, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
 import { pollUntil, stopDaemon } from '../stop-daemon.ts';
 import { note, Problem, parseOptions } from '../terminal.ts';
 
@@ -41,6 +41,7 @@ export async function shutdownGuests(args: string[]): Promise<number> {
   const { data } = parseOptions(args, { data: { type: 'string' } }).values;
   const paths = pathsOf(data);
   if (data === undefined) noteOtherServiceNode(paths);
+  assertGuestsVisible(paths);
   if (runningDaemon(paths) || runningVmids(paths).length > 0)
     await shutDownAllGuests(paths, { kind: await detectShutdownKind() });
   const left = runningVmids(paths);

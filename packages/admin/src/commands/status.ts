@@ -3,7 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
-import { pathsOf, readReady, runningDaemon, storedSettings } from '../node-settings.ts';
+import { isInOtherNamespace, pathsOf, readReady, runningDaemon, storedSettings } from '../node-settings.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 
 /** Exit code for "not running", following the init script convention. */
@@ -22,7 +22,8 @@ export function status(args: string[]): number {
   const paths = pathsOf(values.data);
   const daemon = runningDaemon(paths);
   const ready = daemon && readReady(paths, daemon.pid);
-  const guests = mayCountGuests(paths) ? runningVmids(paths) : undefined;
+  const isNested = daemon !== undefined && isInOtherNamespace(daemon);
+  const guests = !isNested && mayCountGuests(paths) ? runningVmids(paths) : undefined;
   const node = storedSettings(paths)?.node;
   if (format === 'json') {
     printLine(
@@ -39,7 +40,8 @@ export function status(args: string[]): number {
   } else if (daemon) {
     printLine(`node ${String(node)} runs (pid ${daemon.pid}, data ${paths.root})`);
     printLine(ready ? `URL: ${ready.url}` : 'it is still starting');
-    printLine(`running guests: ${guests?.length ?? 'only root can see them'}`);
+    const unknown = isNested ? "see 'qm list' and 'pct list'" : 'only root can see them';
+    printLine(`running guests: ${guests?.length ?? unknown}`);
   } else {
     printLine(
       node === undefined

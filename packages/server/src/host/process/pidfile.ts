@@ -5,7 +5,7 @@
 import { linkSync, readdirSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, readTextIfPresent } from '../files.ts';
-import { isAlive, processStat } from './procfs.ts';
+import { isAlive, ownPid, processStat } from './procfs.ts';
 
 export interface ProcessId {
   readonly pid: number;
@@ -18,10 +18,26 @@ export interface ProcessId {
  * exited.
  */
 export function readPidFile(path: string): ProcessId | undefined {
+  const id = recordedId(path);
+  return id && isAlive(id.pid, id.startTime) ? id : undefined;
+}
+
+/**
+ * Like `readPidFile`, but also finds a process that wrote the file in a nested PID namespace. Returns its PID in the
+ * caller's namespace. A stale file costs a scan of all processes.
+ */
+export function readPidFileAcrossNamespaces(path: string): ProcessId | undefined {
+  const id = recordedId(path);
+  if (!id || isAlive(id.pid, id.startTime)) return id;
+  const pid = readdirSync('/proc')
+    .map(Number)
+    .find((other) => other > 0 && isAlive(other, id.startTime) && ownPid(other) === id.pid);
+  return pid === undefined ? undefined : { pid, startTime: id.startTime };
+}
+
+function recordedId(path: string): ProcessId | undefined {
   const match = /^(\d+) (\d+)\n?$/.exec(readTextIfPresent(path) ?? '');
-  if (!match) return undefined;
-  const id = { pid: Number(match[1]), startTime: Number(match[2]) };
-  return isAlive(id.pid, id.startTime) ? id : undefined;
+  return match ? { pid: Number(match[1]), startTime: Number(match[2]) } : undefined;
 }
 
 /**

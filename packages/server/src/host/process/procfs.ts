@@ -64,6 +64,12 @@ export function isAlive(pid: number, startTime?: number): boolean {
   return startTime === undefined || stat.startTime === startTime;
 }
 
+/** Returns the PID that a process has in its own PID namespace, or undefined if the process does not exist. */
+export function ownPid(pid: number): number | undefined {
+  const innermost = /^NSpid:.*\t(\d+)$/m.exec(readProc(`/proc/${pid}/status`) ?? '')?.[1];
+  return innermost === undefined ? undefined : Number(innermost);
+}
+
 /** Returns a process's command line, which is empty for a kernel thread or an exited process. */
 export function commandLine(pid: number): string[] {
   const text = readProc(`/proc/${pid}/cmdline`);
