@@ -14,6 +14,7 @@ look_up_command() {
     serve) kind=product needs_root=yes if_not_built=build ;;
     take-over) kind=product needs_root=yes ;;
     shutdown-guests) kind=product needs_root=yes if_not_built=build ;;
+    upgrade-shell) kind=product needs_root=yes ;;
     cluster) kind=product needs_root=yes if_not_built=build ;;
     witness) kind=product needs_root=yes sets_up='x86_64 aarch64' ;;
     ha) kind=product ;;
@@ -59,6 +60,9 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan shutdown-guests [--data DIR]
                              Used by the service before the machine shuts down: applies the shutdown policy to highly
                              available guests and shuts down all others
+  sudo ./ryokan upgrade-shell [--data DIR]
+                             Used by the node shell for cmd=upgrade: lists the updates, installs them after a
+                             confirmation, and starts a shell
   sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS]
                              Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
                              are still running after the timeout (120 s). When power returns, the cluster starts by

@@ -17,6 +17,7 @@ import { shutdownGuests } from './commands/shutdown-guests.ts';
 import { status } from './commands/status.ts';
 import { takeOver } from './commands/take-over.ts';
 import { checkUp, up } from './commands/up.ts';
+import { upgradeShell } from './commands/upgrade-shell.ts';
 import { checkWitness, witness } from './commands/witness.ts';
 import { checkLab, lab } from './lab/lab.ts';
 
@@ -164,6 +165,19 @@ export const commandTable: CommandTable = [
       needsRoot: true,
       ifNotBuilt: 'build',
       run: shutdownGuests,
+    },
+    {
+      name: 'upgrade-shell',
+      help: [
+        {
+          usage: 'upgrade-shell [--data DIR]',
+          description:
+            'Used by the node shell for cmd=upgrade: lists the updates, installs them after a confirmation, ' +
+            'and starts a shell',
+        },
+      ],
+      needsRoot: true,
+      run: upgradeShell,
     },
     {
       name: 'cluster',

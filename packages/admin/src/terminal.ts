@@ -1,4 +1,5 @@
 /** Output and error reporting for commands. Errors are printed as a single line. */
+import { createInterface } from 'node:readline/promises';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
@@ -20,6 +21,15 @@ export function printLine(line: string): void {
 /** Prints progress or a hint to stderr, so that the result on stdout can be piped. */
 export function note(line: string): void {
   process.stderr.write(`ryokan: ${line}\n`);
+}
+
+/** Ctrl+C and the end of the input count as no. */
+export async function askYesOrNo(question: string): Promise<boolean> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
+  const answer = await Promise.race([terminal.question(`${question} [y/N] `).catch(() => ''), closed]);
+  terminal.close();
+  return /^y(?:es)?$/i.test(answer.trim());
 }
 
 /** Runs the main function of a program and sets the exit code from its result or error. */

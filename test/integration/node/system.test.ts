@@ -100,6 +100,13 @@ test('the shell is served to VNC clients and SPICE viewers, and its task ends wi
   );
 });
 
+test('only root@pam gets the upgrade shell, and only on a node that manages its packages', async () => {
+  const path = `${node.path}/termproxy`;
+  expect((await admin.request('POST', path, { cmd: 'upgrade' })).status).toBe(403);
+  await expect(node.cli('pvesh', 'create', path, '--cmd', 'upgrade')).rejects.toThrow('shares its machine');
+  await expect(node.cli('pvesh', 'create', path, '--cmd', 'ceph_install')).rejects.toThrow('type rbd');
+});
+
 const receiveMagicPacket = `
 import socket, subprocess, sys
 receiver = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)

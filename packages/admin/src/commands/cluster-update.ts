@@ -1,5 +1,4 @@
 /** Implements `ryokan cluster update`. The update runs in a task of this node, so this command may end at any time. */
-import { createInterface } from 'node:readline/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterResources } from '@ryokan/api/methods/cluster/cluster.ts';
@@ -18,7 +17,7 @@ import { callOwnNode } from '@ryokan/server/cluster/rpc/local-call.ts';
 import { readSettings } from '@ryokan/server/host/node-settings.ts';
 import { ClusterClient, pauseWith } from '@ryokan/server/node/updates/rolling/cluster-client.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
-import { note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { askYesOrNo, note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 type Plan = ResultOf<typeof clusterUpdatePlan>;
 type Status = ResultOf<typeof clusterUpdateStatus>;
@@ -119,7 +118,9 @@ class UpdateCommand {
     await this.client.send(node, taskStop, { node, upid });
     await this.client.waitForTask(upid).catch(() => undefined);
     if ((await this.readStatus()).state === 'running')
-      throw new Problem(`the update is waiting for the reboot of node '${node}'; try again afterwards`);
+      throw new Problem(
+        `the stop is not recorded yet. If node '${node}' is rebooting, try again afterwards; without quorum, it is recorded when the quorum returns`,
+      );
     return this.status();
   }
 
@@ -209,9 +210,7 @@ class UpdateCommand {
 
 async function confirm(): Promise<void> {
   if (!process.stdin.isTTY) throw new Problem('add --yes to start the update without a terminal', 2);
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await terminal.question('Start the update? [y/N] ').finally(() => terminal.close());
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new Problem('the update was not started');
+  if (!(await askYesOrNo('Start the update?'))) throw new Problem('the update was not started');
 }
 
 function guestLine({ vmid, type, action, target, ha }: Plan['nodes'][number]['guests'][number]): string {

@@ -23,6 +23,7 @@ export type InstalledFile =
   | 'lab-watchdog.js'
   | 'network-storage.js'
   | 'network-trial.js'
+  | 'ryokan.js'
   | 'vnc-console.js'
   | 'witness.js'
   | 'worker.js'

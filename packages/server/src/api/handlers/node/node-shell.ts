@@ -12,9 +12,11 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import type { ConsoleTarget } from '../../../console/sessions.ts';
-import { shellTarget } from '../../../console/shell.ts';
+import { programTarget, shellTarget } from '../../../console/shell.ts';
 import { SpiceTerminal } from '../../../console/spice-terminal.ts';
 import { assertConsoleFontInstalled, vncTarget } from '../../../console/vnc-target.ts';
+import { installedPath } from '../../../host/install-layout.ts';
+import { assertManagesPackages } from '../../../node/updates/apt.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -28,17 +30,26 @@ const defaultSize = { width: 800, height: 480 };
 
 const titleOf = (node: string): string => `Shell on '${node}'`;
 
-function terminalOf({ cmd = 'login' }: ShellParams, call: Call): ConsoleTarget {
+function terminalOf(services: DaemonServices, { cmd = 'login' }: ShellParams, call: Call): ConsoleTarget {
   if (cmd === 'login') return shellTarget(call.user);
-  throw new RyokanError(
-    'unsupported',
-    msg('console.commandUnsupported')`'${cmd}' is not supported here. Open a shell instead (cmd=login)`,
-  );
+  // Both commands end in a root shell without a login.
+  if (!call.isRoot)
+    throw new RyokanError('forbidden', msg('access.rootOnly')`Permission check failed (user != root@pam)`);
+  if (cmd === 'ceph_install')
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'console.noCephInstall',
+      )`Ryokan does not install Ceph servers. Set up Ceph with its own tools in a shell (cmd=login), then add it as a storage of the type rbd`,
+    );
+  assertManagesPackages(services);
+  const args = [installedPath('ryokan.js'), 'upgrade-shell', '--data', services.paths.root];
+  return programTarget(process.execPath, args);
 }
 
 /** Like `terminalOf`, for a terminal that the node renders as a picture. */
-function renderedTerminalOf(params: ShellParams, call: Call): ConsoleTarget {
-  const terminal = terminalOf(params, call);
+function renderedTerminalOf(services: DaemonServices, params: ShellParams, call: Call): ConsoleTarget {
+  const terminal = terminalOf(services, params, call);
   assertConsoleFontInstalled();
   return terminal;
 }
@@ -47,17 +58,21 @@ export function nodeShellHandlers(table: HandlerTable, services: DaemonServices)
   const { certificate, consoles, log, store, tasks } = services;
   const open = (call: Call, node: string, target: ConsoleTarget) =>
     openConsole(services, call, { path: `/nodes/${node}`, type: 'vncshell', id: '', target });
-  const plan = (params: ShellParams, call: Call) => void renderedTerminalOf(params, call);
+  const plan = (params: ShellParams, call: Call) => void renderedTerminalOf(services, params, call);
 
-  table.on(nodeTermproxy, (params, call) => open(call, params.node, terminalOf(params, call)), {
-    plan: (params, call) => void terminalOf(params, call),
+  table.on(nodeTermproxy, (params, call) => open(call, params.node, terminalOf(services, params, call)), {
+    plan: (params, call) => void terminalOf(services, params, call),
   });
 
   table.on(
     nodeVncshell,
     (params, call) => {
       const { node, width = defaultSize.width, height = defaultSize.height } = params;
-      const target = vncTarget(renderedTerminalOf(params, call), { name: titleOf(node), width, height }, log);
+      const target = vncTarget(
+        renderedTerminalOf(services, params, call),
+        { name: titleOf(node), width, height },
+        log,
+      );
       return { ...open(call, node, target), cert: certificate.cert };
     },
     { plan },
@@ -67,7 +82,7 @@ export function nodeShellHandlers(table: HandlerTable, services: DaemonServices)
     nodeSpiceshell,
     (params, call) => {
       const { node, proxy } = params;
-      const terminal = renderedTerminalOf(params, call);
+      const terminal = renderedTerminalOf(services, params, call);
       const title = titleOf(node);
       const password = randomBytes(18).toString('base64url');
       const spiceLayout = datacenterOption(store, 'keyboard') === 'ja' ? 'ja' : 'en-us';

@@ -2,7 +2,8 @@
 export const console = {
   'console.noSerialPort':
     'VM {0} にはシリアルコンソールがありません。シリアルポート (serial0: socket) を追加して、仮想マシンを再起動してください。',
-  'console.commandUnsupported': '「{0}」には対応していません。代わりにシェル (cmd=login) を開いてください。',
+  'console.noCephInstall':
+    'Ryokan は Ceph サーバをインストールしません。シェル (cmd=login) で Ceph 自体のツールを使って構築し、種類 rbd のストレージとして追加してください。',
   'console.noSpice':
     'VM {0} では SPICE を使用できません。ディスプレイ (vga) を qxl か virtio にして、仮想マシンを再起動してください。',
   'console.invalidSpiceTicket':
