@@ -116,7 +116,9 @@ test('pages, filters, searches and follows a journal of a million lines', async 
     .toEqual(['request 500000 \x1bagain']);
 
   expect((await get('syslog', { service: 'corosync' })).total).toBeGreaterThan(2);
-  expect((await get('syslog', {})).total).toBeGreaterThan(lineCount);
+  const { total = 0 } = await get('syslog', {});
+  expect(total).toBeGreaterThan(lineCount);
+  for (const start of [total - 50, 500_000]) expect((await get('syslog', { start })).data).toHaveLength(50);
   await expect(journal({ startcursor: 'nonsense' })).rejects.toThrow('Failed to read the system log');
   const { data: report } = await get<string>('report', {});
   expect(report).toContain('quorum: yes');

@@ -7,6 +7,7 @@ import { ExecError, run } from '../../host/process/exec.ts';
 import { type LogEntry, type LogFilter, type LogSource, loggingUnit } from './log-source.ts';
 
 const fields = 'MESSAGE,PRIORITY,SYSLOG_IDENTIFIER,SYSLOG_PID,_COMM,_PID,_HOSTNAME';
+const jsonArgs = ['--output=json', '--all', `--output-fields=${fields}`];
 const maxMessageLength = 16 * 1024;
 /** A node waits 30 s for a request that it has forwarded. */
 const timeoutMs = 25_000;
@@ -18,7 +19,7 @@ export function journalSource(sourceArgs: readonly string[] = []): LogSource {
   return {
     read(filter, { direction, cursor }, onEntry, signal) {
       const { since = 0, until = Infinity } = filter;
-      const args = ['--output=json', '--all', `--output-fields=${fields}`, ...matchArgs(filter)];
+      const args = [...jsonArgs, ...matchArgs(filter)];
       if (direction === 'older') args.push('--reverse');
       // journalctl rejects a cursor together with --since. Its --after-cursor drops the first match even if
       // that is not the entry at the cursor.
@@ -39,6 +40,19 @@ export function journalSource(sourceArgs: readonly string[] = []): LogSource {
         return true;
       };
       return eachLine(args, readAll, signal);
+    },
+    index: {
+      async count(signal) {
+        let count = 0;
+        const add = (line: string) => {
+          count += Number(/^Entry objects: (\d+)$/i.exec(line)?.[1] ?? 0);
+          return true;
+        };
+        await eachLine(['--header'], add, signal);
+        return count;
+      },
+      readLast: (count, onEntry, signal) =>
+        eachLine([...jsonArgs, `--lines=${count}`], (line) => onEntry(parseEntry(line)), signal),
     },
     async list(field, signal) {
       const values = new Set<string>();

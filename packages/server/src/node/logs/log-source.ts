@@ -40,6 +40,12 @@ export interface LogSource {
   ): Promise<void>;
   /** Passes all matching lines to `onLine`, oldest first, in the format of `journalctl -o short`. */
   readText(filter: LogFilter, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
+  /** Access by position, for a source that knows its length without reading the entries. */
+  readonly index?: {
+    count(signal: AbortSignal): Promise<number>;
+    /** Passes the last `count` entries to `onEntry`, oldest first, until it returns false. */
+    readLast(count: number, onEntry: (entry: LogEntry) => boolean, signal: AbortSignal): Promise<void>;
+  };
   /** Returns the sorted values that occur in the log. */
   list(field: 'identifiers' | 'units', signal: AbortSignal): Promise<string[]>;
 }

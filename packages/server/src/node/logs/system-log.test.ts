@@ -5,6 +5,7 @@ import { afterAll, beforeEach, expect, test } from 'vitest';
 import { daemonLogSource } from './daemon-log.ts';
 import { linesBefore } from './file-lines.ts';
 import { parseEntry } from './journal.ts';
+import type { LogEntry, LogSource } from './log-source.ts';
 import { journalPage, matchesGlob, syslogPage } from './system-log.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-logs-'));
@@ -60,6 +61,31 @@ test('numbers the lines of syslog, and reports an empty result as Proxmox VE doe
   await expect(syslogPage(source, { since: '2026-13-01' }, signal)).rejects.toMatchObject({
     code: 'parameter',
   });
+});
+
+test.each([
+  [0, [1, 2]],
+  [70, [71, 72]],
+  [500_000, [500_001, 500_002]],
+  [999_999, [1_000_000]],
+  [1_000_000, []],
+])('reads only the requested part of a long syslog, from line %i', async (start, numbers) => {
+  const length = 1_000_000;
+  let readCount = 0;
+  const readFrom = async (first: number, onEntry: (entry: LogEntry) => boolean) => {
+    for (let n = first; n <= length; n++, readCount++)
+      if (!onEntry(parseEntry(`{"MESSAGE":"line ${n}"}`))) return;
+  };
+  const journal: LogSource = {
+    ...source,
+    read: (_filter, _position, onEntry) => readFrom(1, onEntry),
+    index: { count: async () => length, readLast: (count, onEntry) => readFrom(length - count + 1, onEntry) },
+  };
+  expect(await syslogPage(journal, { start, limit: 2 }, signal)).toEqual({
+    rows: numbers.map((n) => ({ n, t: expect.stringMatching(`: line ${n}$`) })),
+    total: length,
+  });
+  expect(readCount).toBeLessThan(100);
 });
 
 test('reads every line of a file with many chunks, and skips a line that is longer than a chunk', async () => {

@@ -14,6 +14,8 @@ type JournalQuery = Omit<ParamsOf<typeof nodeJournal>, 'node'>;
 type JournalItems = ResultOf<typeof nodeJournal>;
 
 const maxEntries = 50_000;
+/** journalctl skips entries about this many times faster than it prints them. */
+const skipSpeedup = 40;
 const maxPageCharacters = 8 * 1024 * 1024;
 
 export const systemLog = (paths: DataPaths, node: string): LogSource =>
@@ -112,7 +114,7 @@ function matchesToken(token: string, character: string): boolean {
   return ranges.some(isInRange) !== isNegated;
 }
 
-/** Counting the lines for `total` reads the whole time range. */
+/** Counting the lines for `total` reads all matches, so a long journal without a filter is paged by position. */
 export async function syslogPage(
   source: LogSource,
   { start = 0, limit, service, ...range }: Omit<ParamsOf<typeof nodeSyslog>, 'node'>,
@@ -124,6 +126,9 @@ export async function syslogPage(
     until: epochOf('until', range.until),
   };
   const count = Math.min(limit || 50, maxEntries);
+  const isFiltered = Boolean(service || filter.since) || filter.until !== undefined;
+  const length = isFiltered ? 0 : ((await source.index?.count(signal)) ?? 0);
+  if (length > maxEntries) return indexedPage(source, { start, count, length }, signal);
   const rows: ResultOf<typeof nodeSyslog> = [];
   let total = 0;
   let characters = 0;
@@ -134,6 +139,27 @@ export async function syslogPage(
   };
   await source.readText(filter, onLine, signal);
   return total === 0 ? { rows: [{ n: 1, t: 'no content' }], total: 1 } : { rows, total };
+}
+
+/** Each entry is one row, also if its message has several lines. */
+async function indexedPage(
+  source: LogSource,
+  { start, count, length }: { start: number; count: number; length: number },
+  signal: AbortSignal,
+): ReturnType<typeof syslogPage> {
+  const rows: ResultOf<typeof nodeSyslog> = [];
+  let skip = start < length / skipSpeedup ? start : 0;
+  let characters = 0;
+  const onEntry = (entry: LogEntry) => {
+    if (skip-- > 0) return true;
+    characters += entry.message.length;
+    const n = start + rows.length + 1;
+    rows.push({ n, t: shortLine(entry) });
+    return rows.length < count && n < length && characters < maxPageCharacters;
+  };
+  if (skip === start) await source.read({}, { direction: 'newer' }, onEntry, signal);
+  else if (start < length) await source.index?.readLast(length - start, onEntry, signal);
+  return { rows, total: length };
 }
 
 function epochOf(name: string, localTime: string | undefined): number | undefined {
