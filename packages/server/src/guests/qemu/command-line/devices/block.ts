@@ -133,6 +133,9 @@ export function imageNodes(
  * Returns an image node with its backing chain nested inside it. The backing nodes are named
  * `format-scsi0-2`, `format-scsi0-3` and so on. The chain is listed explicitly. If QEMU opened a backing
  * image implicitly, the image could not be renamed or merged while the VM runs.
+ *
+ * Only the active layer is locked, as after a live snapshot. qemu-img must be able to read the other layers to
+ * merge a snapshot on another branch.
  */
 export function layeredImage(
   key: string,
@@ -142,7 +145,10 @@ export function layeredImage(
 ): JsonObject {
   const below = volume.layers ?? [];
   const nodes = below.map((source, index) =>
-    image({ ...volume, source }, { format: `format-${key}-${index + 2}`, file: `file-${key}-${index + 2}` }),
+    image(
+      { ...volume, source: { ...source, locking: 'off' } },
+      { format: `format-${key}-${index + 2}`, file: `file-${key}-${index + 2}` },
+    ),
   );
   return [image(volume, names), ...nodes].reduceRight((backing, upper) => ({ ...upper, backing }));
 }
