@@ -231,6 +231,8 @@ export interface LiveLayers {
    * is the new backing file of layer `depth`.
    */
   stream(depth: number, backing: string | undefined): Promise<void>;
+  /** Resolves to false if `commit` is not possible for this disk, so that `stream` must be used instead. */
+  canCommit?(): Promise<boolean>;
 }
 
 /** Snapshot operations for running guests, used when `capabilities.liveSnapshot` is `layers`. */

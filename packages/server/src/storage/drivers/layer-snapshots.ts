@@ -140,7 +140,7 @@ export class LayerSnapshots implements DirSnapshots {
     const below = layers.find((layer) => isBackedBy(deleted, layer));
     const chain = chainOf(image, layers);
     const [only] = children;
-    if (only && children.length === 1 && !below) {
+    if (only && children.length === 1 && !below && (await live?.canCommit?.()) !== false) {
       // The bottom layer is usually the largest. Commit the small upper layer into the bottom layer, instead
       // of copying the bottom layer's data up.
       await this.mergeDown(only, deleted, live ? chain.indexOf(only) : -1, live);

@@ -20,10 +20,11 @@ const drive = configuredDrives(config)[0] as ConfiguredDrive;
 const volumeOf = (source: QemuBlockSource) => ({ source, format: 'qcow2', directIo: false }) as const;
 
 test.each([
-  ['side', 'fork', 'middle', 'bottom', 'leaf'],
-  ['fork', 'bottom', 'side', 'leaf', 'middle'],
-  ['leaf', 'side', 'bottom', 'fork', 'middle'],
-])('deletes branched snapshots while QEMU runs, in the order %s, %s, %s, %s, %s', async (...order) => {
+  ['scsi0', ['side', 'fork', 'middle', 'bottom', 'leaf']],
+  ['scsi0', ['fork', 'bottom', 'side', 'leaf', 'middle']],
+  ['scsi0', ['leaf', 'side', 'bottom', 'fork', 'middle']],
+  ['efidisk0', ['leaf', 'side', 'bottom', 'fork', 'middle']],
+])('deletes branched snapshots of %s while QEMU runs, in the order %j', async (key, order) => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-branches-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const image = { name: 'disk', path: join(folder, 'vm-100-disk-0.qcow2') };
@@ -44,12 +45,15 @@ test.each([
   const layered = snapshots.live(async () => image);
   const [, ...below] = await layered.chain(image.name);
   const volume = { ...volumeOf(store.source(image.path)), layers: below.map(({ source }) => source) };
-  const { throttleGroup, root } = driveNodes(drive, volume, false);
+  const { throttleGroup, root: filter } = driveNodes({ ...drive, key } as ConfiguredDrive, volume, false);
+  // The EFI disk has a raw node in place of the throttle filter.
+  const root =
+    key === 'efidisk0' ? { 'node-name': `drive-${key}`, driver: 'raw', file: filter.file } : filter;
   const qemu = spawn('qemu-system-x86_64', [
     ...['-machine', 'pc', '-S', '-m', '16', '-nodefaults', '-display', 'none'],
     ...['-qmp', `unix:${join(folder, 'qmp')},server=on,wait=off`],
     ...['-object', `throttle-group,id=${throttleGroup?.id}`, '-blockdev', JSON.stringify(root)],
-    ...['-device', 'virtio-blk-pci,drive=drive-scsi0'],
+    ...['-device', `virtio-blk-pci,drive=drive-${key}`],
   ]);
   const exited = once(qemu, 'exit');
   onTestFinished(async () => {
@@ -58,7 +62,7 @@ test.each([
   });
   const live = liveLayers({
     qmp: await vi.waitFor(() => connectQmp(join(folder, 'qmp')), { timeout: 20_000 }),
-    key: 'scsi0',
+    key,
     volumePath: image.path,
     describe: (source, names) => imageNodes(drive, volumeOf(source), names, false),
   });

@@ -77,6 +77,8 @@ export function liveLayers(disk: RunningDisk): LiveLayers {
     moved: (depth, to) => reopenLayer(disk, depth, to),
     commit: (depth, backing, to, replace) => commit(disk, depth, backing, to, replace),
     stream: (depth, backing) => stream(disk, depth, backing),
+    // A commit job finds the chain from the root node, but not through the raw node that sizes the EFI disk.
+    canCommit: async () => disk.key !== 'efidisk0',
   };
 }
 

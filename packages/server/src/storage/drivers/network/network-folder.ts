@@ -158,6 +158,8 @@ function remoteLayers(process: FolderProcess): LayeredSnapshots {
 /** Copies the callbacks into a plain object, because class methods are not forwarded over IPC. */
 function methodsOf(live: object): object {
   const target = live as Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>;
-  const names = ['moved', 'commit', 'stream'].filter((name) => typeof target[name] === 'function');
+  const names = ['moved', 'commit', 'stream', 'canCommit'].filter(
+    (name) => typeof target[name] === 'function',
+  );
   return Object.fromEntries(names.map((name) => [name, (...args: unknown[]) => target[name]?.(...args)]));
 }
