@@ -93,7 +93,8 @@ export async function run<T>(failureTitle: string, call: () => Promise<T>): Prom
  * the page of the guest that the task creates.
  */
 export function trackTask(upid: unknown, path?: string): void {
-  if (typeof upid === 'string' && upid.startsWith('UPID:')) trackedTasks.set(upid, path);
+  if (typeof upid === 'string' && upid.startsWith('UPID:'))
+    trackedTasks.set(upid, path ?? trackedTasks.get(upid));
 }
 
 /**

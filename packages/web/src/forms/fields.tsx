@@ -2,78 +2,49 @@
  * Form fields with a shared layout for the label, help text and validation error, so that all forms are
  * consistent.
  */
-import {
-  Checkbox,
-  FormGroup,
-  FormHelperText,
-  FormSelect,
-  FormSelectOption,
-  FormSelectOptionGroup,
-  HelperText,
-  HelperTextItem,
-  TextArea,
-  TextInput,
-} from '@patternfly/react-core';
-import { type ReactNode, useState } from 'react';
+import { Checkbox, TextArea, TextInput } from '@patternfly/react-core';
+import { useState } from 'react';
 import { useT } from '../i18n/index.ts';
+import { FieldFrame, FieldNotes, type FieldProps, inputProps } from './core/field-frame.tsx';
+import { useFieldState } from './core/form-state.ts';
 
-interface Common {
-  readonly id: string;
-  readonly label: string;
-  readonly help?: ReactNode;
-  /** Validation error. */
-  readonly problem?: string | undefined;
-  readonly disabled?: boolean;
-  readonly required?: boolean;
+export { Field } from './core/field-frame.tsx';
+export { type Choice, SelectField } from './core/select-field.tsx';
+
+interface TextProps extends FieldProps {
+  readonly value: string;
+  readonly onChange: (value: string) => void;
+  readonly placeholder?: string;
+  /** Returns the error for a value that is not empty. The form cannot be submitted while there is one. */
+  readonly check?: (value: string) => string | undefined;
 }
 
-export function Field({ id, label, help, problem, required, children }: Common & { children: ReactNode }) {
-  return (
-    <FormGroup label={label} fieldId={id} isRequired={required ?? false}>
-      {children}
-      {help || problem ? (
-        <FormHelperText>
-          <HelperText id={`${id}-help`} aria-live="polite">
-            {problem ? <HelperTextItem variant="error">{problem}</HelperTextItem> : null}
-            {help && !problem ? <HelperTextItem>{help}</HelperTextItem> : null}
-          </HelperText>
-        </FormHelperText>
-      ) : null}
-    </FormGroup>
-  );
-}
-
-const described = (props: Common) =>
-  props.help || props.problem ? { 'aria-describedby': `${props.id}-help` } : {};
-const validated = (props: Common) => (props.problem ? ('error' as const) : ('default' as const));
+const checked = ({ value, check }: TextProps) => (value.trim() === '' ? undefined : check?.(value.trim()));
 
 export function TextField(
-  props: Common & {
-    value: string;
-    onChange: (value: string) => void;
-    placeholder?: string;
+  props: TextProps & {
     mono?: boolean;
     type?: 'text' | 'password';
     /** Autocomplete suggestions. */
     suggestions?: readonly string[];
   },
 ) {
+  const { problem, events } = useFieldState(props, props.value, checked(props));
   const list = props.suggestions?.length ? `${props.id}-list` : undefined;
   return (
-    <Field {...props}>
+    <FieldFrame {...props} shownProblem={problem}>
       <TextInput
         id={props.id}
         list={list}
         type={props.type ?? 'text'}
         value={props.value}
         placeholder={props.placeholder}
-        isDisabled={props.disabled ?? false}
-        validated={validated(props)}
         className={props.mono ? 'ry-mono-input' : ''}
         autoComplete={props.type === 'password' ? 'new-password' : 'off'}
         spellCheck="false"
         onChange={(_, value) => props.onChange(value)}
-        {...described(props)}
+        {...inputProps(props, problem)}
+        {...events}
       />
       {list ? (
         <datalist id={list}>
@@ -82,36 +53,33 @@ export function TextField(
           ))}
         </datalist>
       ) : null}
-    </Field>
+    </FieldFrame>
   );
 }
 
 /** A multiline text field. */
 export function AreaField(
-  props: Common & {
-    value: string;
-    onChange: (value: string) => void;
-    placeholder?: string;
+  props: TextProps & {
     mono?: boolean;
     rows?: number;
   },
 ) {
+  const { problem, events } = useFieldState(props, props.value, checked(props));
   return (
-    <Field {...props}>
+    <FieldFrame {...props} shownProblem={problem}>
       <TextArea
         id={props.id}
         value={props.value}
         placeholder={props.placeholder}
         rows={props.rows ?? 3}
-        isDisabled={props.disabled ?? false}
-        validated={validated(props)}
         resizeOrientation="vertical"
         className={props.mono ? 'ry-mono-input' : ''}
         spellCheck={props.mono ? 'false' : 'true'}
         onChange={(_, value) => props.onChange(value)}
-        {...described(props)}
+        {...inputProps(props, problem)}
+        {...events}
       />
-    </Field>
+    </FieldFrame>
   );
 }
 
@@ -120,32 +88,26 @@ export function AreaField(
  * it.
  */
 export function NumberField(
-  fieldProps: Common & {
-    value: string;
-    onChange: (value: string) => void;
+  props: TextProps & {
     unit?: string;
     min?: number;
     max?: number;
     step?: number;
-    placeholder?: string;
   },
 ) {
   const t = useT();
-  const [touched, setLeft] = useState(false);
-  const { value, min, max } = fieldProps;
-  // Fall back to a range error if the form supplies no error of its own, so that the user can see why the
-  // submit button is disabled.
-  const rangeError =
-    !touched || value.trim() === ''
-      ? undefined
-      : min !== undefined && Number(value) < min
-        ? t('problem.minimum', { limit: min })
-        : max !== undefined && Number(value) > max
-          ? t('problem.maximum', { limit: max })
-          : undefined;
-  const props = { ...fieldProps, problem: fieldProps.problem ?? rangeError };
+  // The browser reports text that is not a number as an empty value, although it shows the text.
+  const [isNotNumber, setNotNumber] = useState(false);
+  const { value, min, max } = props;
+  const numberError = () => {
+    if (value.trim() === '') return isNotNumber ? t('form.notANumber') : undefined;
+    if (min !== undefined && Number(value) < min) return t('problem.minimum', { limit: min });
+    if (max !== undefined && Number(value) > max) return t('problem.maximum', { limit: max });
+    return checked(props);
+  };
+  const { problem, events } = useFieldState(props, value, numberError());
   return (
-    <Field {...props}>
+    <FieldFrame {...props} shownProblem={problem}>
       <span className="ry-number-field">
         <TextInput
           id={props.id}
@@ -153,100 +115,39 @@ export function NumberField(
           inputMode="numeric"
           value={props.value}
           placeholder={props.placeholder}
-          isDisabled={props.disabled ?? false}
-          validated={validated(props)}
           min={props.min}
           max={props.max}
           step={props.step ?? 1}
-          onBlur={() => setLeft(true)}
           onChange={(_, next) => props.onChange(next)}
-          {...described(props)}
+          {...inputProps(props, problem)}
+          onBlur={events.onBlur}
+          onInput={(event) => {
+            events.onInput();
+            setNotNumber(event.currentTarget.validity.badInput);
+          }}
         />
         {props.unit ? <span className="ry-unit">{props.unit}</span> : null}
       </span>
-    </Field>
+    </FieldFrame>
   );
 }
 
-export interface Choice {
-  readonly value: string;
-  readonly label: string;
-  readonly disabled?: boolean;
-  /** Name of the option group. Choices in the same group must be adjacent. */
-  readonly group?: string;
-}
-
-/** Splits the choices into consecutive runs of the same group. */
-function groupsOf(choices: readonly Choice[]): readonly (readonly [Choice, ...Choice[]])[] {
-  const groups: [Choice, ...Choice[]][] = [];
-  for (const choice of choices) {
-    const last = groups.at(-1);
-    if (last && last[0].group === choice.group) last.push(choice);
-    else groups.push([choice]);
-  }
-  return groups;
-}
-
-const optionOf = (choice: Choice) => (
-  <FormSelectOption
-    key={choice.value}
-    value={choice.value}
-    label={choice.label}
-    isDisabled={choice.disabled ?? false}
-  />
-);
-
-export function SelectField(
-  props: Common & {
-    value: string;
-    onChange: (value: string) => void;
-    choices: readonly Choice[];
-    children?: ReactNode;
-  },
+export function CheckField(
+  props: Omit<FieldProps, 'required'> & { value: boolean; onChange: (value: boolean) => void },
 ) {
-  return (
-    <Field {...props}>
-      <span className="ry-select-field">
-        <FormSelect
-          id={props.id}
-          value={props.value}
-          isDisabled={props.disabled ?? false}
-          validated={validated(props)}
-          onChange={(_, value) => props.onChange(value)}
-          {...described(props)}
-        >
-          {groupsOf(props.choices).map((group) =>
-            group[0].group === undefined ? (
-              group.map(optionOf)
-            ) : (
-              <FormSelectOptionGroup key={group[0].group} label={group[0].group}>
-                {group.map(optionOf)}
-              </FormSelectOptionGroup>
-            ),
-          )}
-        </FormSelect>
-        {props.children}
-      </span>
-    </Field>
-  );
-}
-
-export function CheckField(props: {
-  id: string;
-  label: string;
-  help?: string;
-  value: boolean;
-  onChange: (value: boolean) => void;
-  disabled?: boolean;
-}) {
+  const { problem } = useFieldState(props, props.value);
+  const hasNotes = Boolean(problem || props.warning);
   return (
     <Checkbox
       id={props.id}
       label={props.label}
       description={props.help}
+      body={hasNotes ? <FieldNotes {...props} help={undefined} shownProblem={problem} /> : undefined}
       isChecked={props.value}
       isDisabled={props.disabled ?? false}
-      onChange={(_, checked) => props.onChange(checked)}
+      isValid={!problem}
+      onChange={(_, isChecked) => props.onChange(isChecked)}
+      {...(hasNotes ? { 'aria-describedby': `${props.id}-help` } : {})}
     />
   );
 }

@@ -1,12 +1,16 @@
 import { Button, Form } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
-import { type ReactNode, useId, useState } from 'react';
+import { type ReactNode, useEffect, useId, useRef, useState } from 'react';
 import { useTasks } from '../api/hooks.ts';
 import { trackTask } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
 import { useT } from '../i18n/index.ts';
+import { type Check, Checks, type Remedy } from './core/checks.tsx';
+import { FormContext, type Rules, useFormState } from './core/form-state.ts';
+
+export type { Check, Remedy };
 
 /**
  * Return this from a submit handler to keep the dialog open, for example to show the next step or a result.
@@ -16,12 +20,24 @@ export const stayOpen = Symbol('stay open');
 export interface FormDialogProps {
   readonly title: string;
   readonly submit: string;
+  /** Whether the form is complete. If not, an attempt to submit it marks the required fields that are empty. */
   readonly ready: boolean;
+  /** Checks the fields against the API schema before they are submitted: `rulesOf(method)`. */
+  readonly rules?: Rules;
+  /** Findings about the form as a whole, shown below the fields. An error keeps it from being submitted. */
+  readonly checks?: readonly Check[] | undefined;
+  /** Whether `checks` is still being determined. The form cannot be submitted until then. */
+  readonly checking?: boolean | undefined;
+  /** Returns the action to offer with an error of the submit handler. */
+  readonly remedyFor?: ((error: unknown) => Remedy | undefined) | undefined;
   /** Uses a wider dialog, for long text. */
   readonly wide?: boolean;
   /** Whether the action is destructive or disruptive. */
   readonly danger?: boolean;
-  /** Submit handler. The dialog closes when it resolves, unless it resolves to `stayOpen`. */
+  /**
+   * Submit handler. The dialog closes when it resolves, unless it resolves to `stayOpen`. If it resolves to a
+   * UPID, a toast reports the result when the task has finished.
+   */
   readonly onSubmit: () => Promise<unknown>;
   /** Secondary buttons, whose handlers behave like `onSubmit`. */
   readonly others?: readonly {
@@ -49,7 +65,10 @@ export interface FormDialogProps {
 
 const fields = ':is(input:not([hidden]), select, textarea):not(:disabled)';
 
-/** Base dialog for all forms. If the call fails, the dialog stays open and keeps the user's input. */
+/**
+ * Base dialog for all forms. If the call fails, the dialog stays open, keeps the user's input and shows each
+ * error at the field of its parameter.
+ */
 export function FormDialog(props: FormDialogProps) {
   const t = useT();
   const id = useId();
@@ -57,25 +76,46 @@ export function FormDialog(props: FormDialogProps) {
   /** Label of the button whose call is in progress. */
   const [busy, setBusy] = useState<string>();
   const [error, setError] = useState<unknown>();
-  const { task, others = [] } = props;
+  /** The part of `error` that no field shows. */
+  const [notice, setNotice] = useState<unknown>();
+  const noticeArea = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (notice !== undefined) noticeArea.current?.scrollIntoView({ block: 'nearest' });
+  }, [notice]);
+  const { task, others = [], checks = [], checking = false } = props;
+  const state = useFormState(props.ready, props.rules);
   const running = useTasks().filter(
     (candidate) => candidate.upid === task && candidate.endtime === undefined,
   );
   const end = error === undefined ? undefined : props.endedBy?.(error);
-  const ready = props.ready && end === undefined && busy === undefined;
+  const isBlocked = checking || checks.some((check) => check.state === 'error');
+  const isIdle = end === undefined && busy === undefined;
   const call = async (button: string, work: () => Promise<unknown>) => {
     setBusy(button);
     setError(undefined);
+    setNotice(undefined);
     try {
-      if ((await work()) !== stayOpen) props.onClose();
+      const result = await work();
+      trackTask(result);
+      if (result !== stayOpen) props.onClose();
     } catch (failure) {
+      const needsNotice = props.endedBy?.(failure) !== undefined || props.remedyFor?.(failure) !== undefined;
       setError(failure);
+      setNotice(needsNotice ? failure : state.reject(failure));
     }
     setBusy(undefined);
   };
   const submit = () => {
-    if (ready) void call(props.submit, props.onSubmit);
+    if (isIdle && state.check() && !isBlocked) void call(props.submit, props.onSubmit);
   };
+  const applyRemedy = ({ text, run, submits }: Remedy) => {
+    if (submits && !state.check()) return;
+    void call(submits ? props.submit : text, async () => {
+      await run();
+      return submits ? props.onSubmit() : stayOpen;
+    });
+  };
+  const remedy = error === undefined ? undefined : props.remedyFor?.(error);
   const close = () => {
     // Track the task so that a toast reports its result.
     if (busy !== undefined) trackTask(task);
@@ -95,7 +135,10 @@ export function FormDialog(props: FormDialogProps) {
             variant={props.danger ? 'danger' : 'primary'}
             onClick={submit}
             isLoading={busy === props.submit}
-            isDisabled={!ready}
+            isDisabled={!isIdle}
+            // The button stays operable, so that it can show what is missing.
+            isAriaDisabled={!props.ready || isBlocked}
+            inoperableEvents={[]}
           >
             {props.submit}
           </Button>
@@ -121,13 +164,23 @@ export function FormDialog(props: FormDialogProps) {
         id={form}
         onSubmit={(event) => {
           event.preventDefault();
+          // React passes the event on to the form that opened this dialog.
+          event.stopPropagation();
           submit();
         }}
       >
-        <div aria-live="assertive">
-          {error === undefined ? null : <Failure error={error} title={end ?? props.failed} />}
+        <div aria-live="assertive" ref={noticeArea}>
+          {notice === undefined ? null : <Failure error={notice} title={end ?? props.failed} />}
+          {remedy ? (
+            <Button variant="secondary" className="ry-remedy" onClick={() => applyRemedy(remedy)}>
+              {remedy.text}
+            </Button>
+          ) : null}
         </div>
-        {props.children}
+        <FormContext value={state.context}>{props.children}</FormContext>
+        {checking || checks.length > 0 ? (
+          <Checks checks={checks} isChecking={checking} isBusy={!isIdle} onRemedy={applyRemedy} />
+        ) : null}
         <RunningTasks tasks={running} />
         {/* Lets the Enter key submit the form. */}
         <input type="submit" hidden />

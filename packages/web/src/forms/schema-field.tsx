@@ -4,6 +4,7 @@
  */
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { type PlainKey, useT } from '../i18n/index.ts';
+import { schemaProblem } from './core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from './fields.tsx';
 
 /** Labels and display options for a field. */
@@ -127,6 +128,7 @@ function TextInput(props: Props) {
     <TextField
       {...words}
       mono={props.words.mono ?? false}
+      check={(text) => schemaProblem(props.schema, text)}
       value={props.value === undefined ? '' : String(props.value)}
       onChange={(text) => props.onChange(text.trim() === '' ? undefined : text)}
     />

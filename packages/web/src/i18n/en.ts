@@ -1,6 +1,7 @@
 /** English strings for the app shell and most pages, loaded at startup. */
 import { access } from './en/access.ts';
 import { common } from './en/common.ts';
+import { forms } from './en/forms.ts';
 import { frame } from './en/frame.ts';
 import { guest } from './en/guest.ts';
 import { node } from './en/node.ts';
@@ -9,6 +10,7 @@ import { storage } from './en/storage.ts';
 export const en = {
   ...access,
   ...common,
+  ...forms,
   ...frame,
   ...guest,
   ...node,

@@ -1,6 +1,7 @@
 /** Japanese strings for the app shell and most pages, loaded at startup. */
 import { access } from './ja/access.ts';
 import { common } from './ja/common.ts';
+import { forms } from './ja/forms.ts';
 import { frame } from './ja/frame.ts';
 import { guest } from './ja/guest.ts';
 import { node } from './ja/node.ts';
@@ -9,6 +10,7 @@ import { storage } from './ja/storage.ts';
 export const ja = {
   ...access,
   ...common,
+  ...forms,
   ...frame,
   ...guest,
   ...node,

@@ -15,6 +15,7 @@ export const messages: Readonly<Record<string, string>> = {
   'parameter.minimum': 'The minimum value is {0}.',
   'parameter.missing': 'This field is required.',
   'parameter.notNumber': 'Enter a number.',
+  'parameter.pattern': 'The value contains characters that are not allowed or has the wrong format.',
   'parameter.propertyFormat': '{0}',
   'parameter.tooLong': 'The maximum length is {0} characters.',
   'parameter.tooShort': 'The minimum length is {0} characters.',

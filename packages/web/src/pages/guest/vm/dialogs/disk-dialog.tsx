@@ -55,7 +55,8 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
               id="size"
               label={t('column.size')}
               unit="GiB"
-              min={1}
+              required
+              min={0}
               value={size}
               onChange={setSize}
             />

@@ -33,7 +33,8 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
         label={t('hardware.growBy')}
         help={t('hardware.growHelp', { size: size === undefined ? '?' : format.bytes(size) })}
         unit="GiB"
-        min={1}
+        required
+        min={0}
         value={grow}
         onChange={setGrow}
       />
