@@ -49,7 +49,7 @@ const changes = async () =>
 it('gives a cloned subvolume the quota of its base and the ACL and xattr options', async () => {
   expect(await driver.linkedClone('basevol-100-disk-0', 101)).toBe('basevol-100-disk-0/subvol-101-disk-0');
   expect(await changes()).toEqual([
-    `clone -o acltype=posixacl -o xattr=sa -o refquota=${gib} tank/basevol-100-disk-0@__base__ tank/subvol-101-disk-0`,
+    `clone -o acltype=posixacl -o xattr=sa -o snapdir=hidden -o refquota=${gib} tank/basevol-100-disk-0@__base__ tank/subvol-101-disk-0`,
   ]);
 });
 

@@ -51,6 +51,8 @@ const volumeSize = (size: number): number => Math.ceil(size / mib) * mib;
 /** Returns the dataset options for a container file system. Clones do not inherit them from their base. */
 const fileSystemOptions = (size: number): string[] => [
   ...['-o', 'acltype=posixacl', '-o', 'xattr=sa'],
+  // If the pool shows `.zfs`, backups and copies would descend into every snapshot.
+  ...['-o', 'snapdir=hidden'],
   ...['-o', `refquota=${quota(size)}`],
 ];
 
