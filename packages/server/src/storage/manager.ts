@@ -37,6 +37,8 @@ export interface Volume extends VolumeInfo {
   readonly volid: string;
   /** Present if the volume was set aside. Only an explicit request may then remove or attach it. */
   readonly setAside?: SetAsideRecord;
+  /** True for a damaged backup whose server does not know of the damage, and so reuses its chunks for new backups. */
+  readonly spreadsDamage?: boolean;
 }
 
 export interface StorageManager {

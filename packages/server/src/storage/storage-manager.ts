@@ -396,7 +396,9 @@ function volumeOf(
   const volid = formatVolumeId(storage, info.name);
   const parent = info.parent === undefined ? {} : { parent: formatVolumeId(storage, info.parent) };
   const ofContainer = info.content === 'images' && info.vmid !== undefined && isContainer(info.vmid);
-  const failed = failedVerifications.has(info.name) ? { verified: 'failed' as const } : {};
+  const failed = failedVerifications.has(info.name)
+    ? { verified: 'failed' as const, spreadsDamage: info.verified !== 'failed' }
+    : {};
   const volume = {
     ...info,
     volid,

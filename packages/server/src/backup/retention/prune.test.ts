@@ -23,7 +23,11 @@ test('lists renamed archives for their guest, but neither removes nor counts the
 });
 
 /** Returns the marks for keep-last=1 of backups with these configs, oldest first. An error is a read error. */
-async function marksOf(configs: readonly (string | Error)[], filter: PruneFilter = {}): Promise<string[]> {
+async function marksOf(
+  configs: readonly (string | Error)[],
+  filter: PruneFilter = {},
+  facts: Record<number, object> = {},
+): Promise<string[]> {
   const names = configs.map((_, index) => nameOf(index));
   const open = async (name: string) => {
     const config = configs[names.indexOf(name)] ?? '';
@@ -32,7 +36,11 @@ async function marksOf(configs: readonly (string | Error)[], filter: PruneFilter
   };
   const storages = {
     list: async () =>
-      names.map((name) => ({ ...parseVolumeName(`backup/${name}`), volid: `store:backup/${name}` })),
+      names.map((name, index) => ({
+        ...parseVolumeName(`backup/${name}`),
+        volid: `store:backup/${name}`,
+        ...facts[index],
+      })),
     driver: async () => ({ datastore: { open } }),
   } as unknown as StorageManager;
   return (await markedBackups(storages, 'store', { 'keep-last': 1 }, filter))
@@ -74,4 +82,11 @@ test('keeps unreadable backups, and all older ones if the new backup is unreadab
 test('keeps the backup that an unfinished live restore depends on', async () => {
   const inUse = [`store:backup/${nameOf(0)}`];
   expect(await marksOf([first, first, first], { ...after(2), inUse })).toEqual(['keep', 'remove', 'keep']);
+});
+
+test('keeps the last good backup while the server reuses the chunks of a damaged one', async () => {
+  const marks = (spreadsDamage: boolean) =>
+    marksOf([first, first, first], after(2), { 1: { verified: 'failed', spreadsDamage } });
+  expect(await marks(true)).toEqual(['keep', 'keep', 'keep']);
+  expect((await marks(false))[0]).toBe('remove');
 });

@@ -31,6 +31,7 @@ export interface MarkedBackup extends RetentionCandidate {
   readonly mark: Mark;
   /** Why the backup cannot be read. */
   readonly unreadable?: string | undefined;
+  readonly spreadsDamage?: boolean | undefined;
   /** Why the backup's guest could not be determined. Such a backup is kept. */
   readonly problem?: AnyText;
 }
@@ -40,7 +41,8 @@ const maxConcurrentReads = 4;
 
 /**
  * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
- * its backups, because the unreadable one might take the place of the last good one.
+ * its backups, because the unreadable one might take the place of the last good one. The same holds while newer
+ * backups might share the chunks of a damaged one.
  */
 export async function markedBackups(
   storages: BackupStorages,
@@ -52,14 +54,20 @@ export async function markedBackups(
   const { type, vmid } = filter;
   const all = (
     await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) })
-  ).map((volume) => ({ ...backupOf(volume), unreadable: volume.unreadable }));
+  ).map((volume) => ({
+    ...backupOf(volume),
+    unreadable: volume.unreadable,
+    spreadsDamage: volume.spreadsDamage,
+  }));
   const wanted = all.filter(
     (candidate) =>
       (type === undefined || candidate.type === type) && (vmid === undefined || candidate.vmid === vmid),
   );
   wanted.sort((a, b) => b.ctime - a.ctime);
   const marks = markBackups(wanted, retention);
-  const uncertain = new Set(wanted.filter(({ unreadable }) => unreadable).map((backup) => backup.vmid));
+  const uncertain = new Set(
+    wanted.filter((backup) => backup.unreadable || backup.spreadsDamage).map((backup) => backup.vmid),
+  );
   const marked = wanted.map((backup, index): MarkedBackup => {
     const mark = marks[index] ?? 'keep';
     return { ...backup, mark: mark === 'remove' && uncertain.has(backup.vmid) ? 'keep' : mark };
@@ -163,6 +171,12 @@ export async function pruneBackups(
           'backup.pruneUnreadable',
         )`No backup of this guest is pruned, because '${volid}' cannot be read: ${unreadable}. Repair the storage or remove that backup`,
       );
+  for (const { volid } of marked.filter(({ spreadsDamage }) => spreadsDamage))
+    task.warn(
+      msg(
+        'backup.pruneSpreadsDamage',
+      )`No backup of this guest is pruned, because '${volid}' is damaged and newer backups may share the damage. Verify the backups on the server`,
+    );
   for (const { volid } of marked.filter(({ mark }) => mark === 'remove').reverse()) {
     task.signal.throwIfAborted();
     try {

@@ -294,6 +294,8 @@ export const backup = {
     '保持ポリシーによりバックアップは最大 {0} 個で、remove=0 のため古いバックアップは削除されません。1 つ削除するか、remove=0 を指定せずにバックアップしてください。',
   'backup.transferred': '{0} を {1} 秒で転送しました ({2})',
   'backup.twoSchedules': 'schedule と starttime はどちらか一方を指定してください',
+  'backup.pruneSpreadsDamage':
+    '「{0}」は破損しており、それ以降のバックアップも同じ破損を含む可能性があるため、このゲストの古いバックアップは削除しません。サーバでバックアップを検証してください',
   'backup.pruneUnreadable':
     '「{0}」を読み取れないため、このゲストの古いバックアップは削除しません: {1}。ストレージを修復するか、そのバックアップを削除してください',
   'backup.unknownFileSystem':
