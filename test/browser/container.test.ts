@@ -7,7 +7,13 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { chooseInMenu, logInByForm, pressInDialog, waitForTerminalText } from '../support/browser/web-ui.ts';
+import {
+  chooseInMenu,
+  logInByForm,
+  openView,
+  pressInDialog,
+  waitForTerminalText,
+} from '../support/browser/web-ui.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../support/containers/containers.ts';
 import { editStored } from '../support/node/edit-stored.ts';
 import { waitFor } from '../support/node/wait.ts';
@@ -126,7 +132,7 @@ test('the terminal renders colors and bold text without violating the Content Se
   // The terminal's style sheets are removed when the user navigates away.
   const sheets = () => page.evaluate<number>('document.adoptedStyleSheets.length');
   expect(await sheets()).toBe(3);
-  await page.getByRole('link', { name: 'Summary' }).first().click();
+  await openView(page, 'Summary');
   await expect.poll(sheets).toBe(0);
   expect(problems.filter((text) => text.includes('Content Security Policy'))).toEqual([]);
   await open('console');

@@ -46,7 +46,7 @@ afterAll(async () => {
 });
 
 async function openCluster(node: LabNode, locale: 'en-US' | 'ja-JP'): Promise<Page> {
-  const { page } = await openPage(browser, { locale, viewport: { width: 1280, height: 1100 } });
+  const { page } = await openPage(browser, { locale, viewport: { width: 1440, height: 1100 } });
   await page.goto(node.url ?? '');
   await logIn(page);
   await page.waitForURL('**/datacenter/**', longTimeout);

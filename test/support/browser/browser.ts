@@ -29,7 +29,7 @@ export interface PageOptions {
   readonly colorScheme?: 'light' | 'dark';
   /** Initial cookies and storage, from `context.storageState()` of another page. Empty by default. */
   readonly session?: Awaited<ReturnType<BrowserContext['storageState']>>;
-  /** Defaults to 1280 × 800. */
+  /** Defaults to 1440 × 800. */
   readonly viewport?: { readonly width: number; readonly height: number };
 }
 
@@ -63,7 +63,7 @@ export async function openPage(browser: Browser, options: PageOptions = {}): Pro
     ignoreHTTPSErrors: true,
     locale: options.locale ?? 'en-US',
     colorScheme: options.colorScheme ?? 'light',
-    viewport: options.viewport ?? { width: 1280, height: 800 },
+    viewport: options.viewport ?? { width: 1440, height: 800 },
     // Disable animations, so that screenshots are deterministic.
     reducedMotion: 'reduce',
     ...(options.session ? { storageState: options.session } : {}),

@@ -17,6 +17,15 @@ export async function logInByForm(page: Page, node: Pick<TestNode, 'url' | 'admi
   await page.waitForURL('**/datacenter/**');
 }
 
+/** Opens a view of the current object by its link in the side navigation or tab bar, at any screen width. */
+export async function openView(page: Page, name: string): Promise<void> {
+  const views = page.getByRole('navigation', { name: 'Views' });
+  await views.waitFor();
+  const unfold = views.getByRole('button', { expanded: false });
+  if (await unfold.isVisible()) await unfold.click();
+  await views.getByRole('link', { name, exact: true }).click();
+}
+
 /** Uploads a file through the open dialog. Resolves once the file is stored and the dialog has closed. */
 export async function uploadInDialog(page: Page, file: string, sha256?: string): Promise<void> {
   const dialog = page.getByRole('dialog', { name: 'Upload file' });

@@ -6,6 +6,7 @@ import { Button, SearchInput } from '@patternfly/react-core';
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type ReactNode, useDeferredValue, useMemo, useRef, useState } from 'react';
 import { useT } from '../../i18n/index.ts';
+import { useFittingColumns } from './fit-columns.ts';
 import { ContextMenu, type MenuEntry, type MenuPosition, RowMenu } from './row-menu.tsx';
 
 export interface Column<T> {
@@ -172,10 +173,11 @@ interface BodyProps<T> extends DataTableProps<T> {
 }
 
 function TableBody<T>(props: BodyProps<T>) {
-  const { label, columns, rows, rowKey, sort, onSort, rowClass, selection, menu, chosen, onChoose } = props;
+  const { label, rows, rowKey, sort, onSort, rowClass, selection, menu, chosen, onChoose } = props;
   const t = useT();
   const [menuAt, setMenuAt] = useState<{ place: MenuPosition; row: T }>();
   const scroller = useRef<HTMLDivElement>(null);
+  const columns = useFittingColumns(scroller, props.columns, (selection ? 44 : 0) + (menu ? 52 : 0));
   const virtual = useVirtualizer({
     count: rows.length,
     getScrollElement: () => scroller.current,

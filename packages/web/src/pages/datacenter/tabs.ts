@@ -1,5 +1,5 @@
 import { hasAnyAreaPrivilege, hasAreaPrivilege } from '../../api/session.ts';
-import type { PageTab } from '../../components/object-page.tsx';
+import { type PageTab, tabGroup } from '../../components/page-navigation.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
 /**
@@ -9,37 +9,40 @@ import type { Translate } from '../../i18n/index.ts';
 export function datacenterTabs(t: Translate): PageTab[] {
   const audits = hasAreaPrivilege('dc', 'Sys.Audit');
   const access = audits || hasAnyAreaPrivilege('access');
+  const mappings = audits || hasAnyAreaPrivilege('mapping');
   return [
-    { key: 'summary', title: t('tab.summary') },
-    ...(audits ? [{ key: 'health', title: t('tab.health') }] : []),
-    { key: 'search', title: t('tab.search') },
-    ...(audits
-      ? [
-          { key: 'cluster', title: t('tab.cluster') },
-          { key: 'ha', title: t('tab.ha') },
-          { key: 'updates', title: t('tab.updates') },
-        ]
-      : []),
-    ...(audits || hasAnyAreaPrivilege('storage') ? [{ key: 'storage', title: t('tab.storage') }] : []),
-    ...(audits ? [{ key: 'backups', title: t('tab.backups') }] : []),
-    ...(audits ? [{ key: 'replication', title: t('tab.replication') }] : []),
-    ...(audits || hasAnyAreaPrivilege('mapping')
-      ? [{ key: 'notifications', title: t('tab.notifications') }]
-      : []),
-    ...(audits ? [{ key: 'metrics', title: t('tab.metrics') }] : []),
-    ...(access
-      ? [
-          { key: 'users', title: t('tab.users') },
-          { key: 'realms', title: t('tab.realms') },
-          { key: 'permissions', title: t('tab.permissions') },
-        ]
-      : []),
-    { key: 'pools', title: t('tab.pools') },
-    ...(audits || hasAnyAreaPrivilege('mapping') ? [{ key: 'mappings', title: t('tab.mappings') }] : []),
-    ...(audits ? [{ key: 'acme', title: t('tab.acme') }] : []),
-    ...(audits ? [{ key: 'firewall', title: t('tab.firewall') }] : []),
-    { key: 'tasks', title: t('tab.tasks') },
-    { key: 'timeline', title: t('tab.timeline') },
-    ...(audits ? [{ key: 'audit', title: t('tab.audit') }] : []),
+    ...tabGroup(undefined, [
+      { key: 'summary', title: t('tab.summary') },
+      audits && { key: 'health', title: t('tab.health') },
+      { key: 'search', title: t('tab.search') },
+    ]),
+    ...tabGroup(t('nav.group.infrastructure'), [
+      audits && { key: 'cluster', title: t('tab.cluster') },
+      (audits || hasAnyAreaPrivilege('storage')) && { key: 'storage', title: t('tab.storage') },
+      mappings && { key: 'mappings', title: t('tab.mappings') },
+      audits && { key: 'firewall', title: t('tab.firewall') },
+      audits && { key: 'updates', title: t('tab.updates') },
+    ]),
+    ...tabGroup(t('nav.group.protection'), [
+      audits && { key: 'backups', title: t('tab.backups') },
+      audits && { key: 'replication', title: t('tab.replication') },
+      audits && { key: 'ha', title: t('tab.ha') },
+    ]),
+    ...tabGroup(t('nav.group.access'), [
+      access && { key: 'users', title: t('tab.users') },
+      access && { key: 'permissions', title: t('tab.permissions') },
+      access && { key: 'realms', title: t('tab.realms') },
+      { key: 'pools', title: t('tab.pools') },
+    ]),
+    ...tabGroup(t('nav.group.activity'), [
+      { key: 'tasks', title: t('tab.tasks') },
+      { key: 'timeline', title: t('tab.timeline') },
+      audits && { key: 'audit', title: t('tab.audit') },
+    ]),
+    ...tabGroup(t('nav.group.settings'), [
+      mappings && { key: 'notifications', title: t('tab.notifications') },
+      audits && { key: 'metrics', title: t('tab.metrics') },
+      audits && { key: 'acme', title: t('tab.acme') },
+    ]),
   ];
 }

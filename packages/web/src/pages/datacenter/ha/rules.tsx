@@ -59,7 +59,7 @@ export function Rules() {
     {
       key: 'meaning',
       title: t('haRules.meaning'),
-      width: 'min(30rem, max(26vw, 10.5rem))',
+      width: 'min(23rem, max(26vw, 10.5rem))',
       render: (rule) => {
         const problem = textIn(rule, 'problem');
         const reason = rule.disable ? t('haRules.disabled') : problem && localized(problem);

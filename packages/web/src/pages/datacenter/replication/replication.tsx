@@ -75,7 +75,7 @@ export default function Replication() {
     {
       key: 'state',
       title: t('column.status'),
-      width: 'min(24rem, 28vw)',
+      width: 'min(19rem, 28vw)',
       render: (job) => <State job={job} />,
     },
   ];
