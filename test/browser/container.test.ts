@@ -93,7 +93,7 @@ test('the summary shows status, privilege mode, features and IP address', async 
   expect(text).toMatch(/Status\s*Running/);
   expect(text).toMatch(/Unprivileged container\s*Yes/);
   expect(text).toMatch(/Features\s*nesting/);
-  await page.getByRole('heading', { name: '200 box' }).waitFor();
+  await page.getByRole('heading', { name: 'CT 200 (box)' }).waitFor();
 });
 
 test('the console runs a typed command and shows its output', async () => {

@@ -180,7 +180,7 @@ test('adds a rate-limited disk, then resizes, moves, detaches and reassigns it',
   await press('Detach');
   await waitForConfig('unused0', /\.raw/);
   await choose('Actions for Unused disk (unused0)', 'Reassign owner');
-  await dialog().getByRole('combobox', { name: 'Target guest' }).selectOption({ label: '200 other' });
+  await dialog().getByRole('combobox', { name: 'Target guest' }).selectOption({ label: 'VM 200 (other)' });
   await press('Reassign owner');
   await waitForConfig('scsi0', /vm-200-disk.*raw/, 200);
   await waitForConfig('unused0', undefined);

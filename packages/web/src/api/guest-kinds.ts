@@ -36,6 +36,8 @@ import {
 } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { PlainKey } from '../i18n/index.ts';
 
+export { guestDisplayName } from './rows.ts';
+
 export type GuestType = 'qemu' | 'lxc';
 
 /** Identifies a guest by the components of its API path. */
@@ -121,17 +123,4 @@ export function kindOf(guest: { readonly type: GuestType }): (typeof kinds)[Gues
 
 export function powerActionsOf(guest: { readonly type: GuestType }): Power {
   return kinds[guest.type];
-}
-
-/**
- * Returns a display name such as `VM 100 (web-1)` or `CT 200`. The API names an unnamed VM `VM 100`, and that
- * name is not repeated in parentheses.
- */
-export function guestDisplayName(guest: {
-  readonly type: GuestType;
-  readonly vmid: number;
-  readonly name?: string | undefined;
-}): string {
-  const number = `${kindOf(guest).short} ${guest.vmid}`;
-  return guest.name && guest.name !== number ? `${number} (${guest.name})` : number;
 }

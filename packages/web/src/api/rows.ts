@@ -71,9 +71,22 @@ export function pathOf(row: Resource): string {
   }
 }
 
+/**
+ * Returns the one spelling of a guest: `VM 100 (web-1)`, or `CT 200` if it has no name. The API names an
+ * unnamed VM `VM 100`, and that name is not repeated in parentheses.
+ */
+export function guestDisplayName(guest: {
+  readonly type: Guest['type'];
+  readonly vmid: number;
+  readonly name?: string | undefined;
+}): string {
+  const number = `${guest.type === 'lxc' ? 'CT' : 'VM'} ${guest.vmid}`;
+  return guest.name && guest.name !== number ? `${number} (${guest.name})` : number;
+}
+
 /** Returns the display name of a resource. */
 export function labelOf(row: Resource): string {
-  if (isGuest(row)) return row.name ? `${row.vmid} ${row.name}` : String(row.vmid);
+  if (isGuest(row)) return guestDisplayName(row);
   return row.storage ?? row.node ?? row.name ?? row.id;
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import { taskLog, taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, textIn } from '@ryokan/api/text.ts';
@@ -11,7 +12,10 @@ import { toast, toastError } from '../components/feedback/toasts.tsx';
 import { translate } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
 import { describeTask, warningsIn } from '../util/task-text.ts';
-import { onStreamOpen, onTaskEnd } from './live.ts';
+import { guestNameOf } from './guest-names.ts';
+import { followHaRequest, type HaRequestType, isHaRequest } from './ha-requests.ts';
+import { onStreamOpen, onTaskEnd, tasksKey } from './live.ts';
+import { queryClient } from './query.ts';
 import { outcome, type Task } from './rows.ts';
 import { api, onApiWarnings } from './session.ts';
 
@@ -20,6 +24,8 @@ import { api, onApiWarnings } from './session.ts';
  * A toast reports each task's result, regardless of the current page.
  */
 const trackedTasks = new Map<string, string | undefined>();
+/** A dialog and its submit handler may both track a task. It is announced once. */
+const announcedTasks = new Set<string>();
 let showTask: (upid: string) => void = () => undefined;
 let showPage: (path: string) => void = () => undefined;
 
@@ -31,19 +37,64 @@ export function setOpeners(open: { task: (upid: string) => void; page: (path: st
 
 /** Shows a toast whenever a task started by this tab finishes. Call once at startup. */
 export function announceTaskEnds(): () => void {
-  return onTaskEnd((task) => {
-    if (!trackedTasks.has(task.upid)) return;
-    const path = trackedTasks.get(task.upid);
-    trackedTasks.delete(task.upid);
-    if (outcome(task) !== 'ok') return void showTaskProblem(task, textIn(task, 'status') ?? 'unknown');
+  const stops = [
+    onTaskEnd(announceIfTracked),
+    // A task may have ended while the event stream was disconnected.
+    onStreamOpen(() => {
+      if (trackedTasks.size === 0) return;
+      void api.call(clusterTasks, {}).then(
+        (tasks) => tasks.forEach(announceIfTracked),
+        () => undefined,
+      );
+    }),
+  ];
+  return () => {
+    for (const stop of stops) stop();
+  };
+}
+
+function announceIfTracked(task: Task): void {
+  if (!trackedTasks.has(task.upid) || outcome(task) === 'running') return;
+  const path = trackedTasks.get(task.upid);
+  trackedTasks.delete(task.upid);
+  announcedTasks.add(task.upid);
+  const result = outcome(task);
+  if (result !== 'ok') void showTaskProblem(task, textIn(task, 'status') ?? 'unknown');
+  if (isHaRequest(task.type)) {
+    if (result === 'ok' || result === 'warning') void announceHaRequest(task.type, task);
+  } else if (result === 'ok') {
     toast({
       variant: 'success',
-      title: describeTask(task.type, task.id),
+      title: describeTask(task.type, task.id, true),
       ...(path === undefined
         ? {}
         : { link: { text: translate('task.openGuest'), onClick: () => showPage(path) } }),
     });
-  });
+  }
+}
+
+const haSuccessTexts = {
+  hastart: 'haRequest.hastart',
+  hastop: 'haRequest.hastop',
+  hamigrate: 'haRequest.hamigrate',
+} as const;
+
+async function announceHaRequest(type: HaRequestType, { id, node }: Task): Promise<void> {
+  toast({ variant: 'info', title: describeTask(type, id, true), body: translate('haRequest.sent') });
+  const result = await followHaRequest(type, Number(id), node);
+  const name = guestNameOf(id);
+  if (result.state === 'done') {
+    const values = { name, node: result.guest.node };
+    toast({ variant: 'success', title: translate(haSuccessTexts[type], values) });
+  } else if (result.state === 'failed' && result.task) {
+    await showTaskProblem(result.task, textIn(result.task, 'status') ?? 'unknown');
+  } else {
+    toast({
+      variant: result.state === 'failed' ? 'danger' : 'warning',
+      title: translate(result.state === 'failed' ? 'haRequest.failed' : 'haRequest.unfinished', { name }),
+      link: { text: translate('haRequest.open'), onClick: () => showPage('/datacenter/ha') },
+    });
+  }
 }
 
 /** Shows a toast whenever a change without a task succeeds with warnings. Call once at startup. */
@@ -66,7 +117,7 @@ async function showTaskProblem(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: A
   toast({
     variant: warned ? 'warning' : 'danger',
     title: translate(warned ? 'task.endedWithWarnings' : 'task.failed', {
-      task: describeTask(task.type, task.id),
+      task: describeTask(task.type, task.id, true),
     }),
     body: reasons.length > 0 ? reasons.map(localized).join('\n') : localized(exit),
     link: { text: translate('task.openLog'), onClick: () => showTask(upid) },
@@ -80,7 +131,7 @@ async function showTaskProblem(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: A
 export async function run<T>(failureTitle: string, call: () => Promise<T>): Promise<T | undefined> {
   try {
     const result = await call();
-    if (typeof result === 'string' && result.startsWith('UPID:')) trackedTasks.set(result, undefined);
+    trackTask(result);
     return result;
   } catch (error) {
     toastError(failureTitle, error);
@@ -93,8 +144,11 @@ export async function run<T>(failureTitle: string, call: () => Promise<T>): Prom
  * the page of the guest that the task creates.
  */
 export function trackTask(upid: unknown, path?: string): void {
-  if (typeof upid === 'string' && upid.startsWith('UPID:'))
-    trackedTasks.set(upid, path ?? trackedTasks.get(upid));
+  if (typeof upid !== 'string' || !upid.startsWith('UPID:') || announcedTasks.has(upid)) return;
+  trackedTasks.set(upid, path ?? trackedTasks.get(upid));
+  // The event of a short task can arrive before the response of the call.
+  const known = queryClient.getQueryData<Task[]>(tasksKey)?.find((task) => task.upid === upid);
+  if (known) announceIfTracked(known);
 }
 
 /**

@@ -6,6 +6,7 @@ import { useFormat } from '../util/use-format.ts';
 import { Measure } from './charts/measure.tsx';
 import { Panel } from './facts.tsx';
 import { NoGuests } from './feedback/no-guests.tsx';
+import { GuestName } from './guest-name.tsx';
 import { ObjectIcon, StateBadge } from './object-icon.tsx';
 import { DataTable } from './tables/data-table.tsx';
 import { useGuestActions } from './tables/resource-table.tsx';
@@ -69,7 +70,7 @@ export function GuestOverview(props: {
               <Link to={pathOf(guest)} className="ry-object-link">
                 <ObjectIcon row={guest} bare />
                 <span className="ry-ellipsis">
-                  <span className="ry-tree-vmid">{guest.vmid}</span> {guest.name}
+                  <GuestName guest={guest} />
                 </span>
               </Link>
             ),

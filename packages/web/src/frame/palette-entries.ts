@@ -38,7 +38,7 @@ function scoreOf(entry: PaletteEntry, words: readonly string[]): number {
   for (const word of words) {
     const at = title.indexOf(word);
     if (at === 0) sum += 8 + (title === word ? 4 : 0);
-    else if (at > 0) sum += /[\s\-_./–:]/.test(title[at - 1] ?? '') ? 5 : 3;
+    else if (at > 0) sum += /[\s\-_./–:(]/.test(title[at - 1] ?? '') ? 5 : 3;
     else if (keywords.includes(word)) sum += 1;
     else return 0;
   }

@@ -30,7 +30,15 @@ const labels = (rest?: Partial<TreeOptions>) => treeRows(resources, options(rest
 
 describe('treeRows', () => {
   it('sorts nodes by name and lists guests by VMID before storages', () => {
-    expect(labels()).toEqual(['Datacenter', 'a', '101 mail', '200 db', 'local', 'b', '1000 web']);
+    expect(labels()).toEqual([
+      'Datacenter',
+      'a',
+      'VM 101 (mail)',
+      'VM 200 (db)',
+      'local',
+      'b',
+      'VM 1000 (web)',
+    ]);
   });
   it('sets the ARIA level, position and set size of each row', () => {
     const rows = treeRows(resources, options());
@@ -45,14 +53,18 @@ describe('treeRows', () => {
     ]);
   });
   it('hides the children of collapsed rows', () => {
-    expect(labels({ collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', 'b', '1000 web']);
+    expect(labels({ collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', 'b', 'VM 1000 (web)']);
     expect(labels({ collapsed: new Set(['datacenter']) })).toEqual(['Datacenter']);
   });
   it('filters by name, VMID and tag, expands matching rows and shows all children of a matching node', () => {
-    expect(labels({ filter: 'PROD', collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', '200 db']);
-    expect(labels({ filter: '1000' })).toEqual(['Datacenter', 'b', '1000 web']);
+    expect(labels({ filter: 'PROD', collapsed: new Set(['node/a']) })).toEqual([
+      'Datacenter',
+      'a',
+      'VM 200 (db)',
+    ]);
+    expect(labels({ filter: '1000' })).toEqual(['Datacenter', 'b', 'VM 1000 (web)']);
     expect(labels({ filter: 'nothing' })).toEqual(['Datacenter']);
-    expect(labels({ filter: 'b' })).toEqual(['Datacenter', 'a', '200 db', 'b', '1000 web']);
+    expect(labels({ filter: 'b' })).toEqual(['Datacenter', 'a', 'VM 200 (db)', 'b', 'VM 1000 (web)']);
   });
   it('builds the rows for 10,000 guests in under 200 ms', () => {
     const many = [node('a'), ...Array.from({ length: 10_000 }, (_, i) => vm(20_000 - i, 'a', `vm-${i}`))];
@@ -69,9 +81,9 @@ describe('treeRows', () => {
 describe('typeahead', () => {
   const rows = treeRows(resources, options());
   it('matches by VMID or name, wraps around, and stays on the current row without a match', () => {
-    expect(rows[typeahead(rows, 0, 'd')]?.label).toBe('200 db');
-    expect(rows[typeahead(rows, 0, '10')]?.label).toBe('101 mail');
-    expect(rows[typeahead(rows, 6, 'm')]?.label).toBe('101 mail');
+    expect(rows[typeahead(rows, 0, 'd')]?.label).toBe('VM 200 (db)');
+    expect(rows[typeahead(rows, 0, '10')]?.label).toBe('VM 101 (mail)');
+    expect(rows[typeahead(rows, 6, 'm')]?.label).toBe('VM 101 (mail)');
     expect(typeahead(rows, 3, 'zzz')).toBe(3);
   });
 });

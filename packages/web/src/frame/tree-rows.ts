@@ -131,13 +131,17 @@ export function matchesFilter(row: Resource, filter: string): boolean {
 }
 
 /**
- * Returns the index of the next row whose label or name starts with `text`, searching from `from` and
+ * Returns the index of the next row whose label, name or VMID starts with `text`, searching from `from` and
  * wrapping around.
  */
 export function typeahead(rows: readonly TreeRow[], from: number, text: string): number {
   const prefix = text.toLowerCase();
   const starts = (row: TreeRow) =>
-    row.label.toLowerCase().startsWith(prefix) || (row.resource?.name ?? '').toLowerCase().startsWith(prefix);
+    [row.label, row.resource?.name, row.resource?.vmid].some((word) =>
+      String(word ?? '')
+        .toLowerCase()
+        .startsWith(prefix),
+    );
   // A longer prefix may still match the current row. A single letter always advances to the next match.
   const first = text.length > 1 ? from : from + 1;
   for (let step = 0; step < rows.length; step++) {

@@ -5,6 +5,7 @@ import { useLocation, useNavigate } from 'react-router';
 import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
 import { isGuest, labelOf, offlineReason } from '../api/rows.ts';
+import { GuestName } from '../components/guest-name.tsx';
 import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
 import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.tsx';
 import { useT } from '../i18n/index.ts';
@@ -259,7 +260,7 @@ function Label({ row }: { row: TreeRow }) {
     );
   return (
     <span className="ry-tree-label">
-      <span className="ry-tree-vmid">{resource.vmid}</span> {resource.name ?? ''}
+      <GuestName guest={resource} />
       {resource.lock ? <span className="ry-lock"> · {resource.lock}</span> : null}
     </span>
   );

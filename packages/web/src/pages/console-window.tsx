@@ -4,7 +4,7 @@ import { lazy, Suspense, useEffect } from 'react';
 import { Navigate, useLocation, useParams } from 'react-router';
 import { useGuest } from '../api/hooks.ts';
 import { startLiveUpdates } from '../api/live.ts';
-import { guestState } from '../api/rows.ts';
+import { guestDisplayName, guestState } from '../api/rows.ts';
 import { useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { Toasts } from '../components/feedback/toasts.tsx';
@@ -34,7 +34,7 @@ function ConsoleContent() {
   const { id = '', port } = useParams();
   const { guest, loaded } = useGuest(Number(id));
   useEffect(startLiveUpdates, []);
-  const title = guest ? `${guest.vmid} ${guest.name ?? ''}` : id;
+  const title = guest ? guestDisplayName(guest) : id;
   useEffect(() => {
     document.title = `${title} · ${port ?? t('tab.console')} – Ryokan`;
   }, [title, port, t]);

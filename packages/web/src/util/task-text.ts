@@ -1,4 +1,6 @@
 import { type AnyText, Text, type TextsByProperty, textIn } from '@ryokan/api/text.ts';
+import { cachedGuest, guestNameOf } from '../api/guest-names.ts';
+import { guestDisplayName } from '../api/rows.ts';
 import { type Key, translateIfKnown } from '../i18n/index.ts';
 
 /** Translation keys by task type. Each text takes the ID field of the UPID as a parameter. */
@@ -116,13 +118,26 @@ const texts: Readonly<Record<string, Key>> = {
   zfsremove: 'task.zfsremove',
 };
 
-/** Returns a human-readable description of a task, such as `VM 100 – Start`. */
-export function describeTask(type: string, id: string): string {
+/** Tasks that exist for both VMs and containers. Their texts take the spelling of the guest, not its VMID. */
+const tasksOfAnyGuest = new Set(['hastart', 'hastop', 'hamigrate', 'resize', 'vncproxy', 'vzdump']);
+
+/**
+ * Returns a human-readable description of a task, such as `VM 100 – Start`. Use `withName` only for current
+ * tasks, because the VMID of an older task may belong to another guest by now.
+ */
+export function describeTask(type: string, id: string, withName = false): string {
   // Reloading a service has the same task type as applying the network configuration.
   const isServiceReload = type === 'srvreload' && id !== '' && id !== 'networking';
   const key = isServiceReload ? 'task.serviceReload' : texts[type];
-  const text = key && translateIfKnown(key, { id });
+  const text = key && translateIfKnown(key, { id: subjectOf(type, id, withName) });
   return text ?? (id ? `${type} ${id}` : type);
+}
+
+function subjectOf(type: string, id: string, withName: boolean): string {
+  if (tasksOfAnyGuest.has(type)) return guestNameOf(id, withName);
+  const guest = withName && /^(qm|vz|move_volume)/.test(type) ? cachedGuest(Number(id)) : undefined;
+  // The texts of these tasks start with `VM` or `CT`.
+  return guest ? guestDisplayName(guest).replace(/^\w+ /, '') : id;
 }
 
 const warningMark = 'WARN: ';

@@ -8,7 +8,7 @@ import { Navigate, useLocation, useParams } from 'react-router';
 import { type GuestType, kindOf } from '../../api/guest-kinds.ts';
 import { useGuest, useGuestConfig } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
-import { type Guest, pathOf, tagsOf } from '../../api/rows.ts';
+import { type Guest, guestDisplayName, pathOf, tagsOf } from '../../api/rows.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
@@ -113,7 +113,7 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
   return (
     <ObjectPage
       icon={<ObjectIcon row={guest} bare />}
-      title={`${vmid}${guest.name ? ` ${guest.name}` : ''}`}
+      title={guestDisplayName(guest)}
       facts={
         <>
           <StateBadge row={guest} />

@@ -1,5 +1,6 @@
 import { poolList, poolUpdate } from '@ryokan/api/methods/access/pools.ts';
 import { useState } from 'react';
+import { guestNameOf } from '../../api/guest-names.ts';
 import { invalidate, useCall } from '../../api/query.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
@@ -45,18 +46,17 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
         {([poolDetails]) => (
           <ul className="ry-word-list">
             {(poolDetails?.members ?? []).map((member) => {
-              const name =
-                member.vmid === undefined ? (member.storage ?? '') : `${member.vmid} ${nameOf(member)}`;
+              const name = member.vmid === undefined ? (member.storage ?? '') : guestNameOf(member.vmid);
               const memberParams =
                 member.vmid === undefined ? { storage: name } : { vms: String(member.vmid) };
               return (
                 <li key={member.id}>
                   <span className="ry-inline-list">
-                    <span className="ry-id">{name.trim()}</span>
+                    <span className="ry-id">{name}</span>
                     <RowButton
                       text={t('action.remove')}
-                      label={t('action.removeOf', { device: name.trim() })}
-                      onClick={() => removeMember(name.trim(), memberParams)}
+                      label={t('action.removeOf', { device: name })}
+                      onClick={() => removeMember(name, memberParams)}
                     />
                   </span>
                 </li>
@@ -86,6 +86,3 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
     </FormDialog>
   );
 }
-
-const nameOf = (member: Readonly<Record<string, unknown>>): string =>
-  typeof member.name === 'string' ? member.name : '';

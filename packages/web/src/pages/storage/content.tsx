@@ -8,7 +8,7 @@ import { Link, useNavigate } from 'react-router';
 import { useGuest } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
-import { pathOf } from '../../api/rows.ts';
+import { guestDisplayName, pathOf } from '../../api/rows.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
 import { type ContentType, type Volume, volumeName } from '../../api/volumes.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -279,5 +279,5 @@ export function StorageContent({
 /** Shows the VMID of a volume's owner, as a link if the guest still exists. */
 function Owner({ vmid }: { vmid: number }) {
   const { guest } = useGuest(vmid);
-  return guest ? <Link to={pathOf(guest)}>{vmid}</Link> : vmid;
+  return guest ? <Link to={pathOf(guest)}>{guestDisplayName(guest)}</Link> : vmid;
 }

@@ -5,6 +5,7 @@ import { useEffect, useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
+import { guestDisplayName, labelOf } from '../../api/rows.ts';
 import { trackTask } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { volumeName } from '../../api/volumes.ts';
@@ -49,7 +50,7 @@ export default function SetAsideVolumes({ node, storage }: { node: string; stora
       width: '9rem',
       wide: true,
       sort: ({ vmid }) => vmid,
-      render: (volume) => [volume.vmid, volume['guest-name']].filter(Boolean).join(' '),
+      render: (volume) => formerOwner(volume),
     },
     {
       key: 'reason',
@@ -125,6 +126,13 @@ export default function SetAsideVolumes({ node, storage }: { node: string; stora
   );
 }
 
+/** The guest may no longer exist, so its name comes from the record of the volume. */
+function formerOwner({ vmid, 'guest-type': type, 'guest-name': name }: KeptVolume): string {
+  if (vmid === undefined) return '';
+  if (type === 'qemu' || type === 'lxc') return guestDisplayName({ type, vmid, name });
+  return name ? `${vmid} (${name})` : String(vmid);
+}
+
 function RecoverDialog(props: { node: string; storage: string; volume: KeptVolume; onClose: () => void }) {
   const t = useT();
   const { node, storage, volume } = props;
@@ -149,6 +157,8 @@ function RecoverDialog(props: { node: string; storage: string; volume: KeptVolum
       <p>{reasonOf(volume)}</p>
       <SelectField
         id="recover-guest"
+        name="vmid"
+        required
         label={t('content.owner')}
         help={t('setAside.recoverHelp')}
         value={vmid}
@@ -157,7 +167,7 @@ function RecoverDialog(props: { node: string; storage: string; volume: KeptVolum
           { value: '', label: '–' },
           ...guests.map((guest) => ({
             value: String(guest.vmid),
-            label: `${guest.vmid} ${guest.name ?? ''}`,
+            label: labelOf(guest),
           })),
         ]}
       />
