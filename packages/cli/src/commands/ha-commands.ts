@@ -16,9 +16,11 @@ const statusLine = ({ type, status }: Row): string => `${text(type)} ${text(stat
 
 /** The warning has a line of its own, because scripts parse the service lines. */
 const warningLine = (row: Row): string =>
-  row.protected === 0 && row.request_state === 'started'
-    ? `warning ${text(row.sid)} is unprotected: ${text(row['unprotected-reason'])}\n`
-    : '';
+  row['recovery-blocker'] !== undefined
+    ? `warning ${text(row.sid)} cannot be recovered: ${text(row['recovery-blocker'])}\n`
+    : row.protected === 0 && row.request_state === 'started'
+      ? `warning ${text(row.sid)} is unprotected: ${text(row['unprotected-reason'])}\n`
+      : '';
 
 const maintenanceLine = (row: Row): string =>
   row['maintenance-blocker'] === undefined

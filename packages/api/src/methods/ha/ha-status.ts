@@ -51,6 +51,9 @@ export const haStatus = defineMethod({
       resource_mode: Optional(Enum(['freeze', 'ignore'])),
       protected: Optional(Bit('Whether the resource would start on another node if its node failed now.')),
       'unprotected-reason': Optional(Type.String({ description: 'Reason why it would not.' })),
+      'recovery-blocker': Optional(
+        Type.String({ description: 'Reason why no node can take over the resource from its failed node.' }),
+      ),
       'maintenance-blocker': Optional(
         Type.String({
           description: 'Reason why the resource cannot leave its node, which is in maintenance mode.',

@@ -211,6 +211,18 @@ export const haStop = defineMethod({
   cli: { command: 'ha-manager crm-command stop', args: ['sid', 'timeout'] },
 });
 
+export const haRetry = defineMethod({
+  id: 'ha.retry',
+  verb: 'POST',
+  path: '/cluster/ha/resources/{sid}/retry',
+  description: 'Clears the error state of a resource, so that HA tries again to reach its requested state.',
+  params: Type.Object({ sid: sid() }),
+  returns: Null(),
+  permission: changes,
+  extension: true,
+  cli: { command: 'ha-manager retry', args: ['sid'] },
+});
+
 const RuleType = Enum(['node-affinity', 'resource-affinity'], {
   description:
     'node-affinity: preferred nodes for resources; resource-affinity: resources that run on the same or on different nodes.',

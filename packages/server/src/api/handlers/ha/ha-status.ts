@@ -223,6 +223,7 @@ function serviceRows(
       protected: reason === undefined ? 1 : 0,
       ...withTexts({
         'unprotected-reason': reason,
+        'recovery-blocker': status?.state === 'recovery' ? outlook.noTargetReason(sid, node) : undefined,
         'maintenance-blocker': migrationOutlook.maintenanceBlocker(service),
       }),
     };

@@ -7,6 +7,7 @@ import {
   haResourceDelete,
   haResources,
   haResourceUpdate,
+  haRetry,
   haRule,
   haRuleCreate,
   haRules,
@@ -254,4 +255,26 @@ it('refuses to delete an unmanaged guest with the texts that both Terraform prov
 it("reports a removed resource or rule with the texts that make bpg's Terraform provider recreate it", async () => {
   await expect(call(haResource, { sid: 'vm:101' })).rejects.toThrow(/no such resource/);
   await expect(call(haRule, { rule: 'none' })).rejects.toThrow(/no such ha/);
+});
+
+it('retries a failed resource by disabling it until the manager has cleared the error', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  await expect(call(haRetry, { sid: '100' })).rejects.toThrow('nothing to retry');
+  const base = { master_node: 'pve2', timestamp: 0, node_status: {} };
+  manager = { ...base, service_status: { 'vm:100': { state: 'error', node: 'pve1', uid: 'a' } } };
+  const stopWatching = store.watch(haPaths.resources, () => {
+    if (!store.get(haPaths.resources)?.text.includes('state disabled')) return;
+    manager = { ...base, service_status: { 'vm:100': { state: 'stopped', node: 'pve1', uid: 'b' } } };
+  });
+  await call(haRetry, { sid: '100' }).finally(stopWatching);
+  expect(store.get(haPaths.resources)?.text).toContain('state started');
+});
+
+it('says why no node can take over a resource from its failed node', async () => {
+  await call(haResourceCreate, { sid: '100', state: 'stopped' });
+  const service_status = { 'vm:100': { state: 'recovery', node: 'pve1', uid: 'a' } } as const;
+  const node_request = { pve2: { maintenance: 1 }, pve3: { maintenance: 1 } } as const;
+  manager = { master_node: 'pve2', timestamp: 0, node_status: {}, node_request, service_status };
+  const row = (await call(haStatus, {})).find(({ type }) => type === 'service');
+  expect(row?.['recovery-blocker']).toContain("node 'pve3' is in maintenance mode");
 });

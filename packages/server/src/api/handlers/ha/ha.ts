@@ -17,6 +17,7 @@ import {
   haResourceDelete,
   haResources,
   haResourceUpdate,
+  haRetry,
   haRule,
   haRuleCreate,
   haRuleDelete,
@@ -32,6 +33,7 @@ import {
   sectionsDigest,
   sectionValue,
 } from '../../../config-store/documents/section-document.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { adviceFor } from '../../../ha/advice.ts';
 import { currentHaState } from '../../../ha/cluster-state.ts';
 import { haPaths, type ServiceConfig, sidOf } from '../../../ha/configuration.ts';
@@ -61,6 +63,7 @@ import {
   assertStopPossible,
 } from '../../../ha/request-checks.ts';
 import { groupsIn, type Rule } from '../../../ha/rules.ts';
+import { assertRetryPossible, retryService } from '../../../ha/runtime/retry.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import { assertGroupExists, assertHaNodeExists, assertValidRule } from '../../../ha/validation.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -127,6 +130,19 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
     await stopResource(store, configuredSid(store, sid), timeout, call.user);
     return null;
   });
+  table.on(
+    haRetry,
+    async ({ sid }, call) => {
+      await retryService(services, configuredSid(store, sid), call.user);
+      return null;
+    },
+    {
+      plan({ sid }) {
+        assertRetryPossible(services, configuredSid(store, sid));
+        skipInDryRun(`clears the error state of '${sid}'`);
+      },
+    },
+  );
   for (const method of [haMigrate, haRelocate])
     table.on(method, async ({ sid: given, node }, call) => {
       const sid = configuredSid(store, given);

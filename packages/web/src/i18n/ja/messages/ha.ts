@@ -54,6 +54,9 @@ export const ha = {
   'ha.noQuorumLeft': 'このノードがないと、残りのノードはクォーラムを満たせません',
   'ha.noResource': 'リソース「{0}」は存在しません',
   'ha.noRule': 'HA ルール「{0}」は存在しません',
+  'ha.notInError': '「{0}」はエラー状態ではないため、再試行の必要はありません',
+  'ha.retryTimeout':
+    'HA マネージャが「{0}」のエラーをまだ解除していません。1 分ほど待ってから再試行してください',
   'ha.notManaged': 'HA リソースではありません',
   'ha.notRequested': '要求された状態が {0} です',
   'ha.refusedByObstacle': '{0}: {1}',
