@@ -31,6 +31,10 @@ export interface BackupState {
   readonly test?: BootTestRecord | undefined;
   /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
   readonly testEnd?: number;
+  /** The node that ran `test`, and so has its screenshot. */
+  readonly testNode?: string;
+  /** The last test of each of the other recently tested backups, the newest first. */
+  readonly earlierTests?: readonly BootTestRecord[];
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
   /** Config keys of the volumes whose files are all excluded from the backup with the ID `volume`. */
@@ -89,10 +93,32 @@ export async function updateBackupState(
     (text) => {
       const present = text === undefined ? {} : (JSON.parse(text) as BackupState);
       const lastGood = change.backup?.problem === undefined ? undefined : lastGoodTime(present);
-      return `${JSON.stringify({ ...present, ...('backup' in change ? { lastGood } : {}), ...change })}\n`;
+      return `${JSON.stringify({ ...present, ...('backup' in change ? { lastGood } : {}), ...testHistory(present, change), ...change })}\n`;
     },
     { author: 'backup' },
   );
+}
+
+const keptTests = 30;
+
+function testHistory({ test, earlierTests = [] }: BackupState, change: BackupState): BackupState {
+  if (!test || !change.test) return {};
+  const others = [test, ...earlierTests].filter(({ volume }) => volume !== change.test?.volume);
+  return { earlierTests: others.slice(0, keptTests) };
+}
+
+/** Returns a function that looks up the last boot test of a backup. It reads the state of each guest once. */
+export function bootTestFinder(store: ConfigStore) {
+  const states = new Map<number, BackupState>();
+  return (vmid: number, volid: string): (Omit<BootTestRecord, 'volume'> & { node?: string }) | undefined => {
+    const state = states.get(vmid) ?? backupState(store, vmid);
+    states.set(vmid, state);
+    const { test, testNode: node, earlierTests = [] } = state;
+    const found = [test, ...earlierTests].find((candidate) => candidate?.volume === volid);
+    if (!found) return undefined;
+    const { volume: _volume, ...result } = found;
+    return found === test && node !== undefined ? { ...result, node } : result;
+  };
 }
 
 /** Returns the change of the state after a backup or copy to `storage`. `failure` is undefined after a success. */

@@ -1,6 +1,6 @@
 /** Determines which guests are included in a backup request or in a backup job from `jobs.cfg`. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import type { Section } from '../config-store/documents/section-document.ts';
+import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 
 export interface Candidate {
   readonly vmid: number;
@@ -28,6 +28,10 @@ export function guestsInJobs(jobs: readonly Section[], guests: readonly Candidat
   const selections = enabled.map((job) => selectionOf(selectionIn(job)));
   return new Set(guests.filter((guest) => selections.some((has) => has(guest))).map(({ vmid }) => vmid));
 }
+
+export const hasSelection = (job: Section): boolean =>
+  ['vmid', 'pool', 'tags', 'exclude'].some((key) => sectionValue(job, key) !== undefined) ||
+  sectionValue(job, 'all') === '1';
 
 /** Returns the guest selection of a job from `jobs.cfg`. */
 export function selectionIn({ lines }: Section): Selection {

@@ -9,7 +9,7 @@ import {
   withoutStorageOptions,
 } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import {
@@ -33,7 +33,15 @@ import {
   requireJob,
 } from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
-import { conflictIn, selectionIn, vmidsIn } from './job-selection.ts';
+import { guestsByNode } from './job-runs/participants.ts';
+import {
+  completeRecords,
+  missedRunTime,
+  type NodeRecord,
+  recordRun,
+  resultOfTask,
+} from './job-runs/records.ts';
+import { conflictIn, hasSelection, selectionIn, vmidsIn } from './job-selection.ts';
 import { defaultOptions, usesStorage } from './options.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectedGuests, selectsNoGuest } from './run.ts';
@@ -114,10 +122,6 @@ export async function purgeFromBackupJobs(store: ConfigStore, vmid: number, auth
   }
 }
 
-const hasSelection = (job: Section): boolean =>
-  ['vmid', 'pool', 'tags', 'exclude'].some((key) => sectionValue(job, key) !== undefined) ||
-  sectionValue(job, 'all') === '1';
-
 function assertJobComplete(job: Section): void {
   if (sectionValue(job, 'schedule') === undefined)
     throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });
@@ -163,44 +167,85 @@ function withSettings(job: Section, settings: JobSettings): Section {
   });
 }
 
+const nodeOf = ({ settings }: BackupServices, job: Section): string =>
+  sectionValue(job, 'node') ?? settings.node;
+
+const isKnownNode = ({ store, settings }: BackupServices, node: string): boolean =>
+  node === settings.node || Object.hasOwn(readMembers(store)?.nodes ?? {}, node);
+
+const isForOtherNode = (services: BackupServices, job: Section): boolean =>
+  nodeOf(services, job) !== services.settings.node && isKnownNode(services, nodeOf(services, job));
+
 /** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
 export function backupJobType(services: BackupServices): JobType {
   const { store, settings } = services;
-  const nodeOf = (job: Section) => sectionValue(job, 'node') ?? settings.node;
-  const isKnown = (node: string) =>
-    node === settings.node || Object.hasOwn(readMembers(store)?.nodes ?? {}, node);
-  const isForOtherNode = (job: Section) => nodeOf(job) !== settings.node && isKnown(nodeOf(job));
+  const missedTime = (job: Section, dueMs: number) =>
+    missedRunTime(store, job, settings.node, Math.floor(dueMs / 1000));
   return {
     type: jobSectionType,
     node: settings.node,
-    async start(job) {
-      if (isForOtherNode(job)) return;
-      if (!isKnown(nodeOf(job)))
-        throw new Error(`the job is restricted to node '${nodeOf(job)}', which does not exist`);
-      const due = dueBackupsOf(services, job);
-      await runJob(services, job, due).catch(async (error: unknown) => {
-        await recordFailedRun(services, due, textOf(error));
-        throw error;
-      });
-    },
-    recover: () => reportInterruptedRuns(services),
-    async failed(job, error) {
-      if (isForOtherNode(job)) return;
-      const outcome = { results: [], warnings: [], problem: messageOf(error) };
-      await reportRun(services, { ...recipientsOf(job), 'job-id': job.id }, outcome);
-    },
+    start: (job, timeMs = Date.now(), missedAt = undefined) =>
+      performJob(services, job, {
+        time: missedAt === undefined ? Math.floor(timeMs / 1000) : missedTime(job, missedAt),
+      }),
+    recover: () =>
+      Promise.all([reportInterruptedRuns(services), completeRecords(services, jobs(store, jobSectionType))]),
+    failed: (job, error) => reportJobFailure(services, job, error),
     async missed(job, due) {
-      if (isForOtherNode(job)) return;
+      if (isForOtherNode(services, job)) return;
       // No other node runs a job that is restricted to this one, wherever its guests are now.
-      if (sectionValue(job, 'node') === settings.node || (await hadGuestsAt(services, job, due)))
-        await reportMissed(services, job, due);
+      if (sectionValue(job, 'node') !== settings.node && !(await hadGuestsAt(services, job, due))) return;
+      const guests = guestsByNode(services, job);
+      await recordRun(services, job, { time: missedTime(job, due), guests, status: 'missed' });
+      await reportMissed(services, job, due);
     },
     async repeated(job, due) {
-      if (isForOtherNode(job)) return;
+      if (isForOtherNode(services, job)) return;
       const moved = await guestsMovedSince(services, job, due);
       if (moved.length > 0) await reportMissed(services, job, due, moved);
     },
   };
+}
+
+export async function reportJobFailure(
+  services: BackupServices,
+  job: Section,
+  error: unknown,
+): Promise<void> {
+  if (isForOtherNode(services, job)) return;
+  const outcome = { results: [], warnings: [], problem: messageOf(error) };
+  await reportRun(services, { ...recipientsOf(job), 'job-id': job.id }, outcome);
+}
+
+type RecordResult = (result: Omit<NodeRecord, 'time' | 'guests'>) => Promise<void>;
+
+/** Performs and records this node's part of the run with the given `time`, in seconds since the epoch. */
+export async function performJob(
+  services: BackupServices,
+  job: Section,
+  { time, onStart }: { readonly time: number; readonly onStart?: (upid: string) => void },
+): Promise<void> {
+  const guests = guestsByNode(services, job);
+  let task: { readonly upid?: string } = {};
+  const record: RecordResult = async (result) => {
+    await recordRun(services, job, { time, guests, ...task, ...result });
+    if (result.upid === undefined) return;
+    task = { upid: result.upid };
+    onStart?.(result.upid);
+  };
+  if (isForOtherNode(services, job)) return record({ status: 'skipped' });
+  let due: DueBackups | undefined;
+  try {
+    const node = nodeOf(services, job);
+    if (!isKnownNode(services, node))
+      throw new Error(`the job is restricted to node '${node}', which does not exist`);
+    due = dueBackupsOf(services, job);
+    await runJob(services, job, due, record);
+  } catch (error) {
+    if (due) await recordFailedRun(services, due, textOf(error));
+    await record({ status: 'failed', ...withTexts({ problem: textOf(error) }) });
+    throw error;
+  }
 }
 
 /** Includes the guests that were taken over by another node after `timeMs`, too late for that node's run. */
@@ -233,23 +278,29 @@ function destinationIn(job: Section): Pick<BackupOptions, 'storage' | 'dumpdir'>
 }
 
 /** Throws only for the failures that the run cannot report itself. */
-async function runJob(services: BackupServices, job: Section, due: DueBackups): Promise<void> {
+async function runJob(
+  services: BackupServices,
+  job: Section,
+  due: DueBackups,
+  record: RecordResult,
+): Promise<void> {
   const { settings, tasks } = services;
   const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
   // A job that selects no guest on any node still runs, so that it ends with a warning.
-  if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params)) return;
+  if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params))
+    return record({ status: 'skipped' });
   const upid = await tasks.start(backupRun, params, 'root@pam');
-  const status = await waitForRun(services, {
-    upid,
-    options: { ...recipientsOf(job), 'job-id': job.id },
-    due,
-  });
+  const [task] = await Promise.all([
+    waitForRun(services, { upid, options: { ...recipientsOf(job), 'job-id': job.id }, due }),
+    record({ status: 'running', upid }),
+  ]);
   // A run sends its own notification, unless its worker dies.
-  if (status === String(workerEnded)) throw new Error(status);
+  if (task.status === String(workerEnded)) throw new Error(task.status);
+  await record(resultOfTask(task));
 }
 
 /** Converts a job's options to the parameters of a backup call. */
-function optionsOf(job: Section): ParamsOf<typeof backupRun> {
+export function optionsOf(job: Section): ParamsOf<typeof backupRun> {
   const given: Record<string, string | string[]> = { node: 'local' };
   for (const key of Object.keys(backupOptions)) {
     const values = sectionValues(job, key);

@@ -11,6 +11,7 @@ import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { workerEnded } from '../tasks/run-task.ts';
+import type { TaskRow } from '../tasks/tasks.ts';
 import { backupState, resultOn, updateBackupState } from './guest-state.ts';
 import { usesStorage } from './options.ts';
 import { readableDefaults, reportRun } from './report.ts';
@@ -63,8 +64,8 @@ interface RunRecord {
 
 const folderOf = ({ paths }: BackupServices): string => join(paths.root, 'backup-runs');
 
-/** Waits for a run that has just started. Returns the exit status of its task. */
-export async function waitForRun(services: BackupServices, run: RunRecord): Promise<string | undefined> {
+/** Waits for a run that has just started. Returns its finished task. */
+export async function waitForRun(services: BackupServices, run: RunRecord): Promise<TaskRow> {
   const path = join(folderOf(services), `${randomUUID()}.json`);
   try {
     await mkdir(folderOf(services), { recursive: true, mode: 0o700 });
@@ -72,9 +73,9 @@ export async function waitForRun(services: BackupServices, run: RunRecord): Prom
   } catch (error) {
     services.log.warn({ err: error, upid: run.upid }, 'a backup run could not be recorded');
   }
-  const { status } = await services.tasks.wait(run.upid);
+  const task = await services.tasks.wait(run.upid);
   await rm(path, { force: true }).catch(() => {});
-  return status;
+  return task;
 }
 
 /** Waits for the runs that an earlier daemon started, and reports those whose worker died. */

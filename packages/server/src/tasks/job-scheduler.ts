@@ -18,8 +18,11 @@ export interface JobType {
    * the job.
    */
   readonly node?: string;
-  /** Starts a run. It may resolve before the run finishes. */
-  start(job: Section): Promise<unknown>;
+  /**
+   * Starts the run that is due at `time`, or makes up the one that was missed at `missedAt`. Both are in ms since the
+   * epoch. It may resolve before the run finishes.
+   */
+  start(job: Section, time?: number, missedAt?: number): Promise<unknown>;
   /** Called once at startup, before any run starts, to report runs that a crash has interrupted. */
   recover?(): Promise<unknown>;
   /** Called if a due run could not be claimed, for example without a quorum, or if `start` rejected. */
@@ -138,7 +141,7 @@ export class JobScheduler {
           .catch((error: unknown) =>
             this.log.error({ err: error, job: job.id }, 'a missed job could not be reported'),
           );
-      await type.start(job);
+      await type.start(job, time, missedAt);
     } catch (error) {
       await type?.failed?.(job, error);
       throw error;

@@ -22,6 +22,9 @@ export const jobsCfg = 'jobs.cfg';
 const statePath = ({ type, id }: Section, node?: string): string =>
   `jobs-state/${type}-${id}${node === undefined ? '' : `/${node}`}`;
 
+/** Folder with the results of a job's recent runs, one document per node. */
+export const runsFolder = (job: Section): string => `${statePath(job)}.runs/`;
+
 /** Returns the jobs of the given type, or all jobs. They include the backup jobs of `vzdump.cron`. */
 export function jobs(store: ConfigStore, type?: string): Section[] {
   const own = parseSections(store.get(jobsCfg)?.text ?? '').filter((job) => job.type !== undefined);
@@ -92,7 +95,8 @@ export async function removeJob(store: ConfigStore, type: string, id: string, au
   await changeSections(store, jobsCfg, { author }, (sections) =>
     sections.filter((section) => section.type !== type || section.id !== id),
   );
-  const states = [statePath(job), ...store.list(`${statePath(job)}/`).map(({ path }) => path)];
+  const ofNodes = [`${statePath(job)}/`, runsFolder(job)].flatMap((folder) => store.list(folder));
+  const states = [statePath(job), ...ofNodes.map(({ path }) => path)];
   await store.commit(
     [],
     states.map((path) => ({ path, text: null })),

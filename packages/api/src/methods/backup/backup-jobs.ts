@@ -3,7 +3,7 @@ import { defineMethod } from '../../method.ts';
 // Registers the calendar event format used by schedules.
 import '../../schema/calendar-event.ts';
 import { backupOptions } from '../../schema/backup-options.ts';
-import { Bit, Enum, Format, Null, Type, Vmid } from '../../schema/types.ts';
+import { Bit, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const audits = { perm: '/', privs: ['Sys.Audit'] } as const;
@@ -123,6 +123,71 @@ export const backupJobDelete = defineMethod({
   params: Type.Object({ id: id() }),
   returns: Null(),
   permission: modifies,
+});
+
+export const backupJobStart = defineMethod({
+  id: 'backup.jobStart',
+  verb: 'POST',
+  path: '/cluster/backup/{id}/run',
+  description: 'Starts a backup job now, on all nodes that have selected guests. Returns one task per node.',
+  params: Type.Object({ id: id() }),
+  returns: Type.Array(Type.String()),
+  permission: modifies,
+  extension: true,
+  cli: { command: 'vzdump start-job', args: ['id'] },
+});
+
+const runTime = () =>
+  Type.Integer({
+    renderer: 'timestamp',
+    description: 'When the run was due or requested, in seconds since the epoch.',
+  });
+
+export const backupJobJoinRun = defineMethod({
+  id: 'backup.jobJoinRun',
+  verb: 'POST',
+  path: '/nodes/{node}/vzdump/join-run',
+  description: "Starts this node's part of a run of a backup job. Called by the nodes of a cluster.",
+  params: Type.Object({ node: Node(), id: id(), time: runTime() }),
+  returns: Type.Union([Type.String(), Type.Null()]),
+  permission: { user: 'root' },
+  proxyTo: 'node',
+  extension: true,
+});
+
+const RunStatus = () =>
+  Enum(['ok', 'warning', 'running', 'unknown', 'missed', 'failed'], {
+    description:
+      'unknown: a node with selected guests has not reported a result; missed: it was off when the run was due.',
+  });
+
+export const backupJobRuns = defineMethod({
+  id: 'cluster.backup-info.runs',
+  verb: 'GET',
+  path: '/cluster/backup-info/runs',
+  description:
+    'The last 10 runs of each backup job, the newest first. A run has the worst result of its nodes.',
+  params: Type.Object({ id: Optional(id()) }),
+  returns: Type.Array(
+    Type.Object({
+      id: Type.String({ description: 'Job ID.' }),
+      time: runTime(),
+      status: RunStatus(),
+      nodes: Type.Array(
+        Type.Object({
+          node: Type.String(),
+          status: RunStatus(),
+          guests: Type.Integer({ description: 'Number of selected guests on the node.' }),
+          upid: Optional(Type.String()),
+          problem: Optional(Type.String({ description: 'Reason of the failure.' })),
+          texts: Texts(),
+        }),
+      ),
+    }),
+  ),
+  permission: audits,
+  extension: true,
+  cli: { command: 'vzdump job-runs' },
 });
 
 export const backupJobVolumes = defineMethod({

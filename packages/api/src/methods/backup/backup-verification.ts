@@ -3,7 +3,7 @@
  * guest.
  */
 import { defineMethod } from '../../method.ts';
-import { Enum, Format, Node, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
+import { Bit, Enum, Format, Node, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
 import { streamAddress } from '../storage/storage-streams.ts';
 
 const Optional = Type.Optional;
@@ -144,7 +144,16 @@ export const backupScreenshot = defineMethod({
   verb: 'GET',
   path: '/nodes/{node}/vzdump/boot-test/{vmid}',
   description: "The guest's screen at the end of its last boot test on this node.",
-  params: Type.Object({ node: Node(), vmid: Vmid() }),
+  params: Type.Object({
+    node: Node(),
+    vmid: Vmid(),
+    volume: Optional(
+      Type.String({
+        maxLength: 1024,
+        description: 'Return the screen only if it is from a test of this backup.',
+      }),
+    ),
+  }),
   returns: Type.Object({
     screenshot: Optional(Type.String({ description: 'PNG, in base64. Containers have none.' })),
   }),
@@ -165,7 +174,7 @@ export const guestBackupStates = defineMethod({
   verb: 'GET',
   path: '/cluster/backup-info/guests',
   description: 'The last backup and the last boot test of each guest, and what is missing.',
-  params: Type.Object({}),
+  params: Type.Object({ vmid: Optional(Vmid()) }),
   returns: Type.Array(
     Type.Object({
       vmid: Vmid(),
@@ -176,6 +185,16 @@ export const guestBackupStates = defineMethod({
       'last-test': Optional(
         Type.Object({ ...eventFields, seconds: Optional(Type.Integer({ description: 'Time to boot.' })) }),
       ),
+      'last-good': Optional(
+        Type.Integer({
+          renderer: 'timestamp',
+          description: 'Time of the last good backup, if a later one failed.',
+        }),
+      ),
+      jobs: Optional(
+        Type.Array(Type.String(), { description: 'IDs of the jobs that will back up the guest.' }),
+      ),
+      overdue: Optional(Bit('Whether a job should have made a newer backup more than 6 hours ago.')),
       findings: Type.Array(
         Enum([
           ...(['no-job', 'job-disabled', 'disks-excluded', 'no-backup', 'backup-failed'] as const),

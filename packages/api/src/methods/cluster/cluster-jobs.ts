@@ -130,6 +130,9 @@ export const scheduleAnalyze = defineMethod({
     Type.Object({
       timestamp: Type.Integer({ description: 'Seconds since the epoch.' }),
       utc: Type.String({ description: 'The same time as text, in UTC.' }),
+      timezone: Optional(
+        Type.String({ description: 'Time zone of the node, in which schedules apply (extension).' }),
+      ),
     }),
   ),
   permission: { user: 'all' },

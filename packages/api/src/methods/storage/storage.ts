@@ -11,6 +11,7 @@ import {
   Null,
   StorageId,
   Subdirs,
+  Texts,
   Type,
   Vmid,
 } from '../../schema/types.ts';
@@ -237,6 +238,20 @@ export const volumeList = defineMethod({
       parent: Optional(Type.String({ description: 'Volume that this one is a linked clone of.' })),
       notes: Optional(Type.String()),
       protected: Optional(Bit()),
+      'boot-test': Optional(
+        Type.Object(
+          {
+            time: Type.Integer({ renderer: 'timestamp' }),
+            seconds: Optional(Type.Integer({ description: 'Time to boot.' })),
+            problem: Optional(Type.String({ description: 'Reason of the failure.' })),
+            node: Optional(
+              Type.String({ description: 'Node that ran the test, if it is the last one of the guest.' }),
+            ),
+            texts: Texts(),
+          },
+          { description: 'The last boot test of the backup (extension).' },
+        ),
+      ),
       'immutable-until': Optional(
         Type.Integer({
           renderer: 'timestamp',

@@ -33,7 +33,8 @@ export async function bootTest(
     guestOwner(store, vmid) !== undefined &&
     !(await new BackupOwners(services, task.signal).isOfOtherGuest(await services.storage.info(volume)));
   const record = async (test: BootTestRecord) => {
-    if (hasGuest) await updateBackupState(store, vmid, { test, testEnd: Math.ceil(Date.now() / 1000) });
+    const testEnd = Math.ceil(Date.now() / 1000);
+    if (hasGuest) await updateBackupState(store, vmid, { test, testEnd, testNode: services.settings.node });
   };
   try {
     const seconds = await testGuest(services, options, task);

@@ -79,6 +79,24 @@ function withJobs(store: ConfigStore, guests: readonly CheckedGuest[], nowMs: nu
   });
 }
 
+/** Returns the IDs of the jobs that will back up each guest, and whether its backup is overdue. */
+export function backupOutlooks(
+  store: ConfigStore,
+  guests: readonly CheckedGuest[],
+  states: ReadonlyMap<number, CheckedBackupState>,
+  nowMs: number,
+): Map<number, { jobs: string[]; isOverdue: boolean }> {
+  const dueAfter = dueTimes();
+  return new Map(
+    withJobs(store, guests, nowMs).map(({ guest, own }) => {
+      const lastGood = lastGoodTime(states.get(guest.vmid) ?? {});
+      const tracked = own.filter((job) => !sectionValue(job, 'dumpdir'));
+      const isOverdue = lastGood !== undefined && nowMs > dueAfter(tracked, lastGood * 1000) + graceMs;
+      return [guest.vmid, { jobs: own.map(({ id }) => id), isOverdue }];
+    }),
+  );
+}
+
 /** Returns a function for the first run of any of the jobs after a time. Guests share many of the calculations. */
 function dueTimes(): (own: readonly Section[], afterMs: number) => number {
   const known = new Map<string, number>();

@@ -2,7 +2,7 @@
 import { backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { expect, it } from 'vitest';
-import { updateBackupState } from '../../../backup/guest-state.ts';
+import { bootTestFinder, updateBackupState } from '../../../backup/guest-state.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
@@ -68,6 +68,8 @@ it('reports guests with no job, a disabled job, a failed backup or excluded disk
     ['no-backup', 'job-disabled'],
     ['no-backup', 'no-job'],
   ]);
+  expect(states[0]).toMatchObject({ jobs: ['nightly'], overdue: 1 });
+  expect(states[3]).toMatchObject({ jobs: [] });
   backups = [{ volid: 'local:backup/b', vmid: 101, size: 1, unreadable: 'EIO' }];
   expect(await callHandler(guestsNotBackedUp.id)).toMatchObject([
     { vmid: 100, reason: 'backup-missing' },
@@ -87,5 +89,20 @@ it('returns the next run of a disabled job, which Ansible reads for every job', 
   expect(entry?.kind === 'call' && (await entry.handle({}, {} as Call))).toMatchObject([
     { enabled: 1, 'next-run': expect.any(Number) },
     { enabled: 0, 'next-run': expect.any(Number) },
+  ]);
+});
+
+it('keeps the boot test of a backup after a newer backup has been tested', async () => {
+  const store = new MemoryStore();
+  await updateBackupState(store, 100, {
+    test: { time: 1, volume: 'a', problem: 'timeout' },
+    testNode: 'pve1',
+  });
+  await updateBackupState(store, 100, { test: { time: 2, volume: 'b', seconds: 9 }, testNode: 'pve2' });
+  const find = bootTestFinder(store);
+  expect(['a', 'b', 'c'].map((volid) => find(100, volid))).toEqual([
+    { time: 1, problem: 'timeout' },
+    { time: 2, seconds: 9, node: 'pve2' },
+    undefined,
   ]);
 });

@@ -7,6 +7,9 @@ import {
   backupJob,
   backupJobCreate,
   backupJobDelete,
+  backupJobJoinRun,
+  backupJobRuns,
+  backupJobStart,
   backupJobs,
   backupJobUpdate,
   backupJobVolumes,
@@ -26,6 +29,9 @@ import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { coverageGaps, coveredDisks, findingsOf } from '../../../backup/coverage.ts';
 import { backupState } from '../../../backup/guest-state.ts';
+import { backupOutlooks } from '../../../backup/health/backups.ts';
+import { jobRuns } from '../../../backup/job-runs/records.ts';
+import { startJobEverywhere, startJobHere } from '../../../backup/job-runs/run-now.ts';
 import { selectionIn, selectionOf } from '../../../backup/job-selection.ts';
 import { createBackupJob, type JobSettings, jobSectionType, updateBackupJob } from '../../../backup/jobs.ts';
 import { createRecoveryKey, knownKey } from '../../../backup/node-config/node-copy.ts';
@@ -39,7 +45,7 @@ import {
   sectionValue,
   sectionValues,
 } from '../../../config-store/documents/section-document.ts';
-import { isInDryRun } from '../../../config-store/dry-run.ts';
+import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -79,7 +85,30 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     return key ? { created: key.created } : {};
   });
   table.on(recoveryKeyCreate, async (_params, call) => ({ key: await createRecoveryKey(store, call.user) }));
+  runHandlers(table, services);
   coverageHandlers(table, services);
+}
+
+function runHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { store } = services;
+  // The job runs as root, so the caller needs the same permissions as for changing its schedule.
+  const authorizedJob = (id: string, call: Call) => {
+    const job = requireJob(store, jobSectionType, id);
+    const storage = sectionValue(job, 'storage');
+    authorizeBackup(call, {}, withNodeDefaults(storage === undefined ? {} : { storage }).storage);
+    return job;
+  };
+  const plan = ({ id }: { id: string }, call: Call) =>
+    void skipInDryRun(`runs the backup job '${authorizedJob(id, call).id}'`);
+  table.on(backupJobStart, ({ id }, call) => startJobEverywhere(services, authorizedJob(id, call)), { plan });
+  table.on(backupJobJoinRun, ({ id, time }, call) => startJobHere(services, authorizedJob(id, call), time), {
+    plan,
+  });
+  table.on(backupJobRuns, ({ id }) => {
+    const isOnline = (node: string) => node === services.settings.node || services.peers.isOnline(node);
+    const listed = id === undefined ? jobs(store, jobSectionType) : [requireJob(store, jobSectionType, id)];
+    return listed.flatMap((job) => jobRuns(store, job, isOnline, Date.now() / 1000));
+  });
 }
 
 function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -108,27 +137,29 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       })),
     };
   });
-  table.on(backupScreenshot, async ({ vmid }, call) => {
+  table.on(backupScreenshot, async ({ vmid, volume }, call) => {
     const path = screenshotPath(paths.root, vmid);
     // The file is named after the VMID, so it may show an earlier guest, which permissions on the VMID do not cover.
-    if (!call.can('/vms', ['VM.Backup'])) {
+    if (volume !== undefined || !call.can('/vms', ['VM.Backup'])) {
       const { test, testEnd = Number.POSITIVE_INFINITY } = backupState(store, vmid);
       const taken = ((await stat(path).catch(() => undefined))?.mtimeMs ?? 0) / 1000;
       if (!test || taken < test.time || taken > testEnd) return {};
+      if (volume !== undefined && test.volume !== volume) return {};
     }
     const picture = await readFile(path).catch(() => undefined);
     return picture ? { screenshot: picture.toString('base64') } : {};
   });
-  const coverage = async (call: Call) => {
-    const visible = visibleGuests(call);
+  const coverage = async (call: Call, only?: number) => {
+    const visible = visibleGuests(call).filter(({ vmid }) => vmid === (only ?? vmid));
     const states = await inventory.statesOf(
       visible.map(({ vmid }) => vmid),
       call.signal,
     );
     return { visible, states, gaps: coverageGaps(store, visible, states) };
   };
-  table.on(guestBackupStates, async (_params, call) => {
-    const { visible, states, gaps } = await coverage(call);
+  table.on(guestBackupStates, async (params, call) => {
+    const { visible, states, gaps } = await coverage(call, params.vmid);
+    const outlooks = backupOutlooks(store, visible, states, Date.now());
     const reasons = new Map(gaps.map(({ vmid, reason }) => [vmid, reason]));
     return visible.map(({ vmid, type, node, name }) => {
       const state = states.get(vmid) ?? {};
@@ -139,6 +170,9 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
         findings: findingsOf(state, reasons.get(vmid)),
         ...(name === undefined ? {} : { name }),
         ...(state.backup ? { 'last-backup': state.backup } : {}),
+        ...(state.backup?.problem !== undefined && state.lastGood ? { 'last-good': state.lastGood } : {}),
+        jobs: outlooks.get(vmid)?.jobs ?? [],
+        ...(outlooks.get(vmid)?.isOverdue ? { overdue: 1 as const } : {}),
         ...(state.test ? { 'last-test': state.test } : {}),
       };
     });

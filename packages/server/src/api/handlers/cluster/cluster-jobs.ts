@@ -17,6 +17,7 @@ import { requireRealm } from '../../../access/realms/realm-config.ts';
 import { realmSyncType } from '../../../access/realms/sync-job.ts';
 import { type Section, sectionValue, withValues } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
+import { hostTimeZone } from '../../../host/time-zone.ts';
 import type { Services } from '../../../node/services.ts';
 import {
   changeJob,
@@ -41,7 +42,8 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
   table.on(jobsIndex, () => childrenOf(jobsIndex, 'subdir'));
   table.on(scheduleAnalyze, ({ schedule, starttime, iterations = 10 }) => {
     const start = starttime === undefined ? Date.now() : starttime * 1000;
-    return upcoming(schedule, start, iterations);
+    const timezone = hostTimeZone();
+    return upcoming(schedule, start, iterations).map((run) => ({ ...run, timezone }));
   });
   table.on(realmSyncJobs, () => jobs(store, realmSyncType).map((job) => formatJob(store, job)));
   table.on(realmSyncJob, ({ id }) => formatJob(store, requireJob(store, realmSyncType, id)));

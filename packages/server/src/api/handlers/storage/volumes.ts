@@ -17,7 +17,7 @@ import {
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { liveRestoreArchives } from '../../../backup/guest-state.ts';
+import { bootTestFinder, liveRestoreArchives } from '../../../backup/guest-state.ts';
 import { latestWithLostChunks } from '../../../backup/retention/lost-chunks.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
@@ -86,11 +86,13 @@ function contentHandlers(table: HandlerTable, services: Services): void {
       storage,
       visible.filter(({ verified }) => verified !== 'failed'),
     );
+    const bootTestOf = bootTestFinder(services.store);
     return visible.map((volume) => {
       const shown = { ...showVolume(volume), vtype: volumeType(volume) };
       if (isOrphan(volume)) shown.orphaned = 1;
       if (damaged.has(volume.volid)) shown.damaged = 1;
-      return shown;
+      const test = volume.content === 'backup' && volume.vmid && bootTestOf(volume.vmid, volume.volid);
+      return test ? { ...shown, 'boot-test': test } : shown;
     });
   });
 

@@ -118,6 +118,9 @@ export const backup = {
   'backup.indexMissing':
     'バックアップが破損しています: 「{0}」がありません。別のバックアップをリストアしてください。',
   'backup.info': '{0}',
+  'backup.jobNotStarted': 'ジョブを開始できませんでした。{0}',
+  'backup.jobPartlyStarted': '一部のノードでジョブを開始できませんでした。ほかのノードでは実行中です。{0}',
+  'backup.problemOnNode': 'ノード「{0}」: {1}',
   'backup.jobDone': 'バックアップジョブが正常に完了しました',
   'backup.jobStarts': 'バックアップジョブを開始します: ストレージ {0}、モード {1}',
   'backup.jobWithoutGuests': 'ゲストを ID、プール、タグ、またはすべてで選択してください',
