@@ -22,7 +22,6 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],
   [/^pveam download /, 'needs a mirror: templates.test.ts'],
   [/^qm shutdown 120/, 'is typed on the old node'],
-  [/old-101/, 'needs a backup of a Proxmox VE node: import.test.ts'],
   [/^qmrestore |^pct restore /, 'names an archive of the reader'],
   [/realm|--schedule/, 'needs a directory or a schedule of the reader: realms-node.test.ts'],
   [/^pvesm (scan|add) (lvm|lvmthin|zfspool|nfs|cifs|rbd|iscsi|pbs|s3)\b/, 'needs a storage of the reader'],
@@ -64,7 +63,7 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   network: [vm, ct],
   storage: [vm, iso],
   users: [vm, ct],
-  vms: [iso, 'qm create 103 --memory 64'],
+  vms: [iso],
 };
 
 let node: TestNode;
