@@ -12,6 +12,7 @@ import { readPackageList } from '../build/debian.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { staleGenerated } from '../generate/generated-files.ts';
 import { checkGlossaryTerms } from './glossary.ts';
+import { checkManual } from './manual.ts';
 import { untranslated } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
 import { structureProblems } from './structure.ts';
@@ -34,6 +35,7 @@ const checks: Readonly<Record<string, Check>> = {
   structure: structureProblems,
   messages: untranslated,
   'terms of the glossary': checkGlossaryTerms,
+  'links and translation of the manual': checkManual,
   'generated files': staleGenerated,
   'values of others': checkOwnershipCoverage,
   'packages of programs': programPackages,

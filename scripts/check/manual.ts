@@ -1,0 +1,118 @@
+/**
+ * Checks the README and docs/guide: links resolve, the index lists every page, and each Japanese page has the same
+ * sections, commands, links, table rows and list items as its English page. The pages are compared with each other,
+ * so there is no stored state to update or to merge.
+ */
+import { existsSync } from 'node:fs';
+import type { Token } from 'marked';
+import { inProject } from '../checkout.ts';
+import {
+  allTokens,
+  englishPath,
+  guideFolder,
+  isJapanese,
+  japanesePath,
+  linksIn,
+  type Page,
+  readGuideAndReadme,
+  resolveLink,
+} from '../manual/pages.ts';
+
+export async function checkManual(): Promise<string | undefined> {
+  const pages = readGuideAndReadme();
+  const problems = [
+    ...brokenLinks(pages, (path) => existsSync(inProject(path))),
+    ...unlistedPages(pages),
+    ...translationGaps(pages),
+  ];
+  return problems.length === 0 ? undefined : problems.join('\n');
+}
+
+const pageAt = (pages: readonly Page[], path: string) => pages.find((page) => page.path === path);
+
+/** Reports links to missing files, to missing headings of `pages`, and to the wrong language. */
+export function brokenLinks(pages: readonly Page[], exists: (path: string) => boolean): string[] {
+  return pages.flatMap(({ path, tokens }) =>
+    linksIn(tokens).flatMap((href) => {
+      const target = resolveLink(path, href);
+      if (!target) return [];
+      if (!exists(target.path)) return [`${path}: ${href} does not exist`];
+      const headings = pageAt(pages, target.path)?.headings;
+      if (target.anchor && headings && !headings.some(({ id }) => id === target.anchor))
+        return [`${path}: ${href} names a heading that does not exist`];
+      const isLanguageLink = englishPath(target.path) === englishPath(path);
+      const wanted = isJapanese(path) ? japanesePath(target.path) : englishPath(target.path);
+      return !isLanguageLink && wanted !== target.path && exists(wanted)
+        ? [`${path}: ${href} is in the other language; link to ${wanted}`]
+        : [];
+    }),
+  );
+}
+
+/** Reports English pages that are missing from the index, which is also the navigation of the served manual. */
+export function unlistedPages(pages: readonly Page[]): string[] {
+  const index = `${guideFolder}/index.md`;
+  const listed = linksIn(pageAt(pages, index)?.tokens ?? []).map((href) => resolveLink(index, href)?.path);
+  return pages
+    .filter(({ path }) => path.startsWith(guideFolder) && !isJapanese(path))
+    .filter(({ path }) => path !== index && !listed.includes(path))
+    .map(({ path }) => `${index}: add a link to ${path}`);
+}
+
+export function translationGaps(pages: readonly Page[]): string[] {
+  return [...new Set(pages.map(({ path }) => englishPath(path)))].flatMap((path) => {
+    const [english, japanese] = [pageAt(pages, path), pageAt(pages, japanesePath(path))];
+    if (!english || !japanese) return [`${english ? japanesePath(path) : path} is missing`];
+    const outline = ({ headings }: Page) => headings.map(({ depth }) => depth).join('');
+    if (outline(english) !== outline(japanese))
+      return [
+        `${japanese.path}: the headings have the levels ${outline(japanese)}, but ${outline(english)} in English`,
+      ];
+    const [original, translated] = [sectionFacts(english, pages), sectionFacts(japanese, pages)];
+    return original.flatMap((facts, index) => {
+      const other = translated[index] ?? new Set();
+      const only = (page: Page, own: Set<string>, theirs: Set<string>) =>
+        [...own]
+          .filter((fact) => !theirs.has(fact))
+          .map((fact) => `${page.path}, '${page.headings[index]?.text}': only this language has ${fact}`);
+      return [...only(english, facts, other), ...only(japanese, other, facts)];
+    });
+  });
+}
+
+/** Describes the parts of each section that do not depend on the language. Their order and repetition are ignored. */
+function sectionFacts(page: Page, pages: readonly Page[]): Set<string>[] {
+  const sections: Token[][] = [];
+  for (const token of page.tokens) {
+    if (token.type === 'heading') sections.push([]);
+    sections.at(-1)?.push(token);
+  }
+  return sections.map(
+    (section) =>
+      new Set([
+        ...allTokens(section).flatMap(factsOf),
+        ...linksIn(section).map((href) => `a link to ${englishTarget(page, href, pages)}`),
+      ]),
+  );
+}
+
+function factsOf(token: Token): string[] {
+  if (token.type === 'table') return [`a table of ${token.rows.length} rows`];
+  if (token.type === 'list') return [`a list of ${token.items.length} items`];
+  if (token.type === 'codespan') return [`\`${token.text}\``];
+  if (token.type !== 'code') return [];
+  // Comments and <placeholders> are translated.
+  return String(token.text)
+    .split('\n')
+    .map((line) => `the line \`${line.replace(/\s+#\s.*$/, '').replace(/<[^>]+>/g, '<>')}\``);
+}
+
+/** Returns the English page and heading that correspond to the target of a link. */
+function englishTarget(from: Page, href: string, pages: readonly Page[]): string {
+  const target = resolveLink(from.path, href);
+  if (!target) return href;
+  const path = englishPath(target.path);
+  if (!target.anchor) return path;
+  const position = pageAt(pages, target.path)?.headings.findIndex(({ id }) => id === target.anchor) ?? -1;
+  return `${path}#${pageAt(pages, path)?.headings[position]?.id ?? target.anchor}`;
+}
