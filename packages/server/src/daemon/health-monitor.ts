@@ -10,7 +10,7 @@ import { type Members, votersOf } from '../cluster/members-document.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
 import { currentHaState } from '../ha/cluster-state.ts';
-import { capacityCheck, failoverCheck } from '../ha/health.ts';
+import { capacityCheck, failedGuestsCheck, failoverCheck } from '../ha/health.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import { bondsCheck } from '../network/bond-health.ts';
 import { HealthMonitor } from '../node/health/monitor.ts';
@@ -57,6 +57,10 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     backupsCheck(store, guests, new BackupInventory(services)),
     bootTestsCheck(store, guests),
     replicasCheck(store, (node) => peers.isOnline(node)),
+    failedGuestsCheck(() => ({
+      ...currentHaState(services),
+      blockingReason: services.ha.env.recoveryBlockingReason,
+    })),
     failoverCheck(() => haStateForFailure(services)),
     capacityCheck(() => currentHaState(services)),
     storageAvailabilityCheck(

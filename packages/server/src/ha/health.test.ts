@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
 import type { HaClusterState } from './forecast.ts';
-import { capacityCheck, failoverCheck } from './health.ts';
+import { capacityCheck, failedGuestsCheck, failoverCheck } from './health.ts';
 
 const GiB = 2 ** 30;
 
@@ -38,6 +38,27 @@ test('reports the started HA guests that no other node would take', async () => 
   expect(await failoverCheck(async () => state).run()).toMatchObject([
     { id: 'failover-101', subject: 'guest/101', evidence: 'n2: a rule forbids it; n3: a rule forbids it' },
   ]);
+});
+
+test('reports a guest in the state error or recovery once, as critical', async () => {
+  const resources = 'vm: 100\n\nvm: 101\n\nvm: 102\n';
+  const service_status = {
+    'vm:100': { state: 'error', node: 'n1' },
+    'vm:101': { state: 'recovery', node: 'n3' },
+    'vm:102': { state: 'started', node: 'n1' },
+  };
+  const state: HaClusterState = {
+    ...stateOf({ resources }, { 'vm:100': ['n1', 1], 'vm:101': ['n3', 1], 'vm:102': ['n1', 1] }),
+    managerStatus: { value: { service_status } } as never,
+    blockingReason: (sid) => (sid === 'vm:101' ? 'no disk' : undefined),
+  };
+  expect(await failedGuestsCheck(() => state).run()).toMatchObject([
+    { id: 'ha-error-100', severity: 'danger', subject: 'guest/100' },
+    { id: 'ha-recovery-101', severity: 'danger', evidence: 'n1: no disk; n2: no disk' },
+  ]);
+  expect(await failoverCheck(async () => state).run()).toEqual([]);
+  const singleNode = { ...state, nodes: state.nodes.slice(0, 1) };
+  expect(await failedGuestsCheck(() => singleNode).run()).toHaveLength(2);
 });
 
 test('reports a guest that fits on no other node, although their free memory adds up to enough', async () => {

@@ -1,10 +1,10 @@
-/** Health checks for high availability: this node's protection, each guest's failover, and the spare memory. */
+/** Health checks for high availability: this node's protection, failed guests, each guest's failover, and the spare memory. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { vmidOf } from './configuration.ts';
-import { FailoverOutlook } from './failover-outlook.ts';
+import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
 import type { HaClusterState } from './forecast.ts';
 import type { HighAvailability } from './service.ts';
 
@@ -22,6 +22,53 @@ export const haProtectionCheck = ({ env }: HighAvailability): HealthCheck => ({
 /** Number of guests that are checked without yielding to other work. */
 const guestsPerTurn = 25;
 
+/** Returns the HA state of a guest that HA is unable to run. */
+function failureOf({ managerStatus }: HaClusterState, sid: string): 'error' | 'recovery' | undefined {
+  const state = managerStatus?.value.service_status[sid]?.state;
+  return state === 'error' || state === 'recovery' ? state : undefined;
+}
+
+/** Reports the guests in the states error and recovery, also on a single node. */
+export const failedGuestsCheck = (state: () => HaClusterState): HealthCheck => ({
+  id: 'ha-guests',
+  scope: 'cluster',
+  intervalMs: 60_000,
+  async run() {
+    const present = state();
+    const failed = [...present.configuration.services.values()].filter(({ sid }) => failureOf(present, sid));
+    if (failed.length === 0) return [];
+    const outlook = new FailoverOutlook(present);
+    const findings: Finding[] = [];
+    for (const [index, { sid, node }] of failed.entries()) {
+      if (index % guestsPerTurn === guestsPerTurn - 1) await nextTurn();
+      findings.push(
+        failureOf(present, sid) === 'error'
+          ? errorFinding(sid)
+          : recoveryFinding(sid, outlook.noTargetReason(sid, node)),
+      );
+    }
+    return findings;
+  },
+});
+
+function errorFinding(sid: string): Finding {
+  const vmid = vmidOf(sid);
+  const text = msg('health.haError')`HA guest ${vmid} has failed, and HA no longer restarts it.`;
+  return finding(`ha-error-${vmid}`, 'danger', text, {
+    subject: `guest/${vmid}`,
+    remedy: errorStateReason(sid),
+  });
+}
+
+function recoveryFinding(sid: string, evidence: AnyText | undefined): Finding {
+  const vmid = vmidOf(sid);
+  const text = msg('health.haRecovery')`HA guest ${vmid} is down and waits for a node that can run it.`;
+  const remedy = msg(
+    'health.haRecoveryRemedy',
+  )`Start its node again, or remove what keeps the other nodes from running it. HA then starts the guest.`;
+  return finding(`ha-recovery-${vmid}`, 'danger', text, { subject: `guest/${vmid}`, evidence, remedy });
+}
+
 /** `stateForFailure` returns the state in which to evaluate the failure of a node. */
 export const failoverCheck = (stateForFailure: () => Promise<HaClusterState>): HealthCheck => ({
   id: 'ha-failover',
@@ -36,14 +83,14 @@ export const failoverCheck = (stateForFailure: () => Promise<HaClusterState>): H
     const findings: Finding[] = [];
     for (const [index, { sid }] of started.entries()) {
       if (index % guestsPerTurn === guestsPerTurn - 1) await nextTurn();
+      if (failureOf(present, sid)) continue;
       const evidence = outlook.unprotectedReason(sid);
       if (evidence === undefined) continue;
       const vmid = vmidOf(sid);
-      const hasFailed = present.managerStatus?.value.service_status[sid]?.state === 'error';
       findings.push(
         finding(
           `failover-${vmid}`,
-          hasFailed ? 'danger' : 'warning',
+          'warning',
           msg('health.noFailover')`HA guest ${vmid} cannot fail over to another node.`,
           {
             subject: `guest/${vmid}`,

@@ -75,6 +75,10 @@ export const health = {
     '3 台目のノードを追加するか、pvecm qdevice setup でウィットネスを追加してください。',
   'health.votesMissing': 'クラスタの票は {1} 票中 {0} 票です。クォーラムには {2} 票が必要です。',
   'health.haRemedy': '原因を取り除いてください。現在の状態は ha-manager status で確認できます。',
+  'health.haError': 'HA ゲスト {0} に障害が発生しました。HA による再起動は行われません。',
+  'health.haRecovery': 'HA ゲスト {0} は停止しており、実行できるノードを待っています。',
+  'health.haRecoveryRemedy':
+    '元のノードを起動するか、ほかのノードで実行できない原因を取り除いてください。その後、HA がゲストを起動します。',
   'health.noFailover': 'HA ゲスト {0} は、ほかのノードにフェイルオーバーできません。',
   'health.noHaCapacity':
     'ノード「{0}」に障害が発生した場合、その HA ゲストを引き継ぐためのメモリがほかのノードに足りません。',
