@@ -8,8 +8,9 @@ import { nodeWarnings } from '@ryokan/api/methods/node/nodes.ts';
 import { useSyncExternalStore } from 'react';
 import { type EventType, joinEventStream } from './event-stream.ts';
 import { callKey, invalidate, queryClient } from './query.ts';
-import { outcome, type Resource, type Task } from './rows.ts';
+import { outcome, type Resource, type ResourceChange, type Task } from './rows.ts';
 import { api, session } from './session.ts';
+import { changesStatus, keepStatusFresh, refreshStatus } from './status-refresh.ts';
 
 export const resourcesKey = callKey(clusterResources, {});
 export const tasksKey = callKey(clusterTasks, {});
@@ -37,8 +38,6 @@ export function useConnection(): Connection {
     () => connection,
   );
 }
-
-type ResourceChange = Resource | { readonly id: string; readonly removed: 1 };
 
 /** Returns `rows` with the changes applied by ID. New rows are appended. */
 export function patchResources(
@@ -95,6 +94,7 @@ function flush(): void {
   if (pendingResources.size > 0) {
     const changes = new Map(pendingResources);
     pendingResources.clear();
+    if (changesStatus(queryClient.getQueryData<Resource[]>(resourcesKey) ?? [], changes)) refreshStatus();
     queryClient.setQueryData<Resource[]>(resourcesKey, (rows) => rows && patchResources(rows, changes));
   }
   if (pendingTasks.size > 0) {
@@ -105,6 +105,7 @@ function flush(): void {
       if (outcome(task) !== 'running') for (const listener of endListeners) listener(task);
     }
     refreshBackupCoverage(changes.values());
+    if ([...changes.values()].some((task) => outcome(task) !== 'running')) refreshStatus();
   }
 }
 
@@ -149,6 +150,7 @@ export function markGuestBeingRemoved(vmid: number): () => void {
 function configChanged(path: string): void {
   const guest = guestOfDocument(path);
   if (guest && guestsBeingRemoved.has(guest.vmid)) return;
+  refreshStatus();
   void queryClient.invalidateQueries({
     predicate: ({ queryKey }) => {
       const [id, params] = queryKey as [string, { vmid?: number; node?: string } | undefined];
@@ -166,6 +168,7 @@ export function startLiveUpdates(): () => void {
   const username = session()?.username;
   if (username === undefined) return () => undefined;
   let lostTimer: ReturnType<typeof setTimeout> | undefined;
+  const stopRefreshing = keepStatusFresh();
   const unsubscribe = joinEventStream(username, {
     onEvent: (type, data) => {
       if (type === 'hello') {
@@ -186,6 +189,7 @@ export function startLiveUpdates(): () => void {
   });
   return () => {
     unsubscribe();
+    stopRefreshing();
     clearTimeout(lostTimer);
     setConnection('connecting');
   };
@@ -204,5 +208,6 @@ function apply(type: Exclude<EventType, 'hello'>, data: unknown): void {
       return configChanged((data as { path: string }).path);
     case 'warning':
       void invalidate(nodeWarnings);
+      refreshStatus();
   }
 }

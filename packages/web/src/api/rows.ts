@@ -5,6 +5,7 @@ import type { Static } from '@ryokan/api/schema/types.ts';
 
 export type Resource = Static<typeof ResourceSchema>;
 export type Task = Static<typeof TaskListRow>;
+export type ResourceChange = Resource | { readonly id: string; readonly removed: 1 };
 
 export interface Guest extends Resource {
   readonly type: 'qemu' | 'lxc';
@@ -31,11 +32,25 @@ export type Condition =
   | 'offline'
   | 'available'
   | 'unavailable'
-  | 'error';
+  | 'error'
+  | 'failed';
+
+const haFailures = { error: 'state.failed.error', recovery: 'state.failed.recovery' } as const;
+
+/** Returns the translation key that explains why HA cannot run a guest, or undefined if it can. */
+export const haFailure = ({ hastate }: Resource) =>
+  hastate === 'error' || hastate === 'recovery' ? haFailures[hastate] : undefined;
+
+/** Returns whether a guest has failed, reports a problem, or is in an unknown state. */
+export const needsAttention = (guest: Resource): boolean =>
+  guest.warning !== undefined || ['error', 'failed', 'unknown'].includes(condition(guest));
+
+export const hasFailed = (guest: Resource): boolean => ['error', 'failed'].includes(condition(guest));
 
 /** Returns the state that the row's status icon shows. */
 export function condition(row: Resource): Condition {
   if (row.error) return 'error';
+  if (haFailure(row)) return 'failed';
   if (row.type === 'node')
     return row.status === 'online' ? 'online' : row.status === 'offline' ? 'offline' : 'unknown';
   if (row.type === 'storage')

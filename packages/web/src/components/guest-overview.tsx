@@ -1,6 +1,6 @@
 import { useMemo } from 'react';
 import { Link } from 'react-router';
-import { type Guest, isGuest, pathOf, type Resource } from '../api/rows.ts';
+import { type Guest, hasFailed, isGuest, pathOf, type Resource } from '../api/rows.ts';
 import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
 import { Measure } from './charts/measure.tsx';
@@ -12,15 +12,12 @@ import { DataTable } from './tables/data-table.tsx';
 import { useGuestActions } from './tables/resource-table.tsx';
 import { noTrend, TrendCell } from './tables/trend-cell.tsx';
 
-/**
- * Guests with an error or warning are listed first, followed by running guests. Each group is sorted by VMID
- * to keep the order stable.
- */
-function needsAttention(guest: Guest): boolean {
-  return guest.error !== undefined || guest.warning !== undefined;
+/** Failed guests come first, then those with a warning, the running ones, and the rest. */
+function rankOf(guest: Guest): number {
+  if (hasFailed(guest)) return 0;
+  if (guest.warning !== undefined) return 1;
+  return guest.status === 'stopped' ? 3 : 2;
 }
-
-const rankOf = (guest: Guest) => (needsAttention(guest) ? 0 : guest.status === 'stopped' ? 2 : 1);
 
 export function guestsToShow(rows: readonly Resource[], most: number): Guest[] {
   return rows

@@ -5,7 +5,14 @@
 
 import { textIn } from '@ryokan/api/text.ts';
 import type { ReactNode } from 'react';
-import { type Condition, condition, offlineReason, type Resource } from '../api/rows.ts';
+import {
+  type Condition,
+  condition,
+  haFailure,
+  hasFailed,
+  offlineReason,
+  type Resource,
+} from '../api/rows.ts';
 import { type PlainKey, type Translate, useT } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
 import { Badge, type Tone } from './badge.tsx';
@@ -22,6 +29,7 @@ const labels: Readonly<Record<Condition, PlainKey>> = {
   available: 'state.available',
   unavailable: 'state.unavailable',
   error: 'state.error',
+  failed: 'state.failed',
 };
 
 const tones: Readonly<Record<Condition, Tone>> = {
@@ -36,6 +44,7 @@ const tones: Readonly<Record<Condition, Tone>> = {
   offline: 'bad',
   unavailable: 'bad',
   error: 'bad',
+  failed: 'bad',
 };
 
 const play = <path d="M6.6 4.6v4.3L10.2 6.75z" fill="currentColor" stroke="none" />;
@@ -56,6 +65,7 @@ const inside: Readonly<Partial<Record<Condition, ReactNode>>> = {
   paused: bars,
   hibernated: moon,
   error: bang,
+  failed: bang,
   unknown: questionMark,
 };
 
@@ -123,7 +133,7 @@ export function resourceTypeLabel(row: Resource, t: Translate): string {
 export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
   const t = useT();
   const state = condition(row);
-  const reason = offlineReason(row);
+  const reason = offlineReason(row) ?? haFailure(row);
   const label = `${resourceTypeLabel(row, t)}: ${t(labels[state])}${reason ? `. ${t(reason)}` : ''}`;
   return (
     <svg
@@ -146,16 +156,14 @@ export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
 export function StateBadge({ row }: { row: Resource }) {
   const t = useT();
   const state = condition(row);
-  const reason = offlineReason(row);
+  const reason = offlineReason(row) ?? haFailure(row);
   const problem = textIn(row, 'warning') ?? textIn(row, 'error');
   const warning = problem === undefined ? reason && t(reason) : localized(problem);
+  const warns = row.warning !== undefined && !hasFailed(row);
   return (
-    <Badge
-      tone={row.warning !== undefined ? 'warn' : state === 'available' ? 'good' : tones[state]}
-      title={warning}
-    >
+    <Badge tone={warns ? 'warn' : state === 'available' ? 'good' : tones[state]} title={warning}>
       {t(labels[state])}
-      {row.warning === undefined ? '' : ` · ${t('state.attention')}`}
+      {warns ? ` · ${t('state.attention')}` : ''}
     </Badge>
   );
 }

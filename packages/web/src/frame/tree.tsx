@@ -4,7 +4,7 @@ import { type KeyboardEvent, useDeferredValue, useEffect, useMemo, useRef, useSt
 import { useLocation, useNavigate } from 'react-router';
 import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
-import { isGuest, labelOf, offlineReason } from '../api/rows.ts';
+import { hasFailed, isGuest, labelOf, offlineReason } from '../api/rows.ts';
 import { GuestName } from '../components/guest-name.tsx';
 import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
 import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.tsx';
@@ -261,6 +261,7 @@ function Label({ row }: { row: TreeRow }) {
   return (
     <span className="ry-tree-label">
       <GuestName guest={resource} />
+      {hasFailed(resource) ? <span className="ry-state-bad"> · {t('state.failed')}</span> : null}
       {resource.lock ? <span className="ry-lock"> · {resource.lock}</span> : null}
     </span>
   );

@@ -45,6 +45,7 @@ export const frame = {
   'palette.themeDark': 'Switch to dark theme',
   'palette.themeLight': 'Switch to light theme',
   'search.all': 'All types',
+  'search.attention': 'Guests with problems',
   'search.guests': 'Guests',
   'search.kind': 'Type',
   'search.nodes': 'Nodes',

@@ -45,6 +45,7 @@ export const frame = {
   'palette.themeDark': 'ダークテーマに切り替え',
   'palette.themeLight': 'ライトテーマに切り替え',
   'search.all': 'すべての種類',
+  'search.attention': '問題のあるゲスト',
   'search.guests': 'ゲスト',
   'search.kind': '種類',
   'search.nodes': 'ノード',

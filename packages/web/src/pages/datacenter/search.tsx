@@ -2,7 +2,7 @@ import { FormSelect, FormSelectOption } from '@patternfly/react-core';
 import { useMemo } from 'react';
 import { useSearchParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
-import { isGuest } from '../../api/rows.ts';
+import { isGuest, needsAttention } from '../../api/rows.ts';
 import { Empty } from '../../components/feedback/empty.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { ResourceTable } from '../../components/tables/resource-table.tsx';
@@ -18,6 +18,7 @@ export default function SearchPage() {
     () =>
       rows.filter((row) => {
         if (kind === 'guest') return isGuest(row);
+        if (kind === 'attention') return isGuest(row) && needsAttention(row);
         if (kind === 'all') return isGuest(row) || row.type === 'node' || row.type === 'storage';
         return row.type === kind;
       }),
@@ -45,6 +46,7 @@ export default function SearchPage() {
         >
           <FormSelectOption value="all" label={t('search.all')} />
           <FormSelectOption value="guest" label={t('search.guests')} />
+          <FormSelectOption value="attention" label={t('search.attention')} />
           <FormSelectOption value="qemu" label={t('summary.machines')} />
           <FormSelectOption value="lxc" label={t('summary.containers')} />
           <FormSelectOption value="node" label={t('search.nodes')} />

@@ -41,7 +41,7 @@ const rows: Resource[] = [
 ];
 
 describe('totalsOf', () => {
-  it('counts guests by state and counts unreadable or unreachable guests as troubled', () => {
+  it('counts guests by state and counts unreadable guests as failed and unreachable ones as troubled', () => {
     expect(totalsOf(rows).guests).toEqual({
       machines: 3,
       containers: 1,
@@ -49,7 +49,8 @@ describe('totalsOf', () => {
       paused: 0,
       stopped: 0,
       templates: 1,
-      troubled: 2,
+      failed: 1,
+      troubled: 1,
     });
   });
   it('excludes offline nodes from the capacity and counts shared storage once', () => {

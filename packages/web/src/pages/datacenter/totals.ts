@@ -11,6 +11,7 @@ export interface Totals {
     readonly paused: number;
     readonly stopped: number;
     readonly templates: number;
+    readonly failed: number;
     readonly troubled: number;
   };
   /** Usage and capacity. `cpu` is in number of CPUs, `memory` and `storage` are in bytes. */
@@ -45,7 +46,8 @@ export function totalsOf(rows: readonly Resource[]): Totals {
       paused: count('paused', 'hibernated'),
       stopped: count('stopped'),
       templates: count('template'),
-      troubled: count('error', 'unknown'),
+      failed: count('error', 'failed'),
+      troubled: count('unknown'),
     },
     cpu: {
       used: sum(online, (row) => (row.cpu ?? 0) * (row.maxcpu ?? 0)),
