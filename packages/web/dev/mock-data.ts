@@ -120,6 +120,7 @@ function createGuest(vmid: number, node: string, next: () => number): MockGuest 
     name: special ? 'web-1' : `${role}-${vmid}`,
     status: special ? 'running' : status,
     tags: draw < 0.4 ? 'production;tokyo' : draw < 0.5 ? 'test' : '',
+    ...(vmid === 111 ? { status: 'stopped' } : {}),
     ...(vmid % 97 === 0 ? { lock: 'backup' } : {}),
     ...(vmid % 89 === 0 ? { template: 1 as const, status: 'stopped' } : {}),
     config: {

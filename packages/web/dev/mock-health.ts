@@ -1,5 +1,6 @@
 /** Mock server routes for the Health page. */
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import type { MockData } from './mock-data.ts';
 import { ok, type Route } from './mock-reply.ts';
 
 const hoursAgo = (hours: number) => Math.floor(Date.now() / 1000) - hours * 3600;
@@ -22,6 +23,7 @@ const findings = () => [
   {
     id: 'backup-101',
     check: 'backups',
+    subject: 'guest/101',
     severity: 'warning',
     since: hoursAgo(30),
     ...withTexts({ text: msg('health.backupOverdue')`The backup of guest ${101} is overdue.` }),
@@ -29,6 +31,7 @@ const findings = () => [
   {
     id: 'node-pve3',
     check: 'nodes',
+    subject: 'node/pve3',
     severity: 'unknown',
     since: hoursAgo(1),
     ...withTexts({ text: msg('health.nodeUnknown')`The health of node '${'pve3'}' is unknown.` }),
@@ -41,15 +44,55 @@ const findings = () => [
     'muted-until': hoursAgo(-48),
     ...withTexts({ text: msg('health.clocks')`The clocks of the nodes differ.` }),
   },
+  ...[100, 102, 104].map((vmid) => ({
+    id: `failover-${vmid}`,
+    check: 'ha-failover',
+    subject: `guest/${vmid}`,
+    severity: 'warning',
+    since: hoursAgo(1),
+    ...withTexts({
+      text: msg('health.noFailover')`HA guest ${vmid} cannot fail over to another node.`,
+      evidence: msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`,
+    }),
+  })),
+  ...['pve1', 'pve2'].map((node) => ({
+    id: `${node}:notification-target-mail-to-root`,
+    check: 'notification-targets',
+    node,
+    severity: 'warning',
+    since: hoursAgo(90),
+    ...withTexts({
+      text: msg(
+        'notification.targetUnusable',
+      )`Notifications cannot be sent to the target '${'mail-to-root'}'.`,
+    }),
+  })),
+  {
+    id: 'votes-missing',
+    check: 'votes',
+    severity: 'warning',
+    since: hoursAgo(1),
+    ...withTexts({ text: msg('health.votesMissing')`The cluster has ${2} of ${3} votes and needs ${2}.` }),
+  },
+  {
+    id: 'ha-error-111',
+    check: 'ha-guests',
+    subject: 'guest/111',
+    severity: 'danger',
+    since: hoursAgo(1),
+    ...withTexts({ text: msg('health.haError')`HA guest ${111} has failed, and HA no longer restarts it.` }),
+  },
 ];
 
-const report = () =>
+/** A new node without guests has no findings. */
+const report = ({ guests }: MockData) =>
   ok({
-    status: 'danger',
-    findings: findings(),
+    status: guests.size > 0 ? 'danger' : 'ok',
+    findings: guests.size > 0 ? findings() : [],
     checks: [
       { check: 'zfs-pools', node: 'pve2', status: 'danger', time: hoursAgo(0) },
       { check: 'backups', status: 'warning', time: hoursAgo(0) },
+      { check: 'replicas', status: 'ok', time: hoursAgo(0) },
       { check: 'smart', node: 'pve1', status: 'ok', time: hoursAgo(1) },
     ],
   });

@@ -43,6 +43,7 @@ export function resourceOf(guest: MockGuest): Record<string, unknown> {
     netout: 2e8,
     diskread: 1e9,
     diskwrite: 4e9,
+    ...(guest.vmid === 111 ? { hastate: 'error' } : {}),
     ...(guest.tags ? { tags: guest.tags } : {}),
     ...(guest.lock ? { lock: guest.lock } : {}),
     ...(guest.template ? { template: 1 } : {}),

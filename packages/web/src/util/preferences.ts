@@ -13,6 +13,8 @@ export interface Preferences {
   readonly drawerOpen: boolean;
   /** IDs of the collapsed tree branches. */
   readonly collapsed: readonly string[];
+  /** Set if the user has hidden the first-run checklist. */
+  readonly checklistHidden: boolean;
 }
 
 // public/theme.js reads the same key before the first paint.
@@ -28,6 +30,7 @@ const defaults = (): Preferences => ({
   treeWidth: 264,
   drawerOpen: false,
   collapsed: [],
+  checklistHidden: false,
 });
 
 function load(): Preferences {

@@ -1,5 +1,8 @@
+import { overview } from './overview.ts';
+
 /** English strings for the Health page. */
 export const health = {
+  ...overview,
   'findings.allNodes': 'All nodes',
   'findings.check': 'Check',
   'findings.checkFailed': 'Failed to run the checks',

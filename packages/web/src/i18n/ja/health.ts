@@ -1,5 +1,8 @@
+import { overview } from './overview.ts';
+
 /** Japanese strings for the Health page. */
 export const health = {
+  ...overview,
   'findings.allNodes': '全ノード',
   'findings.check': 'チェック',
   'findings.checkFailed': 'チェックを実行できませんでした',

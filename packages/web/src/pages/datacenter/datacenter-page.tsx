@@ -7,7 +7,7 @@ import { lazyPage } from '../../i18n/lazy-page.ts';
 import { datacenterTabs } from './tabs.ts';
 
 const tabs: Readonly<Record<string, ComponentType>> = {
-  summary: lazy(() => import('./summary.tsx')),
+  summary: lazyPage('health', () => import('./summary.tsx')),
   health: lazyPage('health', () => import('./health/health-page.tsx')),
   search: lazy(() => import('./search.tsx')),
   cluster: lazyPage('cluster', () => import('./cluster/cluster-page.tsx')),

@@ -1,26 +1,31 @@
 import { Link } from 'react-router';
-import { useNodeNames, useResources } from '../../api/hooks.ts';
+import { useResources } from '../../api/hooks.ts';
 import { isGuest, pathOf, type Resource } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Meter, Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
-import { WithNodeWarnings } from '../../components/feedback/node-warnings.tsx';
 import { RecentFailures } from '../../components/feedback/recent-failures.tsx';
 import { GuestOverview } from '../../components/guest-overview.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
+import { Checklist, useChecklist } from './checklist/checklist.tsx';
+import { HealthOverview, useHealth } from './health/overview.tsx';
 import { type Totals, totalsOf } from './totals.ts';
 
 export default function DatacenterSummary() {
   const { rows, loaded } = useResources();
-  const nodeNames = useNodeNames();
-  if (!loaded) return <Loading />;
+  const health = useHealth();
+  const checklist = useChecklist(health.report);
+  // Waiting for the findings keeps them from pushing the rest of the page down.
+  if (!loaded || health.isLoading || checklist.isLoading) return <Loading />;
   const nodes = rows.filter((row) => row.type === 'node');
   return (
-    <WithNodeWarnings nodes={nodeNames}>
+    <div className="ry-summary">
+      <HealthOverview health={health} />
+      <Checklist steps={checklist.steps} />
       <TotalsStrip totals={totalsOf(rows)} />
       <Columns
         side={
@@ -32,7 +37,7 @@ export default function DatacenterSummary() {
       >
         <GuestOverview rows={rows.filter(isGuest)} all="/datacenter/search?kind=guest" most={18} />
       </Columns>
-    </WithNodeWarnings>
+    </div>
   );
 }
 
@@ -52,6 +57,7 @@ function TotalsStrip({ totals }: { totals: Totals }) {
   const states = [
     [guests.running, 'good'],
     [guests.paused + guests.troubled, 'warn'],
+    [guests.failed, 'bad'],
     [guests.stopped + guests.templates, 'quiet'],
   ] as const;
   return (

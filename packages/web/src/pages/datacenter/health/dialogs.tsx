@@ -6,7 +6,7 @@ import {
   healthSummarySet,
 } from '@ryokan/api/methods/cluster/health.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -20,34 +20,38 @@ import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type Finding, SeverityBadge } from './severity.tsx';
 
-interface FindingProps {
-  readonly found: Finding;
-  readonly onClose: () => void;
-}
-
 function shown(found: Finding, key: 'text' | 'evidence' | 'remedy'): string | undefined {
   const text = textIn(found, key);
   return text === undefined ? undefined : localized(text);
 }
 
-export function DetailsDialog({ found, onClose }: FindingProps) {
+/** Shows each finding of a group in full. `actions` renders the buttons of one finding. */
+export function DetailsDialog(props: {
+  findings: readonly Finding[];
+  actions: (found: Finding) => ReactNode;
+  onClose: () => void;
+}) {
   const t = useT();
   const format = useFormat();
-  const mutedUntil = found['muted-until'];
   return (
-    <Dialog title={t('findings.details')} size="medium" onClose={onClose}>
-      <Facts
-        rows={[
-          [t('findings.finding'), shown(found, 'text')],
-          [t('findings.severity'), <SeverityBadge key="severity" level={found.severity} />],
-          [t('findings.evidence'), shown(found, 'evidence')],
-          [t('findings.remedy'), shown(found, 'remedy')],
-          [t('column.node'), found.node ?? t('findings.allNodes')],
-          [t('findings.since'), format.dateTime(found.since)],
-          [t('findings.mutedUntil'), mutedUntil && format.dateTime(mutedUntil)],
-          [t('column.id'), found.id],
-        ]}
-      />
+    <Dialog title={t('findings.details')} size="medium" onClose={props.onClose}>
+      {props.findings.map((found) => (
+        <div key={found.id} className="ry-finding-details">
+          <Facts
+            rows={[
+              [t('findings.finding'), shown(found, 'text')],
+              [t('findings.severity'), <SeverityBadge key="severity" level={found.severity} />],
+              [t('findings.evidence'), shown(found, 'evidence')],
+              [t('findings.remedy'), shown(found, 'remedy')],
+              [t('column.node'), found.node],
+              [t('findings.since'), format.dateTime(found.since)],
+              [t('findings.mutedUntil'), found['muted-until'] && format.dateTime(found['muted-until'])],
+              [t('column.id'), found.id],
+            ]}
+          />
+          <div className="ry-finding-line">{props.actions(found)}</div>
+        </div>
+      ))}
     </Dialog>
   );
 }
@@ -60,7 +64,8 @@ const durations = [
   ['findings.for.year', 365 * 24],
 ] as const;
 
-export function MuteDialog({ found, onClose }: FindingProps) {
+export function MuteDialog(props: { findings: readonly Finding[]; text: string; onClose: () => void }) {
+  const { findings, text, onClose } = props;
   const t = useT();
   const [hours, setHours] = useState(String(7 * 24));
   const [comment, setComment] = useState('');
@@ -71,11 +76,12 @@ export function MuteDialog({ found, onClose }: FindingProps) {
       ready
       onClose={onClose}
       onSubmit={async () => {
-        await api.call(healthMute, { id: found.id, hours: Number(hours), ...(comment ? { comment } : {}) });
+        for (const { id } of findings)
+          await api.call(healthMute, { id, hours: Number(hours), ...(comment ? { comment } : {}) });
         await invalidate(healthReport);
       }}
     >
-      <p>{shown(found, 'text')}</p>
+      <p>{text}</p>
       <SelectField
         id="hours"
         label={t('findings.muteFor')}

@@ -34,7 +34,7 @@ export function History() {
     {
       key: 'text',
       title: t('findings.finding'),
-      render: (event) => <span title={textOf(event)}>{textOf(event)}</span>,
+      render: (event) => textOf(event),
     },
     {
       key: 'node',
@@ -62,6 +62,7 @@ export function History() {
           filterBy={(event) => [textOf(event), event.id]}
           initialSort={{ key: 'time', descending: true }}
           columns={columns}
+          wraps
           empty={<Empty title={t('findings.noHistory')}>{t('findings.noHistoryBody')}</Empty>}
         />
       )}

@@ -6,9 +6,10 @@ import { useT } from '../../../i18n/index.ts';
 
 export type Report = ResultOf<typeof healthReport>;
 export type Finding = Report['findings'][number];
-type Level = Finding['severity'] | Report['status'];
+export type Level = Finding['severity'] | Report['status'];
 
-export const useReport = () => useCall(healthReport, {}, { everyMs: 30_000 });
+export const useReport = (enabled = true) =>
+  useCall(healthReport, {}, { enabled, everyMs: 30_000, staleTime: 0 });
 
 /** Most severe first. */
 const levels: readonly Level[] = ['danger', 'warning', 'unknown', 'info', 'ok'];

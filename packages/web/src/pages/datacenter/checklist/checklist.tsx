@@ -1,0 +1,94 @@
+import { backupJobs } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { notificationHistory } from '@ryokan/api/methods/cluster/notification-extensions.ts';
+import { Link } from 'react-router';
+import { useResources } from '../../../api/hooks.ts';
+import { useCall } from '../../../api/query.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Panel } from '../../../components/facts.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { setPreferences, usePreferences } from '../../../util/preferences.ts';
+import type { Report } from '../health/severity.tsx';
+import { type Step, stepsOf } from './steps.ts';
+import './checklist.css';
+
+/** The checklist is for users who may take its steps. */
+const isAdministrator = (): boolean =>
+  hasAreaPrivilege('dc', 'Sys.Audit') &&
+  hasAreaPrivilege('dc', 'Sys.Modify') &&
+  hasAreaPrivilege('storage', 'Datastore.Allocate') &&
+  hasAreaPrivilege('vms', 'VM.Allocate') &&
+  hasAreaPrivilege('mapping', 'Mapping.Modify');
+
+/** Returns the steps, or none if the checklist is hidden or no step is known to be open. */
+export function useChecklist(report: Report | undefined): { steps: readonly Step[]; isLoading: boolean } {
+  const { rows } = useResources();
+  const enabled = !usePreferences().checklistHidden && isAdministrator();
+  const options = { enabled, staleTime: 0 };
+  const jobs = useCall(backupJobs, {}, options);
+  const key = useCall(recoveryKeyInfo, {}, options);
+  // The page does not wait for the history, because a node that is down delays it.
+  const { data: deliveries } = useCall(notificationHistory, { status: 'delivered', limit: 50 }, options);
+  const steps = stepsOf({
+    rows,
+    report,
+    hasBackupJob: jobs.data?.some((job) => job.enabled !== 0 && !job['test-only']),
+    hasDelivered: deliveries && hasDelivered(deliveries),
+    hasRecoveryKey: key.data && key.data.created !== undefined,
+  });
+  return {
+    steps: enabled && steps.some(({ isDone }) => isDone === false) ? steps : [],
+    isLoading: [jobs, key].some(({ isLoading, isFetched }) => isLoading && !isFetched),
+  };
+}
+
+/** The history also has an entry for each node that it could not read. */
+function hasDelivered(deliveries: readonly { readonly status: string }[]): boolean | undefined {
+  if (deliveries.some(({ status }) => status === 'delivered')) return true;
+  return deliveries.length === 0 ? false : undefined;
+}
+
+/** Leads from an empty node to a protected guest. */
+export function Checklist({ steps }: { steps: readonly Step[] }) {
+  const t = useT();
+  if (steps.length === 0) return null;
+  const done = steps.filter(({ isDone }) => isDone).length;
+  return (
+    <Panel
+      title={t('checklist.title')}
+      className="ry-span ry-checklist"
+      actions={
+        <>
+          {t('checklist.progress', { done, total: steps.length })}
+          <button type="button" className="ry-link" onClick={() => setPreferences({ checklistHidden: true })}>
+            {t('checklist.hide')}
+          </button>
+        </>
+      }
+    >
+      <ol>
+        {steps.map(({ texts: [title, about, action], path, isDone }, index) => (
+          <li key={title} className={isDone ? 'ry-step-done' : undefined}>
+            <strong>
+              {index + 1}. {t(title)}
+            </strong>
+            <p className="ry-subtle">{t(about)}</p>
+            {isDone ? <Badge tone="good">{t('checklist.done')}</Badge> : <Link to={path}>{t(action)}</Link>}
+          </li>
+        ))}
+      </ol>
+    </Panel>
+  );
+}
+
+/** Brings back a checklist that the user has hidden. */
+export function ShowChecklist() {
+  const t = useT();
+  if (!usePreferences().checklistHidden || !isAdministrator()) return null;
+  return (
+    <Link to="/datacenter/summary" onClick={() => setPreferences({ checklistHidden: false })}>
+      {t('checklist.show')}
+    </Link>
+  );
+}

@@ -1,0 +1,60 @@
+/** The steps from an empty node to a protected guest. Each one is derived from the actual state. */
+import { isGuest, type Resource } from '../../../api/rows.ts';
+import type { PlainKey } from '../../../i18n/index.ts';
+import type { Report } from '../health/severity.tsx';
+
+export interface Step {
+  readonly texts: readonly [title: PlainKey, about: PlainKey, action: PlainKey];
+  readonly path: string;
+  /** Undefined while the state is unknown. */
+  readonly isDone: boolean | undefined;
+}
+
+export interface StepSources {
+  readonly rows: readonly Resource[];
+  readonly report: Report | undefined;
+  readonly hasBackupJob: boolean | undefined;
+  readonly hasDelivered: boolean | undefined;
+  readonly hasRecoveryKey: boolean | undefined;
+}
+
+/** The built-in storage `local` is on the disk of the node, so it does not count. */
+const isBackupStorage = ({ type, storage, status, content = '' }: Resource) =>
+  type === 'storage' && storage !== 'local' && status !== 'disabled' && content.split(',').includes('backup');
+
+export function stepsOf({ rows, report, hasBackupJob, hasDelivered, hasRecoveryKey }: StepSources): Step[] {
+  const noBridge = report?.findings.find(({ check }) => check === 'bridge');
+  const node = noBridge?.node ?? rows.find((row) => row.type === 'node' && row.status === 'online')?.node;
+  return [
+    {
+      texts: ['checklist.network', 'checklist.networkAbout', 'checklist.networkAction'],
+      path: `/node/${node}/network`,
+      isDone: report && !noBridge,
+    },
+    {
+      texts: ['checklist.storage', 'checklist.storageAbout', 'checklist.storageAction'],
+      path: '/datacenter/storage',
+      isDone: rows.some(isBackupStorage),
+    },
+    {
+      texts: ['checklist.guest', 'checklist.guestAbout', 'checklist.guestAction'],
+      path: '/create/qemu',
+      isDone: rows.some((row) => isGuest(row) && !row.template),
+    },
+    {
+      texts: ['checklist.backup', 'checklist.backupAbout', 'checklist.backupAction'],
+      path: '/datacenter/backups',
+      isDone: hasBackupJob,
+    },
+    {
+      texts: ['checklist.notification', 'checklist.notificationAbout', 'checklist.notificationAction'],
+      path: '/datacenter/notifications',
+      isDone: hasDelivered,
+    },
+    {
+      texts: ['checklist.key', 'checklist.keyAbout', 'checklist.keyAction'],
+      path: '/datacenter/backups?part=guests',
+      isDone: hasRecoveryKey,
+    },
+  ];
+}

@@ -1,0 +1,113 @@
+/** Tests the logic behind the health overview: groups, remedies, the answers per area and the checklist. */
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import { describe, expect, test } from 'vitest';
+import { condition, type Resource } from '../../../api/rows.ts';
+import type { Translate } from '../../../i18n/index.ts';
+import { stepsOf } from '../checklist/steps.ts';
+import { groupFindings } from './groups.ts';
+import { remedyPage } from './remedies.ts';
+import type { Finding, Report } from './severity.tsx';
+import { verdictOf, vitalsOf } from './vitals.ts';
+
+const found = (check: string, id: string, more: Partial<Finding> = {}): Finding => ({
+  check,
+  id: more.node ? `${more.node}:${id}` : id,
+  severity: 'warning',
+  text: id,
+  since: 1,
+  ...more,
+});
+const overdue = (vmid: number, more: Partial<Finding> = {}) =>
+  found('backups', `backup-${vmid}`, {
+    subject: `guest/${vmid}`,
+    ...withTexts({ text: msg('health.backupOverdue')`The backup of guest ${vmid} is overdue.` }),
+    ...more,
+  });
+const node = (name: string): Resource => ({ id: `node/${name}`, type: 'node', node: name, status: 'online' });
+const guest: Resource = { id: 'lxc/100', type: 'lxc', vmid: 100, node: 'a', status: 'stopped' };
+const rows = [node('a'), node('b'), guest];
+const reportOf = (...findings: Finding[]): Report => ({
+  status: 'ok',
+  findings,
+  checks: ['quorum', 'backups', 'replicas', 'ha-guests'].map((check) => ({ check, status: 'ok', time: 1 })),
+});
+
+test.each(['error', 'recovery'])('a stopped guest in the HA state %s counts as failed', (hastate) => {
+  expect(condition({ ...guest, hastate })).toBe('failed');
+});
+
+test('merges findings across nodes and guests, and ranks an offline node first and muted findings last', () => {
+  const findings = [
+    overdue(103, { severity: 'danger', 'muted-until': 9 }),
+    found('accelerator', 'no-kvm', { node: 'a' }),
+    overdue(100),
+    found('accelerator', 'no-kvm', { node: 'b' }),
+    overdue(101),
+    overdue(102, { severity: 'danger' }),
+    found('nodes', 'node-c', { severity: 'unknown', subject: 'node/c' }),
+    found('nodes', 'node-d', { severity: 'unknown', subject: 'node/d' }),
+  ];
+  expect(groupFindings(findings, ['c']).map((group) => group.findings.map(({ id }) => id))).toEqual([
+    ['node-c'],
+    ['backup-102'],
+    ['backup-100', 'backup-101'],
+    ['a:no-kvm', 'b:no-kvm'],
+    ['node-d'],
+    ['backup-103'],
+  ]);
+});
+
+test.each([
+  [[overdue(100)], '/lxc/100/backups'],
+  [[overdue(100), overdue(101)], '/datacenter/backups?part=guests'],
+  [[found('backups', 'backups-no-job')], '/datacenter/backups'],
+  [[found('ha-guests', 'ha-error-100', { subject: 'guest/100' })], '/datacenter/ha'],
+  [[found('guest-configs', 'guest-100', { subject: 'guest/100' })], '/lxc/100'],
+  [[found('zfs-pools', 'pool-zfs-tank', { node: 'b' })], '/node/b/disks?part=pools'],
+  [[found('initial-password', 'initial-password')], '/account/password'],
+  [[found('smart', 'unchecked-smart', { node: 'a' })], undefined],
+  [[found('accelerator', 'no-kvm', { node: 'a' })], undefined],
+])('finds the page that remedies a finding (%#)', (findings, path) => {
+  expect(remedyPage(findings, rows, 'admin@pve')?.[1]).toBe(path);
+});
+
+describe('answers per area', () => {
+  const t = ((key: string) => key) as Translate;
+  const vitals = (report: Report | undefined, shown = rows, audits = true) =>
+    vitalsOf({ rows: shown, audits, report, hasReplicas: false }, t);
+  const backups = (report?: Report) => vitals(report).find(({ name }) => name === 'vitals.backups');
+
+  test('call backups up to date only if the check has a result without findings', () => {
+    expect(backups(reportOf())).toMatchObject({ tone: 'good' });
+    expect(backups(reportOf(overdue(100)))).toMatchObject({ tone: 'warn', text: 'vitals.atRisk' });
+    expect(backups(reportOf(overdue(100, { 'muted-until': 9 })))).toMatchObject({ tone: 'quiet' });
+    const unchecked = found('backups', 'unchecked-backups', { severity: 'unknown' });
+    for (const report of [undefined, reportOf(unchecked), { ...reportOf(), checks: [] }])
+      expect(backups(report)).toMatchObject({ text: 'state.unknown' });
+  });
+
+  test('cover only nodes and guests for a user who may not read the findings', () => {
+    expect(vitals(undefined, rows, false).map(({ name }) => name)).toEqual([
+      'summary.nodes',
+      'summary.guests',
+    ]);
+  });
+
+  test('are critical for a failed guest before any check reports it, and never healthy without findings', () => {
+    expect(verdictOf(vitals(reportOf()), [])).toBe('ok');
+    expect(verdictOf(vitals(reportOf(), [node('a'), { ...guest, hastate: 'error' }]), [])).toBe('danger');
+    expect(verdictOf(vitals(undefined), undefined)).toBe('unknown');
+  });
+});
+
+test('the checklist does not accept the built-in storage as a backup storage', () => {
+  const isDone = (storage: string) =>
+    stepsOf({
+      rows: [{ id: storage, type: 'storage', storage, status: 'available', content: 'backup,iso' }],
+      report: undefined,
+      hasBackupJob: undefined,
+      hasDelivered: undefined,
+      hasRecoveryKey: undefined,
+    })[1]?.isDone;
+  expect([isDone('local'), isDone('nas')]).toEqual([false, true]);
+});

@@ -1,0 +1,81 @@
+import { ApiError } from '@ryokan/api/client.ts';
+import { replicationList } from '@ryokan/api/methods/migration/replication.ts';
+import { Link } from 'react-router';
+import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
+import { useCall } from '../../../api/query.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
+import { Badge, Dot } from '../../../components/badge.tsx';
+import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { FindingTable } from './finding-table.tsx';
+import { groupFindings, isMuted } from './groups.ts';
+import { useReport } from './severity.tsx';
+import { verdictOf, vitalsOf } from './vitals.ts';
+
+const maxShown = 5;
+const verdicts = {
+  danger: ['bad', 'findings.verdict.danger'],
+  warning: ['warn', 'findings.verdict.warning'],
+  unknown: ['quiet', 'findings.verdict.unknown'],
+  ok: ['good', 'findings.verdict.ok'],
+} as const;
+
+/** Loads the findings if the user may read them. After a failed request, the last report no longer counts. */
+export function useHealth() {
+  const mayAudit = hasAreaPrivilege('dc', 'Sys.Audit');
+  const { data, error, isLoading, isFetched, refetch } = useReport(mayAudit);
+  const audits = mayAudit && !(error instanceof ApiError && error.code === 'forbidden');
+  return { audits, report: error ? undefined : data, error, isLoading: isLoading && !isFetched, refetch };
+}
+
+/** Shows whether the datacenter is safe: an answer for each area, and the most urgent findings. */
+export function HealthOverview({ health }: { health: ReturnType<typeof useHealth> }) {
+  const { audits, report, error } = health;
+  const t = useT();
+  const { rows } = useResources();
+  const offlineNodes = useOfflineNodeNames();
+  const isCluster = rows.filter((row) => row.type === 'node').length > 1;
+  const { data: replicas } = useCall(replicationList, {}, { enabled: audits && isCluster });
+  const vitals = vitalsOf({ rows, audits, report, hasReplicas: replicas && replicas.length > 0 }, t);
+  const groups = report && groupFindings(report.findings, offlineNodes);
+  const urgent = (groups ?? []).filter(({ first }) => !isMuted(first) && first.severity !== 'info');
+  const [tone, verdict] = verdicts[verdictOf(vitals, groups)];
+  return (
+    <section className="ry-panel ry-span ry-health">
+      <header className="ry-panel-header">
+        <div className="ry-finding-line">
+          <h2>{t('tab.health')}</h2>
+          <span role="status">{audits ? <Badge tone={tone}>{t(verdict)}</Badge> : null}</span>
+        </div>
+        <div className="ry-panel-actions">
+          {groups ? (
+            <Link to="/datacenter/health">{t('findings.showAll', { total: groups.length })}</Link>
+          ) : null}
+        </div>
+      </header>
+      <ul className="ry-vitals">
+        {vitals.map(({ name, tone, text, path }) => (
+          <li key={name}>
+            <Link to={path} className={`ry-vital ry-vital-${tone}`}>
+              <span className="ry-strip-name">{t(name)}</span>
+              <span className="ry-vital-answer">
+                <Dot tone={tone} />
+                {text}
+              </span>
+            </Link>
+          </li>
+        ))}
+      </ul>
+      {audits && error ? (
+        <div className="ry-panel-body">
+          <ErrorNotice
+            title={t('findings.checkFailed')}
+            error={error}
+            onRetry={() => void health.refetch()}
+          />
+        </div>
+      ) : null}
+      {urgent.length > 0 ? <FindingTable inline groups={urgent.slice(0, maxShown)} empty={null} /> : null}
+    </section>
+  );
+}

@@ -1,0 +1,92 @@
+/** Maps findings to the page on which an administrator remedies them. */
+import { isGuest, pathOf, type Resource } from '../../../api/rows.ts';
+import type { PlainKey } from '../../../i18n/index.ts';
+import { guestsOf, localId, subjectOf } from './groups.ts';
+import type { Finding } from './severity.tsx';
+
+export type RemedyPage = readonly [label: PlainKey, path: string];
+
+const members: RemedyPage = ['remedy.cluster', '/datacenter/cluster'];
+const ha: RemedyPage = ['remedy.ha', '/datacenter/ha'];
+const updates: RemedyPage = ['remedy.updates', '/datacenter/updates'];
+const guestBackups: RemedyPage = ['remedy.backups', '/datacenter/backups?part=guests'];
+const pools: RemedyPage = ['remedy.disks', 'disks?part=pools'];
+const storages: RemedyPage = ['remedy.storage', '/datacenter/storage'];
+
+/** Pages by check. A relative path is a page of the finding's node. */
+const pages: Readonly<Record<string, RemedyPage>> = {
+  quorum: members,
+  votes: members,
+  nodes: members,
+  'etcd-member': members,
+  'ha-guests': ha,
+  'ha-failover': ha,
+  'ha-protection': ha,
+  capacity: ha,
+  backups: guestBackups,
+  'boot-tests': guestBackups,
+  replicas: ['remedy.replication', '/datacenter/replication'],
+  'storage-usage': storages,
+  'storage-availability': storages,
+  'disk-space': ['remedy.disks', 'disks'],
+  smart: ['remedy.disks', 'disks'],
+  'zfs-pools': pools,
+  'btrfs-pools': pools,
+  'md-arrays': ['remedy.disks', 'disks'],
+  'lvm-raid': pools,
+  bridge: ['remedy.network', 'network'],
+  bonds: ['remedy.network', 'network'],
+  firewall: ['remedy.firewall', '/datacenter/firewall'],
+  certificates: ['remedy.certificates', 'certificates'],
+  'time-sync': ['remedy.time', 'system'],
+  updates: ['remedy.updates', 'updates'],
+  versions: updates,
+  'cluster-update': updates,
+  'unexpected-errors': ['remedy.logs', 'logs'],
+  'metric-servers': ['remedy.metrics', '/datacenter/metrics'],
+  'notification-targets': ['remedy.notifications', '/datacenter/notifications'],
+  'notification-delivery': ['remedy.notificationHistory', '/datacenter/notifications?part=history'],
+  'initial-password': ['account.changePassword', '/datacenter/users'],
+};
+
+/** Returns the page for findings of one kind, or undefined if the remedy lies outside the Web UI. */
+export function remedyPage(
+  findings: readonly Finding[],
+  rows: readonly Resource[],
+  username: string | undefined,
+): RemedyPage | undefined {
+  const [found] = findings;
+  if (!found || /^(unchecked|unfinished|not-checked)-/.test(localId(found))) return undefined;
+  const { check, node } = found;
+  if (check === 'initial-password' && username === 'admin@pve')
+    return ['account.changePassword', '/account/password'];
+  if (check === 'backups' && /^backups-(no-job|untracked|same-disk)/.test(found.id))
+    return ['remedy.backupJobs', '/datacenter/backups'];
+  if (check === 'updates' && findings.length > 1) return updates;
+  const page = subjectPage(findings, found, rows) ?? pages[check];
+  if (!page || page[1].startsWith('/')) return page;
+  return node === undefined ? undefined : [page[0], `/node/${node}/${page[1]}`];
+}
+
+/** Returns the page of the guest or storage if the findings are about a single one. */
+function subjectPage(
+  findings: readonly Finding[],
+  found: Finding,
+  rows: readonly Resource[],
+): RemedyPage | undefined {
+  const { check } = found;
+  if (check === 'storage-usage' && findings.length === 1) {
+    const name = subjectOf(found, 'storage');
+    const storage = rows.find(
+      (row) => row.storage === name && row.status === 'available' && (found.node ?? row.node) === row.node,
+    );
+    return storage && ['remedy.storage', pathOf(storage)];
+  }
+  const vmids = guestsOf(findings);
+  const guest = vmids.length === 1 && rows.find((row) => isGuest(row) && String(row.vmid) === vmids[0]);
+  // The pages of a guest whose node is offline offer no actions.
+  if (!guest || (guest.status === 'unknown' && !guest.error)) return undefined;
+  if (check === 'backups') return ['remedy.backUp', `${pathOf(guest)}/backups`];
+  if (check === 'boot-tests') return ['remedy.backups', `${pathOf(guest)}/backups`];
+  return check in pages ? undefined : ['remedy.guest', pathOf(guest)];
+}

@@ -1,0 +1,125 @@
+/** Condenses the resource list and the findings into one answer for each area of the datacenter. */
+import { hasFailed, isGuest, needsAttention, pathOf, type Resource } from '../../../api/rows.ts';
+import type { Tone } from '../../../components/badge.tsx';
+import type { PlainKey, Translate } from '../../../i18n/index.ts';
+import { type FindingGroup, guestsOf, isMuted } from './groups.ts';
+import type { Finding, Report } from './severity.tsx';
+
+type Answer = readonly [tone: Tone, text: string];
+
+export interface Vital {
+  readonly name: PlainKey;
+  readonly tone: Tone;
+  readonly text: string;
+  readonly path: string;
+}
+
+export interface VitalSources {
+  readonly rows: readonly Resource[];
+  /** Whether the user may read the findings. Otherwise, only nodes and guests are reported. */
+  readonly audits: boolean;
+  /** Undefined if the findings could not be read. */
+  readonly report: Report | undefined;
+  /** Undefined while unknown. */
+  readonly hasReplicas: boolean | undefined;
+}
+
+export function vitalsOf({ rows, audits, report, hasReplicas }: VitalSources, t: Translate): Vital[] {
+  const nodes = rows.filter((row) => row.type === 'node');
+  const guests = rows.filter((row) => isGuest(row) && !row.template);
+  const vital = (name: PlainKey, [tone, text]: Answer, path: string): Vital => ({ name, tone, text, path });
+  const troubled = guests.filter(needsAttention);
+  const [only] = troubled;
+  const list = `/datacenter/search?kind=${only ? 'attention' : 'guest'}`;
+  const basics = [
+    vital('summary.nodes', nodesAnswer(nodes, t), '/datacenter/search?kind=node'),
+    vital('summary.guests', guestsAnswer(guests, t), only && troubled.length === 1 ? pathOf(only) : list),
+  ];
+  if (!audits) return basics;
+
+  const unknown: Answer = ['quiet', t('state.unknown')];
+  const unused: Answer = ['quiet', t('vitals.unused')];
+  /** An answer is only good if its checks have a result. */
+  const from = (checks: readonly string[], answerOf: (findings: readonly Finding[]) => Answer): Answer => {
+    if (!report) return unknown;
+    const findings = report.findings.filter(({ check }) => checks.includes(check));
+    const answer = answerOf(findings.filter(({ severity }) => severity !== 'unknown'));
+    const results = report.checks.filter(({ check }) => checks.includes(check));
+    const isChecked = results.length > 0 && !findings.some(({ severity }) => severity === 'unknown');
+    return isChecked || answer[0] === 'bad' || answer[0] === 'warn' ? answer : unknown;
+  };
+  const backups = vital(
+    'vitals.backups',
+    guests.length === 0 ? unused : from(['backups'], (findings) => backupsAnswer(findings, t)),
+    '/datacenter/backups?part=guests',
+  );
+  if (nodes.length < 2) return [...basics, backups];
+
+  const quorum = from(['quorum', 'votes'], (findings) => {
+    if (findings.some(({ severity }) => severity === 'danger')) return ['bad', t('vitals.lost')];
+    return findings.length > 0 ? [toneOf(findings), t('vitals.noSpareVote')] : ['good', t('vitals.quorate')];
+  });
+  const replicas = from(['replicas'], (findings) => {
+    if (findings.length > 0) return [toneOf(findings), t('vitals.behind', { count: findings.length })];
+    return hasReplicas ? ['good', t('vitals.current')] : hasReplicas === false ? unused : unknown;
+  });
+  const failover = from(['ha-guests', 'ha-failover'], (findings) => {
+    if (findings.length > 0)
+      return [toneOf(findings), t('vitals.atRisk', { count: guestsOf(findings).length })];
+    return guests.some(({ hastate }) => hastate !== undefined) ? ['good', t('vitals.ready')] : unused;
+  });
+  return [
+    vital('vitals.quorum', quorum, '/datacenter/cluster'),
+    ...basics,
+    backups,
+    vital('vitals.replicas', replicas, '/datacenter/replication'),
+    vital('vitals.failover', failover, '/datacenter/ha'),
+  ];
+}
+
+/** Advice and muted findings are still counted, but have no color. */
+function toneOf(findings: readonly Finding[]): Tone {
+  const has = (severity: string) => findings.some((found) => found.severity === severity && !isMuted(found));
+  return has('danger') ? 'bad' : has('warning') ? 'warn' : 'quiet';
+}
+
+function nodesAnswer(nodes: readonly Resource[], t: Translate): Answer {
+  const count = nodes.filter(({ status }) => status !== 'online').length;
+  return count > 0
+    ? ['bad', t('vitals.offline', { count })]
+    : ['good', t('vitals.online', { count: nodes.length })];
+}
+
+function guestsAnswer(guests: readonly Resource[], t: Translate): Answer {
+  if (guests.length === 0) return ['quiet', t('summary.noGuests')];
+  const failed = guests.filter(hasFailed).length;
+  if (failed > 0) return ['bad', t('vitals.failed', { count: failed })];
+  const warned = guests.filter(({ warning }) => warning !== undefined).length;
+  if (warned > 0) return ['warn', t('vitals.warned', { count: warned })];
+  const count = guests.filter(needsAttention).length;
+  return count > 0 ? ['warn', t('vitals.unknown', { count })] : ['good', t('vitals.noFailures')];
+}
+
+function backupsAnswer(findings: readonly Finding[], t: Translate): Answer {
+  const tone = toneOf(findings);
+  const problems = findings.filter(({ severity }) => severity !== 'info');
+  const count = guestsOf(problems).length;
+  if (count > 0) return [tone, t('vitals.atRisk', { count })];
+  if (problems.some(({ id }) => id === 'backups-no-job')) return [tone, t('vitals.noJob')];
+  if (problems.length > 0) return [tone, t('findings.verdict.warning')];
+  const waiting = guestsOf(findings).length;
+  if (waiting > 0) return [tone, t('vitals.notYet', { count: waiting })];
+  return findings.length > 0 ? [tone, t('vitals.partial')] : ['good', t('vitals.current')];
+}
+
+/** Returns the overall state. `groups` is undefined if the findings could not be read. */
+export function verdictOf(
+  vitals: readonly Vital[],
+  groups: readonly FindingGroup[] | undefined,
+): Report['status'] {
+  const has = (tone: Tone) => vitals.some((vital) => vital.tone === tone);
+  const worst = groups?.find(({ first }) => !isMuted(first))?.first.severity;
+  if (worst === 'danger' || has('bad')) return 'danger';
+  if (worst === 'warning' || has('warn')) return 'warning';
+  return !groups || worst === 'unknown' ? 'unknown' : 'ok';
+}

@@ -1,0 +1,38 @@
+/** Tests the health overview and the first-run checklist of the datacenter summary on the mock server. */
+import { test } from 'vitest';
+import { browserWithPages } from './browser-with-pages.ts';
+
+const { open, withServer } = browserWithPages();
+
+test('ranks and merges the findings, and leads to the remedy with one click', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/summary');
+    const findings = page.getByRole('region', { name: 'Findings' }).getByRole('row');
+    await findings.first().getByText("Node 'pve3' is offline.").waitFor();
+    await page
+      .getByRole('treeitem')
+      .filter({ hasText: /111.*Failed/ })
+      .waitFor();
+    await page.getByRole('link', { name: /^All findings/ }).click();
+    await page.getByRole('button', { name: 'Check now' }).waitFor();
+    await findings.getByText('3 HA guests cannot fail over to another node.').waitFor();
+    await findings.filter({ hasText: 'mail-to-root' }).getByText('pve1, pve2').waitFor();
+    await findings.filter({ hasText: 'is overdue' }).getByRole('link', { name: 'Back up guest' }).click();
+    await page.waitForURL('**/qemu/101/backups');
+  });
+});
+
+test('does not claim health when the findings cannot be read, and hides the checklist on request', async () => {
+  await withServer(0, async (server) => {
+    const { page } = await open(server, '/datacenter/summary');
+    await page.getByText('No problems', { exact: true }).waitFor();
+    await page.getByRole('link', { name: 'Start with a VM' }).waitFor();
+    await page.getByRole('button', { name: 'Hide', exact: true }).click();
+    await page.getByRole('heading', { name: 'First steps' }).waitFor({ state: 'detached' });
+    await page.route('**/cluster/health', (route) =>
+      route.fulfill({ status: 500, json: { message: 'out of order', data: null } }),
+    );
+    server.data.emit('warning', {});
+    await page.getByText('Not fully checked').waitFor({ timeout: 45_000 });
+  });
+}, 90_000);
