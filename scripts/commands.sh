@@ -8,6 +8,7 @@ look_up_command() {
     up) kind=product needs_root=yes sets_up='x86_64' ;;
     down) kind=product needs_root=yes if_not_built=build ;;
     status) kind=product if_not_built=not-running ;;
+    login-link) kind=product needs_root=yes if_not_built=build ;;
     restore-config) kind=product needs_root=yes ;;
     restore-node) kind=product needs_root=yes ;;
     install-service) kind=product needs_root=yes sets_up='x86_64' ;;
@@ -44,6 +45,9 @@ Ryokan, a virtualization platform for Debian.
   ./ryokan status [--data DIR] [--output-format text|json]
                              Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command
                              'doctor' lists the problems of all nodes
+  sudo ./ryokan login-link [--data DIR] [--url URL]
+                             Prints a link that logs you in to the Web UI as root@pam without a password. It works once,
+                             within five minutes. URL is the address under which your browser reaches this node
   sudo ./ryokan restore-config [FILE] [--data DIR] [--list] [--cluster]
                              Restores a backup of the configuration, by default the newest. Stop the node first. Backups
                              are created daily and before upgrades, in DIR/config-backups. In a cluster, the node then

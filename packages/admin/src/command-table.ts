@@ -10,6 +10,7 @@ import { clusterUpdate } from './commands/cluster-update.ts';
 import { down } from './commands/down.ts';
 import { ha } from './commands/ha-simulate.ts';
 import { checkInstallService, installService } from './commands/install-service.ts';
+import { loginLink } from './commands/login-link.ts';
 import { restoreConfigCommand } from './commands/restore-config.ts';
 import { restoreNode } from './commands/restore-node.ts';
 import { serve } from './commands/serve.ts';
@@ -80,6 +81,20 @@ export const commandTable: CommandTable = [
       ],
       ifNotBuilt: 'not-running',
       run: status,
+    },
+    {
+      name: 'login-link',
+      help: [
+        {
+          usage: 'login-link [--data DIR] [--url URL]',
+          description:
+            'Prints a link that logs you in to the Web UI as root@pam without a password. It works once, ' +
+            'within five minutes. URL is the address under which your browser reaches this node',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: loginLink,
     },
     {
       name: 'restore-config',

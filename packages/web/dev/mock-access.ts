@@ -40,6 +40,10 @@ export const accessRoutes: readonly Route[] = [
     (_, __, { username, password }) =>
       password === 'wrong' ? fail(401, 'authentication failure') : ok(sessionOf(username)),
   ],
+  [
+    'POST /access/login-link/redeem',
+    (_, __, { code }) => (code === 'used' ? fail(401, 'invalid login link') : ok(sessionOf('root@pam'))),
+  ],
   ['PUT /access/sessions/current', () => ok(sessionOf('root@pam'))],
   [
     'GET /access/users',

@@ -63,7 +63,7 @@ async function serveApi(
   else for await (const chunk of request) body += chunk;
   const params = Object.fromEntries([...new URLSearchParams(body), ...url.searchParams]);
   const loggedIn = /PVEAuthCookie=[^;]+/.test(request.headers.cookie ?? '');
-  if (!loggedIn && !path.startsWith('/access/ticket') && !path.startsWith('/access/domains')) {
+  if (!loggedIn && !/^\/access\/(ticket|domains|login-link)/.test(path)) {
     response.writeHead(401, 'No ticket').end();
     return;
   }
@@ -87,7 +87,8 @@ async function serveApi(
  */
 function cookieAfter(call: string): string | undefined {
   const attributes = 'Path=/; HttpOnly; SameSite=Strict';
-  if (call === 'POST /access/ticket') return `PVEAuthCookie=mock; ${attributes}`;
+  if (call === 'POST /access/ticket' || call === 'POST /access/login-link/redeem')
+    return `PVEAuthCookie=mock; ${attributes}`;
   if (call === 'DELETE /access/sessions/current') return `PVEAuthCookie=; ${attributes}; Max-Age=0`;
   return undefined;
 }

@@ -20,12 +20,22 @@ const ApiDocsPage = lazyPage('apiDocs', () => import('./pages/api-docs/api-docs-
 const AccountPage = lazyPage('account', () => import('./pages/account/account-page.tsx'));
 const ConsoleWindow = lazy(() => import('./pages/console-window.tsx'));
 const ConfirmNetwork = lazyPage('hostNetwork', () => import('./pages/confirm-network.tsx'));
+const LoginLinkPage = lazy(() => import('./pages/login-link.tsx'));
 const NotFound = lazy(() => import('./pages/not-found.tsx'));
 
 // Must run first, because the router reads the URL as soon as it is created.
 receiveOpenIdResponse();
 const router = createBrowserRouter([
   { path: '/login', element: <LoginPage />, errorElement: <PageCrash /> },
+  {
+    path: '/login-link',
+    errorElement: <PageCrash />,
+    element: (
+      <Suspense fallback={<Loading />}>
+        <LoginLinkPage />
+      </Suspense>
+    ),
+  },
   {
     path: '/console/:kind/:id/:port?',
     errorElement: <PageCrash />,

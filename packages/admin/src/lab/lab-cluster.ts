@@ -6,7 +6,7 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events';
 import { readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
@@ -26,6 +26,13 @@ export const addressOf = (name: string): string => `10.99.0.${name.replace(/^pve
 const apiPort = 8006;
 /** Returns the path of a node's watchdog socket, see bin/lab-watchdog.ts. */
 export const watchdogOf = (folder: string, name: string): string => join(folder, `${name}.watchdog`);
+
+/** Returns the URL on the host's loopback interface if `data` is the data folder of a lab node. */
+export function labUrlOf(data: string): string | undefined {
+  const folder = dirname(data);
+  if (!/^pve\d+$/.test(basename(data))) return undefined;
+  return new LabNode(basename(data), folder, new Machine('switch', folder)).url ?? undefined;
+}
 
 export class LabNode {
   readonly data: string;

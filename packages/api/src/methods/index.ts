@@ -3,6 +3,7 @@
 export * from './access/access.ts';
 export * from './access/access-openid.ts';
 export * from './access/audit.ts';
+export * from './access/login-link.ts';
 export * from './backup/backup.ts';
 export * from './backup/backup-jobs.ts';
 export * from './backup/backup-verification.ts';

@@ -121,6 +121,7 @@ const unknownUser = '?';
  * kept, because users sometimes type their password into the name field.
  */
 function claimedUser(method: Method | undefined, params: Readonly<Record<string, unknown>> = {}): string {
+  if (method?.id === 'access.loginLinkRedeem') return 'root@pam';
   if (method?.id !== 'access.login') return '';
   const { username, realm } = params;
   const name = typeof realm === 'string' ? `${String(username)}@${realm}` : String(username);

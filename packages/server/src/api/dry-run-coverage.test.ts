@@ -35,6 +35,8 @@ const exceptions: Readonly<Record<string, string>> = {
   'nodes.leaveHa': 'the node calls it when its machine ends',
   'nodes.firewall.keep': 'confirms what is on trial already',
   'access.login': login,
+  'access.loginLinkCreate': login,
+  'access.loginLinkRedeem': login,
   'access.openidAuthUrl': login,
   'access.openidLogin': login,
   'access.sessionRenew': login,

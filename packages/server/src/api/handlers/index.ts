@@ -6,6 +6,7 @@
 import type { HandlerTable } from '../handler-table.ts';
 import { openidHandlers } from './access/access-openid.ts';
 import { auditHandlers } from './access/audit.ts';
+import { loginLinkHandlers } from './access/login-link.ts';
 import { poolHandlers } from './access/pools.ts';
 import { backupJobHandlers } from './backup/backup-jobs.ts';
 import { fileRestoreHandlers } from './backup/file-restore.ts';
@@ -59,6 +60,7 @@ import { scanHandlers } from './storage/storage-scan.ts';
 
 export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices & LxcDaemonServices): void {
   openidHandlers(table, services);
+  loginLinkHandlers(table, services);
   clusterHandlers(table, services);
   clusterConfigHandlers(table, services);
   clusterChangeHandlers(table, services);

@@ -130,7 +130,6 @@ export const backups = {
   'backup.live': 'Start immediately',
   'backup.liveHelp': 'The VM runs while its disks are restored.',
   'coverage.noRecoveryKey': 'The configuration of the nodes is not backed up yet.',
-  'coverage.noRecoveryKeyRoot': 'Log in as root@pam to create a recovery key.',
   'recoveryKey.about':
     'With a recovery key, backup jobs also save the configuration and all keys of the nodes, encrypted. The recovery key is required to rebuild a lost node.',
   'recoveryKey.create': 'Create recovery key',

@@ -85,7 +85,6 @@ export const certificates = {
   'certs.revoke': 'Revoke',
   'certs.revokeBody':
     "The certificate becomes invalid and is removed. Browsers see the node's own certificate again.",
-  'certs.rootOnly': 'Only root@pam can register accounts.',
   'certs.tooManyDomains': 'At most {{limit}} domains can use a plugin.',
   'certs.upload': 'Upload certificate',
   'certs.validUntil': 'Valid until',

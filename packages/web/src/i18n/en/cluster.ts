@@ -73,8 +73,9 @@ export const cluster = {
   'cluster.removeOnline': 'Shut down the node first',
   'cluster.removeWarning': 'Make sure that the node is powered off',
   'cluster.role': 'Role',
+  'cluster.rootCommands': 'Use the command line instead',
   'cluster.rootOnly':
-    'Only root@pam can do this. Log in as root@pam, or run these commands as root on a node:',
+    'Only root@pam can do this. Log in with the password of root, or with a link from ryokan login-link.',
   'cluster.roundTrip': 'Round-trip time',
   'cluster.runAlone': 'Run alone',
   'cluster.startNodes': 'Start the offline nodes or restore their network connection: {{nodes}}.',

@@ -135,7 +135,6 @@ export const backups = {
   'backup.live': 'すぐに起動',
   'backup.liveHelp': 'ディスクのリストア中も仮想マシンを使用できます。',
   'coverage.noRecoveryKey': 'ノードの設定はまだバックアップされていません。',
-  'coverage.noRecoveryKeyRoot': 'root@pam でログインし、リカバリキーを作成してください。',
   'recoveryKey.about':
     'リカバリキーを作成すると、バックアップジョブがノードの設定とすべての鍵も暗号化して保存します。失ったノードを復元するには、このリカバリキーが必要です。',
   'recoveryKey.create': 'リカバリキーを作成',

@@ -84,7 +84,6 @@ export const certificates = {
   'certs.replace': '置き換える',
   'certs.revoke': '失効',
   'certs.revokeBody': '証明書を失効させて削除します。ブラウザにはノード自身の証明書を提示します。',
-  'certs.rootOnly': 'アカウントを登録できるのは root@pam だけです。',
   'certs.tooManyDomains': 'プラグインを使用できるドメインは {{limit}} 個までです。',
   'certs.upload': '証明書をアップロード',
   'certs.validUntil': '有効期限',

@@ -75,8 +75,9 @@ export const cluster = {
   'cluster.removeOnline': '先にノードをシャットダウンしてください',
   'cluster.removeWarning': 'ノードの電源が切れていることを確認してください',
   'cluster.role': '役割',
+  'cluster.rootCommands': 'コマンドラインで実行する場合',
   'cluster.rootOnly':
-    'この操作を実行できるのは root@pam だけです。root@pam でログインするか、ノードで root として次のコマンドを実行してください。',
+    'この操作を実行できるのは root@pam だけです。root のパスワードか、ryokan login-link のリンクでログインしてください。',
   'cluster.roundTrip': '往復時間',
   'cluster.runAlone': '単独で動作',
   'cluster.startNodes': 'オフラインのノードを起動するか、ネットワーク接続を復旧してください: {{nodes}}',

@@ -135,6 +135,12 @@ export const access = {
   'access.youLack': '「{0}」がありません',
   'access.notAclPath': '「{0}」はアクセス権を設定できるパスではありません。',
   'access.permissionCheckFailed': 'この操作を実行する権限がありません。',
+  'access.loginLinkInvalid':
+    'このログインリンクは、期限切れか、使用済みか、ほかのノードのものです。sudo ryokan login-link で新しいリンクを作成してください。',
+  'access.loginLinkNotLocal':
+    'ログインリンクはノード上でのみ作成できます。ノードで sudo ryokan login-link を実行してください。',
+  'access.loginLinkRootDisabled':
+    'root@pam は無効か、有効期限が切れています。pveum user modify root@pam --enable 1 --expire 0 で有効にしてください。',
   'access.rootOnly': 'この操作は root@pam だけが実行できます。',
   'access.nameEmpty': '名前が空です',
   'access.nameCharacters': 'ユーザー名に使用できない文字が含まれています',

@@ -1,4 +1,3 @@
-import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import {
   acmeAccountDeactivate,
@@ -9,11 +8,12 @@ import {
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api, useSession } from '../../../api/session.ts';
+import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -24,7 +24,7 @@ type Open = { readonly mode: 'add' } | { readonly mode: 'edit' | 'remove'; reado
 
 export function AcmeAccounts() {
   const t = useT();
-  const isRoot = useSession()?.username === 'root@pam';
+  const isRoot = useIsRoot();
   const answer = useCall(acmeAccountList, {});
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
@@ -56,16 +56,12 @@ export function AcmeAccounts() {
               },
             ]}
             {...(isRoot ? { menu } : {})}
-            empty={
-              <Empty title={t('certs.noAccounts')}>
-                {t('certs.noAccountsBody')} {isRoot ? null : t('certs.rootOnly')}
-              </Empty>
-            }
+            empty={<Empty title={t('certs.noAccounts')}>{t('certs.noAccountsBody')}</Empty>}
             actions={
-              isRoot ? (
-                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ mode: 'add' })}>
+              isRoot || answer.data?.length === 0 ? (
+                <RootButton size="sm" icon={<PlusIcon />} onClick={() => setOpen({ mode: 'add' })}>
                   {t('certs.register')}
-                </Button>
+                </RootButton>
               ) : null
             }
           />

@@ -1,12 +1,11 @@
-import { Button } from '@patternfly/react-core';
 import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';
-import { useSession } from '../../../api/session.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
+import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -76,7 +75,7 @@ export function GuestBackups() {
 function RecoveryKey() {
   const t = useT();
   const format = useFormat();
-  const isRoot = useSession()?.username === 'root@pam';
+  const isRoot = useIsRoot();
   const { data } = useCall(recoveryKeyInfo, {});
   const [open, setOpen] = useState(false);
   if (!data) return null;
@@ -85,13 +84,13 @@ function RecoveryKey() {
     <>
       <span className="ry-subtle">
         {created === undefined
-          ? `${t('coverage.noRecoveryKey')} ${isRoot ? '' : t('coverage.noRecoveryKeyRoot')}`
+          ? t('coverage.noRecoveryKey')
           : t('recoveryKey.created', { date: format.dateTime(created) })}
       </span>
-      {isRoot ? (
-        <Button variant="secondary" onClick={() => setOpen(true)}>
+      {isRoot || created === undefined ? (
+        <RootButton variant="secondary" onClick={() => setOpen(true)}>
           {t(created === undefined ? 'recoveryKey.create' : 'recoveryKey.renew')}
-        </Button>
+        </RootButton>
       ) : null}
       <Suspense fallback={null}>
         {open ? <RecoveryKeyDialog renews={created !== undefined} onClose={() => setOpen(false)} /> : null}

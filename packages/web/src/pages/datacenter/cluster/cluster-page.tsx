@@ -1,17 +1,17 @@
-import { Button } from '@patternfly/react-core';
 import { clusterMembershipState } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { useT } from '../../../i18n/index.ts';
 import './cluster.css';
 import { CreateClusterDialog } from './create-dialog.tsx';
 import { JoinClusterDialog } from './join-dialog.tsx';
 import { LeaveDialog } from './leave-dialog.tsx';
 import { Members } from './members.tsx';
-import { RootOnly } from './root-only.tsx';
-import { everyMs, useCluster, useIsRoot } from './use-cluster.ts';
+import { RootOnly, rootOnlyId } from './root-only.tsx';
+import { everyMs, useCluster } from './use-cluster.ts';
 
 /** Shows this node's cluster, or offers to create or join one. */
 export default function ClusterPage() {
@@ -42,21 +42,26 @@ function FormerMember({ cluster }: { cluster: string }) {
       <Empty
         title={t('cluster.wasRemoved', { cluster })}
         action={
-          isRoot ? (
-            <>
-              <Button onClick={() => setOpen('join')}>{t('cluster.join')}</Button>
-              <Button variant="secondary" onClick={() => setOpen('leave')}>
-                {t('cluster.runAlone')}
-              </Button>
-            </>
-          ) : (
-            <RootOnly
-              commands={[
-                [t('cluster.join'), 'pvecm add ADDRESS --fingerprint FINGERPRINT --join-token'],
-                [t('cluster.runAlone'), 'pvecm leave'],
-              ]}
-            />
-          )
+          <>
+            <RootButton aria-describedby={isRoot ? undefined : rootOnlyId} onClick={() => setOpen('join')}>
+              {t('cluster.join')}
+            </RootButton>
+            <RootButton
+              aria-describedby={isRoot ? undefined : rootOnlyId}
+              variant="secondary"
+              onClick={() => setOpen('leave')}
+            >
+              {t('cluster.runAlone')}
+            </RootButton>
+            {isRoot ? null : (
+              <RootOnly
+                commands={[
+                  [t('cluster.join'), 'pvecm add ADDRESS --fingerprint FINGERPRINT --join-token'],
+                  [t('cluster.runAlone'), 'pvecm leave'],
+                ]}
+              />
+            )}
+          </>
         }
       >
         {t('cluster.wasRemovedAbout')}
@@ -77,22 +82,27 @@ function NoCluster() {
       <Empty
         title={t('cluster.none')}
         action={
-          isRoot ? (
-            <>
-              <Button onClick={() => setOpen('create')}>{t('cluster.create')}</Button>
-              <Button variant="secondary" onClick={() => setOpen('join')}>
-                {t('cluster.join')}
-              </Button>
-            </>
-          ) : (
-            <RootOnly
-              commands={[
-                [t('cluster.create'), 'pvecm create NAME'],
-                [t('cluster.join'), 'pvecm add ADDRESS --fingerprint FINGERPRINT --join-token'],
-              ]}
-              note={t('cluster.tokenHelp')}
-            />
-          )
+          <>
+            <RootButton aria-describedby={isRoot ? undefined : rootOnlyId} onClick={() => setOpen('create')}>
+              {t('cluster.create')}
+            </RootButton>
+            <RootButton
+              aria-describedby={isRoot ? undefined : rootOnlyId}
+              variant="secondary"
+              onClick={() => setOpen('join')}
+            >
+              {t('cluster.join')}
+            </RootButton>
+            {isRoot ? null : (
+              <RootOnly
+                commands={[
+                  [t('cluster.create'), 'pvecm create NAME'],
+                  [t('cluster.join'), 'pvecm add ADDRESS --fingerprint FINGERPRINT --join-token'],
+                ]}
+                note={t('cluster.tokenHelp')}
+              />
+            )}
+          </>
         }
       >
         {t('cluster.purpose')}

@@ -7,6 +7,7 @@ import { useCall } from '../../../api/query.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
+import { useIsRoot } from '../../../components/root-button.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ClusterHealth } from './health.tsx';
@@ -15,7 +16,7 @@ import { LeaveDialog } from './leave-dialog.tsx';
 import { RecoverGuestsDialog } from './recover-guests-dialog.tsx';
 import { RemoveNodeDialog } from './remove-node-dialog.tsx';
 import { RootOnly } from './root-only.tsx';
-import { type ClusterState, everyMs, useIsRoot } from './use-cluster.ts';
+import { type ClusterState, everyMs } from './use-cluster.ts';
 
 type Node = ClusterState['nodes'][number];
 

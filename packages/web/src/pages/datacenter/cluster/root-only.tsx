@@ -1,7 +1,11 @@
 import { CodeBlock } from '../../../components/code-block.tsx';
+import { LoginLinkCommand } from '../../../components/root-button.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** Tells users other than root@pam that an action requires root, and shows the commands to run on a node. */
+/** ID of the explanation, which describes the disabled buttons. */
+export const rootOnlyId = 'cluster-root-only';
+
+/** Tells users other than root@pam how to log in as root@pam, and which commands do the same on a node. */
 export function RootOnly(props: {
   commands: readonly (readonly [title: string, command: string])[];
   /** Hint on where to get the values for the commands. */
@@ -10,11 +14,15 @@ export function RootOnly(props: {
   const t = useT();
   return (
     <div className="ry-root-only">
-      <p>{t('cluster.rootOnly')}</p>
-      {props.commands.map(([title, command]) => (
-        <CodeBlock key={command} title={title} text={command} />
-      ))}
-      {props.note ? <p className="ry-subtle">{props.note}</p> : null}
+      <p id={rootOnlyId}>{t('cluster.rootOnly')}</p>
+      <LoginLinkCommand />
+      <details>
+        <summary>{t('cluster.rootCommands')}</summary>
+        {props.commands.map(([title, command]) => (
+          <CodeBlock key={command} title={title} text={command} />
+        ))}
+        {props.note ? <p className="ry-subtle">{props.note}</p> : null}
+      </details>
     </div>
   );
 }

@@ -2,7 +2,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
-import { hasAreaPrivilege, useSession } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 
 type StatusRow = ResultOf<typeof clusterStatus>[number];
 
@@ -33,6 +33,3 @@ export function useCluster() {
   };
   return { data, error: query.error, refetch: query.refetch };
 }
-
-/** Only root@pam may create, join or leave a cluster, regardless of privileges. */
-export const useIsRoot = (): boolean => useSession()?.username === 'root@pam';
