@@ -90,7 +90,7 @@ Ryokan, a virtualization platform for Debian.
 
   sudo ./ryokan lab up|down|status [--nodes N] [--output-format text|json]
                              Creates a test cluster on this machine: three nodes (or N) named pve1, pve2 and so on, in a
-                             separate network. Data folder: /var/lib/ryokan-lab (--data DIR)
+                             separate network, with a shared storage. Data folder: /var/lib/ryokan-lab (--data DIR)
   sudo ./ryokan lab cut|heal|kill|start NODE
                              cut disconnects a node from the network until heal. kill simulates a power failure: all
                              processes and guests of the node end immediately, until start

@@ -261,7 +261,7 @@ export const commandTable: CommandTable = [
           usage: 'lab up|down|status [--nodes N] [--output-format text|json]',
           description:
             'Creates a test cluster on this machine: three nodes (or N) named pve1, pve2 and so on, in ' +
-            'a separate network. Data folder: /var/lib/ryokan-lab (--data DIR)',
+            'a separate network, with a shared storage. Data folder: /var/lib/ryokan-lab (--data DIR)',
         },
         {
           usage: 'lab cut|heal|kill|start NODE',

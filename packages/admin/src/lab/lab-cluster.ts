@@ -8,13 +8,15 @@ import { readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { Problem } from '../terminal.ts';
+import { note, Problem } from '../terminal.ts';
 import { removeControlGroups } from './lab-control-groups.ts';
 import { Machine } from './lab-machine.ts';
+import { NodeNetwork, spareInterfaces } from './lab-network.ts';
 
 export const defaultLabNodeCount = 3;
 /** Limited because each starting node needs several seconds of CPU time. */
@@ -36,6 +38,7 @@ export function labUrlOf(data: string): string | undefined {
 
 export class LabNode {
   readonly data: string;
+  readonly ownNetwork: NodeNetwork;
   private readonly machine: Machine;
   private readonly portFile: string;
 
@@ -46,6 +49,7 @@ export class LabNode {
   ) {
     this.data = join(folder, name);
     this.machine = new Machine(name, folder);
+    this.ownNetwork = new NodeNetwork(folder, this.machine, addressOf(name));
     this.portFile = join(folder, `${name}.port`);
   }
 
@@ -70,12 +74,13 @@ export class LabNode {
   /** Starts the machine, its network and the daemon. Resolves when the node is ready. */
   async start(): Promise<void> {
     await this.switchOn();
-    await this.machine.run(installedPath('ryokan'), this.upArguments, 600_000);
+    await this.ownNetwork.run(installedPath('ryokan'), this.upArguments, 600_000);
   }
 
   /** Starts the machine and its network, but not the daemon. */
   async switchOn(): Promise<void> {
     await this.machine.switchOn();
+    await this.ownNetwork.mount();
     await this.plugIn();
     await this.startRelay();
     await this.startWatchdog();
@@ -99,13 +104,24 @@ export class LabNode {
     // change.
     rmSync(join(dataPaths(this.data).run, 'boot-id'), { force: true });
     removeControlGroups(dataPaths(this.data), this.name);
-    // Delete the link explicitly. The kernel removes a dead network namespace lazily, and the next start
-    // needs the name.
-    if (this.network.process) await this.network.ip('link', 'delete', this.name).catch(() => undefined);
+    // Delete the links explicitly. The kernel removes a dead network namespace lazily, and the next start
+    // needs the names.
+    if (!this.network.process) return;
+    const deletions = this.cables.map(({ port }) => this.network.ip('link', 'delete', port));
+    await Promise.allSettled(deletions);
   }
 
   async setCable(state: 'up' | 'down'): Promise<void> {
-    await this.network.ip('link', 'set', this.name, state);
+    await this.network.ipBatch(this.cables.map(({ port }) => `link set ${port} ${state}`));
+  }
+
+  /** Each cable connects an interface of the node with a port of a switch. */
+  private get cables(): { iface: string; port: string; bridge: string }[] {
+    const spares = this.ownNetwork.exists ? spareInterfaces : [];
+    return [
+      { iface: 'eth0', port: this.name, bridge: 'switch' },
+      ...spares.map((iface) => ({ iface, port: `${this.name}-${iface}`, bridge: `switch-${iface}` })),
+    ];
   }
 
   /** Runs the CLI on this node. `input` is passed on stdin to answer a prompt for a secret. */
@@ -129,15 +145,26 @@ export class LabNode {
    */
   private async plugIn(): Promise<void> {
     const { network, machine, name } = this;
-    const peer = ['peer', 'name', 'eth0', 'netns', String(machine.process?.pid)];
-    await network.ip('link', 'add', name, 'type', 'veth', ...peer);
-    await network.ip('link', 'set', name, 'master', 'switch', 'up');
-    // Use a stable MAC address like a real NIC, because the other nodes cache it.
-    const address = `02:00:00:00:00:${name.replace(/^pve/, '').padStart(2, '0')}`;
-    await machine.ip('link', 'add', 'vmbr0', 'address', address, 'type', 'bridge');
-    await machine.ip('link', 'set', 'eth0', 'master', 'vmbr0', 'up');
-    await machine.ip('address', 'add', `${addressOf(name)}/24`, 'dev', 'vmbr0');
-    await machine.ip('link', 'set', 'vmbr0', 'up');
+    // Use stable MAC addresses like real NICs, because the other nodes cache them.
+    const mac = (index: number) => `02:00:00:00:0${index}:${name.replace(/^pve/, '').padStart(2, '0')}`;
+    await network.ipBatch(
+      this.cables.flatMap(({ iface, port, bridge }, index) => [
+        `link add ${port} type veth peer name ${iface} address ${mac(index)} netns ${machine.process?.pid}`,
+        `link set ${port} master ${bridge} up`,
+      ]),
+    );
+    if (this.ownNetwork.isChanged) {
+      // As at a real boot, an interface that fails does not keep the node from starting.
+      await this.ownNetwork.run('ifup', ['--all'], 60_000).catch((error: unknown) => note(messageOf(error)));
+      return;
+    }
+    // This has the same result as ifupdown2, which takes much longer to start.
+    await machine.ipBatch([
+      `link add vmbr0 address ${mac(0)} type bridge`,
+      'link set eth0 master vmbr0 up',
+      `address add ${addressOf(name)}/24 dev vmbr0`,
+      'link set vmbr0 up',
+    ]);
   }
 
   /**
@@ -208,19 +235,20 @@ export class LabCluster {
   async startNetwork(): Promise<void> {
     if (this.network.process) return;
     await this.network.switchOn();
-    await this.network.ip('link', 'add', 'switch', 'type', 'bridge');
-    await this.network.ip('link', 'set', 'switch', 'up');
+    const bridges = ['switch', ...spareInterfaces.map((iface) => `switch-${iface}`)];
+    await this.network.ipBatch(bridges.map((name) => `link add ${name} up type bridge`));
   }
 
   /**
    * Forms the cluster as an administrator would. The first node creates it, and the others join with a token.
+   * `configure` runs while the cluster is still promoting its voters.
    */
-  async join(): Promise<void> {
+  async join(configure?: (first: LabNode) => Promise<void>): Promise<void> {
     const [first, ...others] = this.nodes;
     if (!first) return;
     await first.cli(['pvecm', 'create', 'lab']);
     for (const node of others) await node.join(first);
-    await waitForVoters(first);
+    await Promise.all([waitForVoters(first), configure?.(first)]);
   }
 
   /** Initial password of admin@pve, or null if it has been changed. */

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ensureDir } from '@ryokan/server/host/files.ts';
-import { run } from '@ryokan/server/host/process/exec.ts';
+import { type RunOptions, run } from '@ryokan/server/host/process/exec.ts';
 import {
   claimPidFile,
   type ProcessId,
@@ -97,9 +97,18 @@ export class Machine {
   }
 
   /** Runs `ip` in this machine's network namespace and the host's PID namespace. */
-  async ip(...words: string[]): Promise<string> {
+  ip(...words: string[]): Promise<string> {
+    return this.runIp(words);
+  }
+
+  /** Runs several commands of `ip` in one process, and stops at the first that fails. */
+  async ipBatch(commands: readonly string[]): Promise<void> {
+    await this.runIp(['-batch', '-'], { input: `${commands.join('\n')}\n` });
+  }
+
+  private async runIp(words: readonly string[], options?: RunOptions): Promise<string> {
     const target = String(this.process?.pid ?? 0);
-    return (await run('nsenter', ['--target', target, '--net', 'ip', ...words])).stdout;
+    return (await run('nsenter', ['--target', target, '--net', 'ip', ...words], options)).stdout;
   }
 }
 

@@ -4,15 +4,18 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { ensureSystemUsers } from '@ryokan/server/host/process/users.ts';
 import { pathsOf } from '../node-settings.ts';
 import { checkDataFolder, checkNodeProgram } from '../preconditions.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { defaultLabNodeCount, LabCluster, type LabNode } from './lab-cluster.ts';
+import { provideIfupdown2 } from './lab-network.ts';
 
 const defaultFolder = '/var/lib/ryokan-lab';
 const maxNodes = 15;
+const sharedStorage = 'lab-shared';
 /** Marker file that identifies a lab directory, so that `down` never deletes any other directory. */
 const markerFile = 'lab';
 
@@ -90,16 +93,34 @@ async function up(cluster: LabCluster, format: string): Promise<void> {
   await ensureSystemUsers();
   await ensureDir(folder, { mode: 0o711 });
   await writeFileAtomic(join(folder, markerFile), '');
+  const networks = cluster.nodes.map((node) => node.ownNetwork);
+  let ifupdown2: Promise<void> | undefined;
   try {
     note(`starting ${cluster.nodes.map(({ name }) => name).join(', ')}`);
+    const copies = await Promise.allSettled(networks.map((network) => network.create()));
+    for (const copy of copies) if (copy.status === 'rejected') throw copy.reason;
+    ifupdown2 = provideIfupdown2(folder, networks).catch((error: unknown) =>
+      note(
+        `warning: the network of the nodes is read-only, because ifupdown2 is missing: ${messageOf(error)}`,
+      ),
+    );
     await cluster.start();
     note('forming the cluster');
-    await cluster.join();
+    await cluster.join((first) => addSharedStorage(first, join(folder, sharedStorage)));
+    await ifupdown2;
   } catch (error) {
+    await ifupdown2;
     await cluster.remove();
     throw error;
   }
   await status(cluster, format);
+}
+
+/** All nodes see the same directory of the host, as they would see an NFS export. */
+async function addSharedStorage(node: LabNode, path: string): Promise<void> {
+  await ensureDir(path, { mode: 0o755 });
+  const options = ['--path', path, '--shared', '1', '--content', 'images,rootdir,iso,vztmpl,backup'];
+  await node.cli(['pvesm', 'add', 'dir', sharedStorage, ...options]);
 }
 
 async function down(cluster: LabCluster): Promise<void> {
