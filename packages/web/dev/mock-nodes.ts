@@ -188,7 +188,23 @@ export const nodeRoutes: readonly Route[] = [
         ].filter((entry) => !type || entry.type === 'bridge'),
       ),
   ],
-  ['GET /nodes/([^/]+)/network/pending-change', () => ok({ diff: ['+\tmtu 9000'], problems: [] })],
+  [
+    'GET /nodes/([^/]+)/network/pending-change',
+    () =>
+      ok({
+        diff: ['-\tmtu 1500', '+\tmtu 9000'],
+        stanzas: [
+          [
+            ' auto vmbr0.30',
+            ' iface vmbr0.30 inet static',
+            ' \taddress 198.51.100.10/24',
+            '-\tmtu 1500',
+            '+\tmtu 9000',
+          ],
+        ],
+        problems: [],
+      }),
+  ],
   [
     'GET /nodes/([^/]+)/network/nat-bridge',
     (data) =>

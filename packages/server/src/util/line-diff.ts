@@ -5,12 +5,16 @@ import { diffArrays } from 'diff';
 const maxEditLength = 500;
 
 /** Returns the removed lines prefixed with `-` and the added lines prefixed with `+`, in document order. */
-export function changedLines(before: string, after: string): string[] {
+export const changedLines = (before: string, after: string): string[] =>
+  diffLines(before, after).filter((line) => !line.startsWith(' '));
+
+/** Like `changedLines`, with the unchanged lines prefixed with a space. They are omitted if too much has changed. */
+export function diffLines(before: string, after: string): string[] {
   const [old, now] = [linesOf(before), linesOf(after)];
   const parts = diffArrays(old, now, { maxEditLength });
   if (!parts) return asSets(old, now);
   return parts.flatMap(({ added, removed, value }) =>
-    added || removed ? value.map((line) => `${added ? '+' : '-'}${line}`) : [],
+    value.map((line) => `${added ? '+' : removed ? '-' : ' '}${line}`),
   );
 }
 

@@ -13,6 +13,8 @@ import {
 } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { interfacesPath } from '../../../network/host/draft.ts';
+import { changedStanzas } from '../../../network/host/interfaces-diff.ts';
 import { otherManager, readOnlyReason } from '../../../network/host/manager.ts';
 import {
   draftMigration,
@@ -28,6 +30,7 @@ import {
 } from '../../../network/host/trial/state.ts';
 import { activeTrial, confirmNetworkTrial, decideNetworkTrial } from '../../../network/host/trial/trial.ts';
 import { isNewConnection } from '../../../network/new-connection.ts';
+import { shownLine } from '../../../node/logs/shown-config.ts';
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, Reply } from '../../handler-table.ts';
@@ -56,6 +59,10 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
       ...(reason ? { reason: reason.toJSON() } : {}),
       ...migrationState(),
       diff: draft === undefined ? [] : changedLines(current, draft),
+      stanzas:
+        draft === undefined
+          ? []
+          : changedStanzas(current, draft, (line) => shownLine(interfacesPath(), line)),
       problems: problems.map(({ text, ...problem }) => ({
         ...problem,
         text: text.text,

@@ -23,6 +23,7 @@ import {
   refreshNetwork,
   type Trial,
 } from './calls.ts';
+import { NetworkDiff } from './network-diff.tsx';
 
 interface Props {
   readonly node: string;
@@ -110,7 +111,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
           {t('hostNetwork.replacesHelp', { manager: change.manager })}
         </Alert>
       ) : null}
-      <pre className="ry-code ry-network-diff">{diff.join('\n')}</pre>
+      <NetworkDiff change={change} />
       <p className="ry-subtle">{t('hostNetwork.applyHelp')}</p>
     </Panel>
   );
