@@ -31,6 +31,16 @@ async function onlineNodesOf(node: string): Promise<string[]> {
   return rows.flatMap(({ name, online }) => (online === 1 ? name : []));
 }
 
+/** Returns the HTTP status. */
+async function redeemLoginLink(url: string, code: string): Promise<number> {
+  const client = new HttpClient(url);
+  const headers = { 'Content-Type': 'application/x-www-form-urlencoded' };
+  const request = { method: 'POST', body: formOf({ code }), headers };
+  const { status } = await client.send('/api2/json/access/login-link/redeem', request);
+  client.close();
+  return status;
+}
+
 test('creates a lab, partitions and heals a node, kills and restarts another, and removes the lab', async () => {
   await lab('up');
   const { password, nodes } = await status();
@@ -67,6 +77,27 @@ test('creates a lab, partitions and heals a node, kills and restarts another, an
   expect((await onNode('cluster', 'update', 'status')).stdout).toContain('No cluster update has run yet');
   await expect(onNode('restore-config')).rejects.toThrow('a node runs on');
   await expect(onNode('down', '--guests')).rejects.toThrow('cannot see its guests');
+
+  expect((await onNode('pvesm', 'status')).stdout).toMatch(/lab-shared +dir +active/);
+
+  // A login link works once, and only on the node that printed it.
+  const link = new URL((await onNode('login-link')).stdout.trim());
+  const code = link.hash.slice(1);
+  expect(link.origin).toBe(nodes[0]?.url);
+  const [elsewhere, ...attempts] = await Promise.all(
+    [nodes[1]?.url ?? '', link.origin, link.origin].map((url) => redeemLoginLink(url, code)),
+  );
+  expect([elsewhere, ...attempts.sort()]).toEqual([401, 200, 401]);
+  const search = [
+    '--recursive',
+    '--files-with-matches',
+    '--devices=skip',
+    '--no-messages',
+    '--exclude-dir=*.etc',
+    '--file=-',
+    data,
+  ];
+  expect((await run('grep', search, { input: code, okCodes: [0, 1, 2] })).stdout).toBe('');
 
   await lab('cut', 'pve2');
   expect((await status()).nodes[1]?.state).toBe('cut');

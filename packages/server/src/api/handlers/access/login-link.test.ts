@@ -1,10 +1,10 @@
 /** @module-tag safety */
-import { userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { loginLinkCreate, loginLinkRedeem } from '@ryokan/api/methods/access/login-link.ts';
 import { beforeEach, expect, test } from 'vitest';
+import { update } from '../../../config-store/store.ts';
 import { withoutSecrets } from '../../audit-trail.ts';
 import { createCall } from '../../call.ts';
-import { access, ann, call, root, services, table, useAccessApi } from './access-testbed.ts';
+import { access, ann, call, root, services, store, table, useAccessApi } from './access-testbed.ts';
 import { loginLinkHandlers } from './login-link.ts';
 
 useAccessApi();
@@ -33,7 +33,7 @@ test('refuses to create a link over the network, even for root@pam', async () =>
 
 test('neither creates nor accepts a link while root@pam is disabled', async () => {
   const code = await createOnNode();
-  await root(userUpdate, { userid: 'root@pam', enable: 0 });
+  await update(store, 'user.cfg', () => 'user:root@pam:0:0::::::\n');
   await expect(redeem(code)).rejects.toMatchObject({ code: 'unauthenticated' });
   await expect(createOnNode()).rejects.toThrow('root@pam is disabled');
 });
