@@ -3,7 +3,7 @@
  * the mock server.
  */
 import type { Page } from 'playwright-core';
-import type { PageScenario } from './page-scenario.ts';
+import { chooseStorageType, type PageScenario } from './page-scenario.ts';
 
 const waitForDialog = (page: Page) => page.locator('[role=dialog]').waitFor();
 
@@ -67,7 +67,7 @@ export const clusterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await add(page);
-      await page.locator('#storage-type').selectOption('nfs');
+      await chooseStorageType(page, 'nfs');
       await page.locator('#storage-server').fill('nas.example.com');
       await page.locator('.ry-select-field button').click();
       await page.locator('.ry-found button').first().click();
@@ -78,7 +78,7 @@ export const clusterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await add(page);
-      await page.locator('#storage-type').selectOption('nfs');
+      await chooseStorageType(page, 'nfs');
       await page.locator('#storage-name').fill('1nas');
       await page.locator('#storage-server').fill('wrong');
       await page.locator('.ry-select-field button').click();

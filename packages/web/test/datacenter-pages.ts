@@ -1,6 +1,6 @@
 /** Scenarios for the datacenter, backup and account pages and dialogs. */
 import type { Page } from 'playwright-core';
-import { type PageScenario, settle } from './page-scenario.ts';
+import { chooseStorageType, type PageScenario, settle, submitDialog } from './page-scenario.ts';
 
 export const datacenterPages: readonly PageScenario[] = [
   { name: 'datacenter-summary', path: '/datacenter/summary' },
@@ -25,7 +25,6 @@ export const datacenterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await page.locator('.ry-toolbar-actions button').first().click();
-      await page.locator('#storage-type').selectOption('btrfs');
       await settle(page);
     },
   },
@@ -34,10 +33,24 @@ export const datacenterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await page.locator('.ry-toolbar-actions button').first().click();
-      await page.locator('#storage-type').selectOption('nfs');
+      await chooseStorageType(page, 'nfs');
       await settle(page);
     },
   },
+  ...['use', 'confirm'].map((step) => ({
+    name: `datacenter-storage-${step}`,
+    path: '/datacenter/storage',
+    act: async (page: Page) => {
+      await page.locator('.ry-toolbar-actions button').first().click();
+      await chooseStorageType(page, 'dir');
+      await page.locator('#storage-name').fill('archive');
+      await page.locator('#storage-path').fill('/mnt/archive');
+      await submitDialog(page);
+      await page.locator('#storage-content-backup').check();
+      await page.locator('#storage-keep-daily').fill('7');
+      if (step === 'confirm') await submitDialog(page);
+    },
+  })),
   {
     name: 'datacenter-storage-edit',
     path: '/datacenter/storage',
@@ -183,12 +196,14 @@ export const datacenterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await page.locator('.ry-toolbar-actions button').first().click();
-      await page.locator('#storage-type').selectOption('pbs');
+      await chooseStorageType(page, 'pbs');
       await page.locator('#storage-name').fill('server');
       for (const field of ['server', 'datastore', 'username'])
         await page.locator(`#storage-${field}`).fill('a.b');
+      await submitDialog(page);
       await page.locator('#storage-encryption').selectOption('new');
-      await page.locator('.pf-v6-c-modal-box__footer button').first().click();
+      await submitDialog(page);
+      await submitDialog(page);
       await page.locator('.ry-print').waitFor();
       await settle(page);
     },
@@ -198,7 +213,7 @@ export const datacenterPages: readonly PageScenario[] = [
     path: '/datacenter/storage',
     act: async (page) => {
       await page.locator('.ry-toolbar-actions button').first().click();
-      await page.locator('#storage-type').selectOption('pbs');
+      await chooseStorageType(page, 'pbs');
       await settle(page);
     },
   },

@@ -19,3 +19,12 @@ export interface PageScenario {
 }
 
 export const settle = (page: Page) => page.waitForTimeout(500);
+
+/** Presses the primary button of the open dialog. */
+export const submitDialog = (page: Page) => page.locator('.pf-v6-c-modal-box__footer button').first().click();
+
+/** Selects a type in the open storage wizard and continues to its location. */
+export async function chooseStorageType(page: Page, type: string): Promise<void> {
+  await page.locator(`#storage-type-${type}`).check();
+  await submitDialog(page);
+}

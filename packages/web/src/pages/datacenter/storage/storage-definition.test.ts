@@ -1,5 +1,13 @@
-import { expect, it } from 'vitest';
-import { changesOf, draftOf, formatStorageLocation, formOptions, newDraft } from './storage-definition.ts';
+import { describe, expect, it } from 'vitest';
+import {
+  changesOf,
+  draftOf,
+  formatStorageLocation,
+  formOptions,
+  newDraft,
+  withoutHiddenChanges,
+  withRetentionCount,
+} from './storage-definition.ts';
 
 const nfs = { storage: 'nas', type: 'nfs', content: 'images,iso', server: 'nas.example', disable: 1 };
 
@@ -53,4 +61,33 @@ it('treats a path in is_mountpoint as an enabled checkbox', () => {
   });
   expect(before.values).toEqual({ is_mountpoint: 'yes', shared: false });
   expect(changesOf('dir', before, { ...before, values: {} })).toEqual({ delete: 'is_mountpoint,shared' });
+});
+
+describe('withoutHiddenChanges', () => {
+  const values = {
+    path: '/mnt/a',
+    deduplicate: true,
+    'encryption-key': 'autogen',
+    'prune-backups': 'keep-last=1',
+  };
+  const draft = { content: ['backup'], enabled: true, values };
+
+  it('drops the key when deduplication is turned off again', () => {
+    const after = { ...draft, values: { ...values, deduplicate: undefined } };
+    expect(withoutHiddenChanges('dir', newDraft('dir'), after).values).toEqual({
+      path: '/mnt/a',
+      'prune-backups': 'keep-last=1',
+    });
+  });
+
+  it('leaves the stored backup options alone when backups are turned off', () => {
+    const after = { ...draft, content: ['iso'], values: { path: '/mnt/a' } };
+    expect(changesOf('dir', draft, withoutHiddenChanges('dir', draft, after))).toEqual({ content: 'iso' });
+  });
+});
+
+it('changes one retention count, replaces keep-all, and removes the option with its last rule', () => {
+  expect(withRetentionCount('keep-last=3,keep-daily=7', 'keep-last', '5')).toBe('keep-last=5,keep-daily=7');
+  expect(withRetentionCount('keep-all=1', 'keep-daily', '7')).toBe('keep-daily=7');
+  expect(withRetentionCount('keep-last=3', 'keep-last', '')).toBeUndefined();
 });

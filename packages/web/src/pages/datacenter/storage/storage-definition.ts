@@ -28,7 +28,7 @@ export const deduplicates = (type: string, option: unknown): boolean =>
  * Returns the location of the storage as a single line, such as `nas.example.com:/export`, `pve/data` or
  * `/mnt/disk`.
  */
-export function formatStorageLocation(definition: StorageDefinition): string {
+export function formatStorageLocation(definition: Readonly<Record<string, unknown>>): string {
   const first = (...options: readonly StorageOption[]) =>
     options.map((option) => definition[option]).find((value) => value !== undefined && value !== '');
   const join = (separator: string, ...parts: readonly unknown[]) =>
@@ -112,4 +112,37 @@ export function changesOf(
     ),
     ...(cleared.length > 0 ? { delete: cleared.join(',') } : {}),
   };
+}
+
+/**
+ * Takes back the input of the fields that the form has hidden since, so that it submits only what it shows.
+ * Options without a value are removed.
+ */
+export function withoutHiddenChanges(type: string, before: StorageDraft, after: StorageDraft): StorageDraft {
+  const keyOption = deduplicates(type, after.values.deduplicate) ? [] : ['encryption-key'];
+  const hidden = after.content.includes('backup')
+    ? keyOption
+    : ['prune-backups', 'deduplicate', 'encryption-key'];
+  const values = {
+    ...after.values,
+    ...Object.fromEntries(hidden.map((name) => [name, before.values[name]])),
+  };
+  return {
+    ...after,
+    values: Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)),
+  };
+}
+
+/** Parses the option `prune-backups`, such as `keep-last=3,keep-daily=7`. `keep-all` has no count. */
+export function retentionCounts(value: FieldValue): Readonly<Record<string, string>> {
+  const rules = [...String(value ?? '').matchAll(/(keep-(?!all)\w+)=([^,]*)/g)];
+  return Object.fromEntries(rules.map(([, rule = '', count = '']) => [rule, count]));
+}
+
+/** Returns `prune-backups` with one count changed, or undefined if no rule is left. */
+export function withRetentionCount(value: FieldValue, rule: string, count: string): string | undefined {
+  const rules = Object.entries({ ...retentionCounts(value), [rule]: count }).filter(
+    ([, text]) => text !== '',
+  );
+  return rules.map((entry) => entry.join('=')).join(',') || undefined;
 }

@@ -17,15 +17,13 @@ import {
   storageOptionSchema,
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
-import { useState } from 'react';
+import { useEffect, useRef, useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { api } from '../../../api/session.ts';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldTexts, type FieldValues, SchemaField } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { deduplicates } from './storage-definition.ts';
-import { EncryptionField } from './storage-key.tsx';
 
 const mono = true;
 /** Label and help text of each option. The type is exhaustive, so a missing option is a compile error. */
@@ -68,7 +66,6 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   'on-volume-remove': { label: 'storageOption.onVolumeRemove', placeholder: 'discard=1', mono },
   tagged_only: { label: 'storageOption.taggedOnly' },
   shared: { label: 'storage.shared', help: 'storageOption.sharedHelp' },
-  deduplicate: { label: 'storageOption.deduplicate', help: 'storageOption.deduplicateHelp' },
   'immutable-days': {
     label: 'storageOption.immutableDays',
     help: 'storageOption.immutableDaysHelp',
@@ -78,13 +75,6 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   nocow: { label: 'storage.nocow', help: 'storage.nocowHelp' },
   is_mountpoint: { label: 'storage.mounted', help: 'storage.mountedHelp', on: 'yes' },
   'snapshot-as-volume-chain': { label: 'storageOption.volumeChain' },
-  'prune-backups': {
-    label: 'storageOption.retention',
-    help: 'storageOption.retentionHelp',
-    placeholder: 'keep-last=3,keep-daily=7',
-    mono,
-  },
-  nodes: { label: 'storageOption.nodes', help: 'storageOption.nodesHelp', placeholder: 'pve1,pve2', mono },
 };
 
 /**
@@ -93,6 +83,7 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
  */
 type OptionWithoutField =
   | ('encryption-key' | 'master-pubkey' | 'content' | 'disable' | 'max-protected-backups')
+  | ('nodes' | 'prune-backups' | 'deduplicate')
   | ('bwlimit' | 'create-base-path' | 'create-subdirs' | 'mkdir' | 'content-dirs');
 
 const secret = new Set<StorageOption>(['password', 'keyring']);
@@ -102,8 +93,10 @@ const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
-  ...(['on-volume-remove', 'virtual-hosted', 'proxy', 'prune-backups', 'nodes'] as const),
+  ...(['on-volume-remove', 'virtual-hosted', 'proxy'] as const),
 ]);
+
+type Found = Readonly<Partial<Record<StorageOption, readonly string[]>>>;
 
 /** Fetches the possible values of an option from a node. */
 type Scan = (node: string, values: FieldValues) => Promise<string[]>;
@@ -150,10 +143,9 @@ export function StorageFields(props: {
 }) {
   const t = useT();
   const { type, options, values, isNew, onChange } = props;
-  const [found, setFound] = useState<Readonly<Partial<Record<StorageOption, readonly string[]>>>>({});
+  const [found, setFound] = useState<Found>({});
   const required: readonly string[] = storageTypeInfo(type)?.required ?? [];
   const scannable = isNew ? scansOf(type, options) : [];
-  const key = options.find((option) => option === 'encryption-key');
   const visibleOptions = options.flatMap((option) => {
     const texts = (optionTexts as Readonly<Partial<Record<StorageOption, FieldTexts>>>)[option];
     return texts ? [{ option, its: texts }] : [];
@@ -213,6 +205,7 @@ export function StorageFields(props: {
         scans={scannable}
         values={values}
         needs={options.filter((option) => option === 'server' || option === 'portal')}
+        found={found}
         onFound={setFound}
       />
     ) : null;
@@ -230,12 +223,6 @@ export function StorageFields(props: {
           <div className="ry-form-rows">{advancedOptions.map(field)}</div>
         </ExpandableSection>
       ) : null}
-      {key && deduplicates(type, values.deduplicate) ? (
-        <EncryptionField
-          value={values[key] === undefined ? undefined : text(values[key])}
-          onChange={(value) => onChange({ ...values, [key]: value })}
-        />
-      ) : null}
     </>
   );
 }
@@ -249,7 +236,8 @@ function ScanButton(props: {
   readonly values: FieldValues;
   /** Options that must be filled in before the server can be scanned. */
   readonly needs: readonly StorageOption[];
-  readonly onFound: (found: Readonly<Partial<Record<StorageOption, readonly string[]>>>) => void;
+  readonly found: Found;
+  readonly onFound: (found: Found) => void;
 }) {
   const t = useT();
   const nodes = useNodeNames();
@@ -257,7 +245,9 @@ function ScanButton(props: {
   const [state, setState] = useState<{ busy?: true; count?: number; error?: unknown }>({});
   const node = chosen ?? nodes[0] ?? '';
   const isIncomplete = props.needs.some((option) => props.values[option] === undefined);
+  const latest = useRef(0);
   const scan = async () => {
+    const run = ++latest.current;
     setState({ busy: true });
     try {
       const found: Partial<Record<StorageOption, readonly string[]>> = {};
@@ -270,12 +260,21 @@ function ScanButton(props: {
         if (option === 'vgname' && !values.vgname && names.length === 1)
           values = { ...values, vgname: names[0] };
       }
+      if (run !== latest.current) return;
       props.onFound(found);
       setState({ count: Object.values(found).flat().length });
     } catch (error) {
-      setState({ error });
+      if (run === latest.current) setState({ error });
     }
   };
+  // Pools and volume groups are on the node, so they can be offered without any input.
+  const isAutomatic = props.needs.length === 0 && node !== '';
+  const group = props.scans.some(([option]) => option === 'thinpool') ? text(props.values.vgname) : '';
+  const pickedGroup = props.found.vgname?.includes(group) ? group : '';
+  // biome-ignore lint/correctness/useExhaustiveDependencies: other input must not start a scan
+  useEffect(() => {
+    if (isAutomatic) void scan();
+  }, [isAutomatic, node, pickedGroup]);
   const button = (
     <Button
       variant="secondary"
@@ -292,7 +291,6 @@ function ScanButton(props: {
         <SelectField
           id="storage-scan-node"
           label={t('storageScan.node')}
-          help={t('storageScan.help')}
           value={node}
           onChange={setChosen}
           choices={nodes.map((name) => ({ value: name, label: name }))}

@@ -1,188 +1,254 @@
+/** The wizard that adds a storage and the form that edits one. The node tests the storage before it is saved. */
 import {
   nodeStorageStatus,
   storageCreate,
   storageList,
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
-import { type StorageTypeName, storageTypeInfo, storageTypes } from '@ryokan/api/schema/storage-types.ts';
-import { useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
+import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
+import { useEffect, useRef, useState } from 'react';
+import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
-import { ChecksField } from '../../../forms/checks-field.tsx';
-import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
-import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
-import { isStorageName, storageNameHelp } from '../../../forms/storage-name.ts';
-import { type PlainKey, useT } from '../../../i18n/index.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
+import { TextField } from '../../../forms/fields.tsx';
+import { type Check, FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
+import { isStorageName } from '../../../forms/storage-name.ts';
+import { type Translate, useT } from '../../../i18n/index.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
 import { KeyDialog } from '../access/key-dialog.tsx';
 import {
   changesOf,
   contentText,
+  deduplicates,
   draftOf,
   formatStorageLocation,
   formOptions,
   newDraft,
   type StorageDefinition,
   type StorageDraft,
+  withoutHiddenChanges,
 } from './storage-definition.ts';
 import { StorageFields } from './storage-fields.tsx';
+import './storage-form.css';
+import { StorageTypeStep } from './storage-type-step.tsx';
+import { hasContent, isUseComplete, retentionText, StorageUseFields } from './storage-use-fields.tsx';
 
-const typeNames = Object.keys(storageTypes) as StorageTypeName[];
+/** Awaits the call that saves the storage, and shows the key if one was created. */
+type Save = (name: string, draft: StorageDraft, call: Promise<{ config?: unknown }>) => Promise<unknown>;
 
-const isShared = (type: StorageTypeName) => storageTypeInfo(type)?.shared ?? false;
-const supportsDiskImages = (type: StorageTypeName) =>
-  storageTypeInfo(type)?.content.some((content) => content === 'images') ?? false;
-
-/** Storage types grouped by use case, because users start their choice from the use case. */
-const typeGroups = [
-  { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
-  {
-    title: 'storageHelp.ofAll',
-    types: typeNames.filter((type) => isShared(type) && supportsDiskImages(type)),
-  },
-  { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !supportsDiskImages(type)) },
-] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
-
-/** Help text that describes the typical use of each storage type. */
-const help: Readonly<Record<StorageTypeName, PlainKey>> = {
-  btrfs: 'storageHelp.btrfs',
-  cifs: 'storageHelp.cifs',
-  dir: 'storageHelp.dir',
-  iscsi: 'storageHelp.iscsi',
-  iscsidirect: 'storageHelp.iscsidirect',
-  lvm: 'storageHelp.lvm',
-  lvmthin: 'storageHelp.lvmthin',
-  nfs: 'storageHelp.nfs',
-  pbs: 'storageHelp.pbs',
-  rbd: 'storageHelp.rbd',
-  s3: 'storageHelp.s3',
-  zfspool: 'storageHelp.zfspool',
-};
-
-/** Form for creating or editing a storage. The node tests the storage before the definition is saved. */
 export default function StorageForm(props: {
   definition?: StorageDefinition | undefined;
   onClose: () => void;
 }) {
   const t = useT();
-  const { definition } = props;
-  const [type, setType] = useState<string>(definition?.type ?? 'dir');
-  const [name, setName] = useState(definition?.storage ?? '');
-  const before = definition ? draftOf(definition) : newDraft(type);
-  const [draft, setDraft] = useState<StorageDraft>(before);
-  const set = (part: Partial<StorageDraft>) => setDraft({ ...draft, ...part });
-  const choose = (value: string) => {
-    setType(value);
-    setDraft(newDraft(value));
+  const { definition, onClose } = props;
+  const [created, setCreated] = useState<{ readonly storage: string; readonly key: string }>();
+  const save: Save = async (storage, draft, call) => {
+    const { config } = await call;
+    await invalidate(storageList, nodeStorageStatus);
+    if (draft.values['encryption-key'] !== 'autogen') return undefined;
+    const key = String((config as Readonly<Record<string, unknown>> | undefined)?.['encryption-key']);
+    setCreated({ storage, key });
+    return stayOpen;
   };
-  const [key, setKey] = useState<string>();
-  if (key !== undefined)
+  if (created)
     return (
       <KeyDialog
-        title={t('storageKey.title', { storage: name })}
+        title={t('storageKey.title', { storage: created.storage })}
         label={t('storageKey.file')}
-        text={key}
-        onClose={props.onClose}
+        text={created.key}
+        onClose={onClose}
       />
     );
-  const facts = storageTypeInfo(type);
-  const known = typeNames.find((candidate) => candidate === type);
-  const isComplete =
-    isStorageName(name) && (facts?.required ?? []).every((option) => draft.values[option] !== undefined);
-  const save = () => {
-    if (!definition) {
-      const { content, enabled, values } = draft;
-      const disable = enabled ? {} : { disable: true };
-      const request = {
-        type,
-        storage: name,
-        content: contentText(type, content) || 'none',
-        ...disable,
-        ...values,
-      };
-      return api.call(storageCreate, request);
-    }
-    const { storage, digest } = definition;
-    const changes = changesOf(type, before, draft);
-    return api.call(storageUpdate, { storage, ...changes, ...(digest ? { digest } : {}) });
+  return definition ? (
+    <EditStorage definition={definition} save={save} onClose={onClose} />
+  ) : (
+    <AddStorage save={save} onClose={onClose} />
+  );
+}
+
+const contentChecks = (type: string, draft: StorageDraft, t: Translate): Check[] =>
+  hasContent(type, draft) ? [] : [{ state: 'error', text: t('storageWizard.noContent') }];
+
+function EditStorage(props: { definition: StorageDefinition; save: Save; onClose: () => void }) {
+  const t = useT();
+  const { definition } = props;
+  const { type, storage, digest } = definition;
+  const before = draftOf(definition);
+  const [draft, setDraft] = useState(before);
+  const shown = withoutHiddenChanges(type, before, draft);
+  const request = { storage, ...changesOf(type, before, shown), ...(digest ? { digest } : {}) };
+  return (
+    <FormDialog
+      title={t('storage.editTitle', { storage })}
+      submit={t('action.save')}
+      ready={isUseComplete(type, shown)}
+      rules={rulesOf(storageUpdate)}
+      checks={contentChecks(type, shown, t)}
+      onClose={props.onClose}
+      onSubmit={() => props.save(storage, shown, api.call(storageUpdate, request))}
+    >
+      <Facts
+        rows={[
+          [t('storage.type'), storageTypeName(type, t)],
+          [t('storageWizard.location'), formatStorageLocation(definition) || undefined],
+        ]}
+      />
+      <StorageUseFields
+        type={type}
+        draft={draft}
+        currentKey={before.values['encryption-key']}
+        onChange={setDraft}
+      />
+      <StorageFields
+        type={type}
+        options={formOptions(type, false)}
+        isNew={false}
+        values={draft.values}
+        onChange={(values) => setDraft({ ...draft, values })}
+      />
+    </FormDialog>
+  );
+}
+
+const steps = [
+  'storage.type',
+  'storageWizard.location',
+  'storageWizard.use',
+  'storageWizard.confirm',
+] as const;
+type Step = (typeof steps)[number];
+
+function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
+  const t = useT();
+  const [step, setStep] = useState<Step>('storage.type');
+  const [type, setType] = useState('dir');
+  const [name, setName] = useState('');
+  const [draft, setDraft] = useState(newDraft(type));
+  const isTaken = useCall(storageList, {}).data?.some(({ storage }) => storage === name) ?? false;
+  const shown = withoutHiddenChanges(type, newDraft(type), draft);
+  const required = storageTypeInfo(type)?.required ?? [];
+  const isReady: Readonly<Record<Step, boolean>> = {
+    'storage.type': true,
+    'storageWizard.location':
+      isStorageName(name) && !isTaken && required.every((option) => option in shown.values),
+    'storageWizard.use': isUseComplete(type, shown),
+    'storageWizard.confirm': true,
+  };
+  const [previous, next] = [steps[steps.indexOf(step) - 1], steps[steps.indexOf(step) + 1]];
+  const go = async (to: Step) => {
+    setStep(to);
+    return stayOpen;
+  };
+  const request = {
+    type,
+    storage: name,
+    content: contentText(type, shown.content) || 'none',
+    ...(shown.enabled ? {} : { disable: true }),
+    ...shown.values,
   };
   return (
     <FormDialog
-      title={definition ? t('storage.editTitle', { storage: name }) : t('storage.add')}
-      submit={t(definition ? 'action.save' : 'access.add')}
-      ready={
-        (definition !== undefined || isComplete) && (draft.content.length > 0 || facts?.content.length === 0)
-      }
-      onClose={props.onClose}
-      onSubmit={async () => {
-        const { config } = await save();
-        await invalidate(storageList, nodeStorageStatus);
-        if (draft.values['encryption-key'] !== 'autogen') return undefined;
-        setKey(String((config as Readonly<Record<string, unknown>> | undefined)?.['encryption-key']));
-        return stayOpen;
-      }}
+      wide
+      title={t('storage.add')}
+      header={<Steps current={step} />}
+      submit={t(next ? 'storageWizard.next' : 'access.add')}
+      ready={isReady[step]}
+      rules={rulesOf(storageCreate)}
+      checks={step === 'storageWizard.use' ? contentChecks(type, shown, t) : []}
+      others={previous ? [{ text: t('storageWizard.back'), run: () => go(previous) }] : []}
+      remedyFor={() => ({ text: t('storageWizard.changeLocation'), run: () => go('storageWizard.location') })}
+      onClose={onClose}
+      onSubmit={() => (next ? go(next) : save(name, shown, api.call(storageCreate, request)))}
     >
-      {definition ? (
-        <Facts
-          rows={[
-            [t('storage.type'), storageTypeName(type, t)],
-            [t('storage.place'), formatStorageLocation(definition) || undefined],
-          ]}
+      {step === 'storage.type' ? (
+        <StorageTypeStep
+          value={type}
+          onChange={(value) => {
+            setType(value);
+            setDraft(newDraft(value));
+          }}
         />
-      ) : (
+      ) : null}
+      {step === 'storageWizard.location' ? (
         <>
-          <p className="ry-subtle">{t('storageHelp.choose')}</p>
-          <SelectField
-            id="storage-type"
-            label={t('storage.type')}
-            help={known ? t(help[known]) : undefined}
-            value={type}
-            onChange={choose}
-            choices={typeGroups.flatMap(({ title, types }) =>
-              types.map((typeName) => ({
-                value: typeName,
-                label: storageTypeName(typeName, t),
-                group: t(title),
-              })),
-            )}
-          />
           <TextField
             id="storage-name"
+            name="storage"
             label={t('column.name')}
+            help={t('storage.nameHelp')}
+            problem={isTaken ? t('storageWizard.taken', { name }) : undefined}
+            check={(value) => (isStorageName(value) ? undefined : t('storageWizard.invalidName'))}
             required
             mono
             value={name}
-            onChange={setName}
-            {...storageNameHelp(name, t)}
+            onChange={(value) => setName(value.trim())}
+          />
+          <StorageFields
+            type={type}
+            options={formOptions(type, true)}
+            isNew
+            values={draft.values}
+            onChange={(values) => setDraft({ ...draft, values })}
           />
         </>
-      )}
-      <StorageFields
-        key={type}
-        type={type}
-        options={formOptions(type, !definition)}
-        isNew={!definition}
-        values={draft.values}
-        onChange={(values) => set({ values })}
-      />
-      <ChecksField
-        id="storage-content"
-        title={t('storage.content')}
-        choices={(facts?.content ?? []).map((contentType) => ({
-          value: contentType,
-          label: t(`content.${contentType}`),
-        }))}
-        chosen={draft.content}
-        onChange={(content) => set({ content })}
-      />
-      <CheckField
-        id="storage-enabled"
-        label={t('storage.enabled')}
-        help={t('storage.enabledHelp')}
-        value={draft.enabled}
-        onChange={(enabled) => set({ enabled })}
-      />
+      ) : null}
+      {step === 'storageWizard.use' ? (
+        <StorageUseFields type={type} draft={draft} onChange={setDraft} />
+      ) : null}
+      {step === 'storageWizard.confirm' ? <Summary type={type} name={name} draft={shown} /> : null}
     </FormDialog>
+  );
+}
+
+/** Shows the progress, and moves the focus to the first field of a new step. */
+function Steps({ current }: { current: Step }) {
+  const t = useT();
+  const list = useRef<HTMLOListElement>(null);
+  useEffect(() => {
+    const body = list.current?.parentElement;
+    const field = current === 'storage.type' ? 'input:checked' : 'input:not([hidden])';
+    (body?.querySelector<HTMLElement>(field) ?? list.current)?.focus();
+  }, [current]);
+  return (
+    <ol ref={list} className="ry-storage-steps" tabIndex={-1} aria-label={t('storageWizard.steps')}>
+      {steps.map((step) => (
+        <li key={step} aria-current={step === current ? 'step' : undefined}>
+          {t(step)}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function Summary({ type, name, draft }: { type: string; name: string; draft: StorageDraft }) {
+  const t = useT();
+  const { values } = draft;
+  const content = (storageTypeInfo(type)?.content ?? []).filter((kind) => draft.content.includes(kind));
+  const keepsBackups = draft.content.includes('backup');
+  const isDeduplicated = keepsBackups && deduplicates(type, values.deduplicate);
+  const yesOrNo = (value: unknown) => t(value ? 'storageWizard.yes' : 'storageWizard.no');
+  return (
+    <>
+      <Facts
+        rows={[
+          [t('column.name'), name],
+          [t('storage.type'), storageTypeName(type, t)],
+          [t('storageWizard.location'), formatStorageLocation(values)],
+          [t('storage.content'), content.map((kind) => t(`content.${kind}`)).join(', ') || undefined],
+          [t('storageOption.nodes'), String(values.nodes ?? t('storageOption.allNodes'))],
+          [t('storage.shared'), yesOrNo(storageTypeInfo(type)?.shared ?? values.shared)],
+          [
+            t('storageOption.retention'),
+            keepsBackups ? retentionText(values['prune-backups'], t) : undefined,
+          ],
+          [t('storageOption.deduplicate'), keepsBackups ? yesOrNo(isDeduplicated) : undefined],
+          [t('storageKey.label'), isDeduplicated ? yesOrNo(values['encryption-key']) : undefined],
+          [t('storage.enabled'), yesOrNo(draft.enabled)],
+        ]}
+      />
+      {draft.enabled ? <p className="ry-subtle">{t('storageScan.help')}</p> : null}
+    </>
   );
 }

@@ -9,14 +9,15 @@ import { useT } from '../../../i18n/index.ts';
  */
 export function EncryptionField(props: {
   readonly value: string | undefined;
+  /** Fingerprint of the current key. */
+  readonly present: string | undefined;
   readonly onChange: (value: string | undefined) => void;
 }) {
   const t = useT();
-  const { value, onChange } = props;
-  const [present] = useState(value);
-  const [text, setText] = useState('');
+  const { value, present, onChange } = props;
   const choice =
     value === undefined ? 'off' : value === 'autogen' ? 'new' : value === present ? 'present' : 'own';
+  const [text, setText] = useState(choice === 'own' ? (value ?? '') : '');
   const values = { off: undefined, new: 'autogen', present, own: text } as const;
   return (
     <>

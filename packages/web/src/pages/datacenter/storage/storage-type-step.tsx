@@ -1,0 +1,64 @@
+/** First step of the storage wizard. The types are grouped by use case, because users start their choice there. */
+import { Radio } from '@patternfly/react-core';
+import { type StorageTypeName, storageTypeInfo, storageTypes } from '@ryokan/api/schema/storage-types.ts';
+import { type PlainKey, useT } from '../../../i18n/index.ts';
+import { storageTypeName } from '../../../util/storage-type.ts';
+
+const typeNames = Object.keys(storageTypes) as StorageTypeName[];
+
+const isShared = (type: StorageTypeName) => storageTypeInfo(type)?.shared ?? false;
+const supportsDiskImages = (type: StorageTypeName) =>
+  storageTypeInfo(type)?.content.some((content) => content === 'images') ?? false;
+
+/** Storage types grouped by use case, because users start their choice from the use case. */
+const typeGroups = [
+  { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
+  {
+    title: 'storageHelp.ofAll',
+    types: typeNames.filter((type) => isShared(type) && supportsDiskImages(type)),
+  },
+  { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !supportsDiskImages(type)) },
+] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
+
+/** Help text that describes the typical use of each storage type. */
+const help: Readonly<Record<StorageTypeName, PlainKey>> = {
+  btrfs: 'storageHelp.btrfs',
+  cifs: 'storageHelp.cifs',
+  dir: 'storageHelp.dir',
+  iscsi: 'storageHelp.iscsi',
+  iscsidirect: 'storageHelp.iscsidirect',
+  lvm: 'storageHelp.lvm',
+  lvmthin: 'storageHelp.lvmthin',
+  nfs: 'storageHelp.nfs',
+  pbs: 'storageHelp.pbs',
+  rbd: 'storageHelp.rbd',
+  s3: 'storageHelp.s3',
+  zfspool: 'storageHelp.zfspool',
+};
+
+export function StorageTypeStep({ value, onChange }: { value: string; onChange: (type: string) => void }) {
+  const t = useT();
+  return (
+    <>
+      <p className="ry-subtle">{t('storageHelp.choose')}</p>
+      {typeGroups.map(({ title, types }) => (
+        <fieldset key={title} className="ry-form-rows">
+          <legend className="ry-small-heading">{t(title)}</legend>
+          <div className="ry-storage-types">
+            {types.map((type) => (
+              <Radio
+                key={type}
+                id={`storage-type-${type}`}
+                name="storage-type"
+                label={storageTypeName(type, t)}
+                description={t(help[type])}
+                isChecked={value === type}
+                onChange={() => onChange(type)}
+              />
+            ))}
+          </div>
+        </fieldset>
+      ))}
+    </>
+  );
+}
