@@ -3,6 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
+import { endGuestMutes } from '../../config-store/documents/health-mutes.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { commitWithUsedId, usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
@@ -211,6 +212,9 @@ export async function registerGuest(
     ? undefined
     : (leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid));
   if (reason) throw new RyokanError('exists', reason, { context: { vmid } });
+  if (!guestOwner(store, vmid)) await endGuestMutes(store, vmid, author);
+  // An earlier guest leaves its backup state behind if it has left the cluster with its node.
+  const staleState = store.get(backupStatePath(vmid)) ? [{ path: backupStatePath(vmid), text: null }] : [];
   try {
     await commitWithUsedId(
       store,
@@ -219,10 +223,7 @@ export async function registerGuest(
         { path: claimPath(vmid), revision: 0 },
         { path, revision: 0 },
       ],
-      [
-        { path: claimPath(vmid), text: `${type} ${node}\n` },
-        { path, text },
-      ],
+      [{ path: claimPath(vmid), text: `${type} ${node}\n` }, { path, text }, ...staleState],
       { author, isTemporary },
     );
   } catch (error) {

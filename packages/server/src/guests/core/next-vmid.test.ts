@@ -1,7 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
+import { mutesPath } from '../../config-store/documents/health-mutes.ts';
 import { usedGuestIdsPath } from '../../config-store/documents/used-guest-ids.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { claimGuest, removeGuest } from './guest-store.ts';
+import { backupStatePath, claimGuest, removeGuest } from './guest-store.ts';
 import { unusedVmid, type VmidServices } from './next-vmid.ts';
 
 let store: MemoryStore;
@@ -43,4 +44,17 @@ test('refuses a VMID that was used before if enforce is set', async () => {
   await expect(claim(500)).rejects.toThrow('already exists');
   await remove(500);
   await expect(claim(500)).rejects.toThrow('guest ID 500 was used before');
+});
+
+test('gives a new guest neither the mutes nor the backup state of an earlier guest with its VMID', async () => {
+  const mutes = { 'backup-101': { subject: 'guest/101' }, capacity: {} };
+  await claim(101);
+  await write(mutesPath, JSON.stringify({ ...mutes, 'backup-100': { subject: 'guest/100' } }));
+  for (const vmid of [100, 101]) await write(backupStatePath(vmid), '{"backup":{"time":1}}');
+
+  await claim(100);
+  await expect(claim(101)).rejects.toThrow('already exists');
+
+  expect(JSON.parse(store.get(mutesPath)?.text ?? '')).toEqual(mutes);
+  expect(store.list('backup-state/').map(({ path }) => path)).toEqual([backupStatePath(101)]);
 });

@@ -1,11 +1,10 @@
 /** Mutes are shared by the cluster. They are stored in `health/mutes.json`, by the ID of their finding. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { mutesPath } from '../../config-store/documents/health-mutes.ts';
 import { type ConfigStore, update } from '../../config-store/store.ts';
 import type { ReportedFinding } from '../../host/health-reader.ts';
 import { nowSeconds, parseObject, rankOf, type Severity } from './results.ts';
-
-const mutesPath = 'health/mutes.json';
 
 /** `node` and `subject` are those of the finding, and determine who may see the mute. */
 export interface Mute extends Pick<ReportedFinding, 'node' | 'subject'> {

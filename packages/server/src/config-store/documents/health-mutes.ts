@@ -1,0 +1,28 @@
+/** Locates the mutes of health findings, and ends those of a guest. `node/health/mutes.ts` manages the others. */
+import { type ConfigStore, update } from '../store.ts';
+
+export const mutesPath = 'health/mutes.json';
+
+/** Ends the mutes of a guest's findings. Their IDs contain the VMID, so they would apply to its next guest. */
+export async function endGuestMutes(store: ConfigStore, vmid: number, author: string): Promise<void> {
+  const others = (text: string | undefined) => {
+    const mutes = mutesIn(text);
+    const kept = mutes.filter(([, mute]) => mute?.subject !== `guest/${vmid}`);
+    return kept.length === mutes.length ? undefined : kept;
+  };
+  if (!others(store.get(mutesPath)?.text)) return;
+  const edit = (text: string | undefined) => {
+    const kept = others(text);
+    return kept ? `${JSON.stringify(Object.fromEntries(kept), null, 1)}\n` : (text ?? null);
+  };
+  await update(store, mutesPath, edit, { author });
+}
+
+/** A damaged document mutes nothing. */
+function mutesIn(text = '{}'): [string, { readonly subject?: string } | null][] {
+  try {
+    return Object.entries(JSON.parse(text));
+  } catch {
+    return [];
+  }
+}
