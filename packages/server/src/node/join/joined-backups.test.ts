@@ -64,6 +64,28 @@ test('transfers the record of an unfinished live restore', () => {
   });
 });
 
+test('transfers the results of backups and boot tests, unless the guest gets another VMID', () => {
+  const failure = { time: 2, problem: 'no space' };
+  const state = (name: string) => ({
+    backup: failure,
+    lastGood: 1,
+    failedOn: { [name]: failure },
+    test: { ...failure, volume: `${name}:backup/vm/200/2026-01-01T00:00:00Z` },
+  });
+  const own = {
+    ...storage('/mnt/a'),
+    'vmlist/200': 'qemu pve2\n',
+    'nodes/pve2/qemu-server/200.conf': 'name: shop\n',
+    'backup-state/200.json': JSON.stringify(state('away')),
+  };
+  const { written } = join(own, storage('/mnt/b'));
+  expect(JSON.parse(written('backup-state/200.json') || '{}')).toEqual(state('away-pve2'));
+
+  const renumbered = join(own, { 'vmlist/200': 'qemu pve1\n' });
+  expect(renumbered.written('vmlist/100')).toBe('qemu pve2\n');
+  expect(renumbered.written('backup-state/100.json')).toBe('');
+});
+
 test('points vzdump.conf at the renamed storage and keeps its other lines', async () => {
   const folder = await mkdtemp(`${tmpdir()}/ryokan-defaults-`);
   onTestFinished(() => rm(folder, { recursive: true }));

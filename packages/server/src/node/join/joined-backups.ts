@@ -5,7 +5,7 @@ import { keepsAll } from '@ryokan/api/retention.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { backupState } from '../../backup/guest-state.ts';
+import { type BackupRecord, backupState } from '../../backup/guest-state.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { backupStatePath } from '../../guests/core/guest-store.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
@@ -70,16 +70,37 @@ export function retentionConflict(own: StorageConfig, inCluster: StorageConfig):
   ];
 }
 
-/** Transfers the record of an unfinished live restore, which protects its backup from retention and is needed to resume. */
-export function liveRestoreWrites(
+/**
+ * Transfers the results of a guest's backups and boot tests, so that the health checks keep reporting failures, and
+ * the record of an unfinished live restore, which protects its backup from retention and is needed to resume.
+ */
+export function backupStateWrites(
   own: Pick<ConfigStore, 'get'>,
   vmid: number,
   newVmid: number,
   storages: StorageRenames,
 ): Write[] {
-  const { liveRestore: record } = backupState(own as ConfigStore, vmid);
-  if (!record) return [];
+  const { liveRestore, backup, lastGood, sameDisk, failedOn, test } = backupState(own as ConfigStore, vmid);
   const renamed = (volid: string) => volid.replace(/^[^:]+/, (storage) => storages.get(storage) ?? storage);
-  const liveRestore = { ...record, archive: renamed(record.archive), volumes: record.volumes.map(renamed) };
-  return [{ path: backupStatePath(newVmid), text: `${JSON.stringify({ liveRestore })}\n` }];
+  const withVolume = (record: BackupRecord) => ({
+    ...record,
+    volume: record.volume && renamed(record.volume),
+  });
+  const results = {
+    ...(backup && { backup: withVolume(backup), lastGood, sameDisk }),
+    failedOn:
+      failedOn &&
+      Object.fromEntries(Object.entries(failedOn).map(([name, failure]) => [renamed(name), failure])),
+    test: test && withVolume(test),
+  };
+  const text = JSON.stringify({
+    // Backups under the former VMID do not count for the guest.
+    ...(newVmid === vmid ? results : {}),
+    liveRestore: liveRestore && {
+      ...liveRestore,
+      archive: renamed(liveRestore.archive),
+      volumes: liveRestore.volumes.map(renamed),
+    },
+  });
+  return text === '{}' ? [] : [{ path: backupStatePath(newVmid), text: `${text}\n` }];
 }

@@ -29,7 +29,7 @@ import {
   type Renames,
   storagesOf,
 } from './join-plan.ts';
-import { liveRestoreWrites, renameStorageInOption } from './joined-backups.ts';
+import { backupStateWrites, renameStorageInOption } from './joined-backups.ts';
 import { rejoinedHaDocuments } from './rejoined-ha.ts';
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
@@ -77,7 +77,7 @@ export function ownDocuments(parts: Parts, renames: Renames): Batch[] {
         ? []
         : [{ path: `nodes/${node}/${folder}/${next}.conf`, text: renameStorages(config, renames) }]),
       ...(firewall === undefined ? [] : [{ path: `firewall/${next}.fw`, text: firewall }]),
-      ...liveRestoreWrites(own, vmid, next, renames.storages),
+      ...backupStateWrites(own, vmid, next, renames.storages),
     ];
   });
   const isGuest = (path: string) => /^nodes\/[^/]+\/(qemu-server|lxc)\/\d+\.conf$/.test(path);
