@@ -63,6 +63,15 @@ describe('planJoin', () => {
     expect(plan(true).renames.vmids.size).toBe(0);
   });
 
+  it('names the notification targets and matchers that the join drops', () => {
+    const notifying = documents({
+      'notifications.cfg':
+        'gotify: phone\n\tserver https://push.example\n\nmatcher: errors\n\ttarget phone\n',
+    });
+    const { notes } = planJoin({ ...parts, own: notifying, isRunning: () => false });
+    expect(String(notes)).toContain('replace those of this node: phone, errors.');
+  });
+
   it('reports no problems for a freshly installed node', () => {
     const fresh = documents({
       'storage.cfg': local,

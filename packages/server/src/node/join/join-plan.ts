@@ -11,6 +11,7 @@ import { parseSections, type Section } from '../../config-store/documents/sectio
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { metricServers } from '../../metrics/exporters/config.ts';
+import { notificationsCfg } from '../../notifications/config.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
@@ -96,6 +97,13 @@ export function planJoin(parts: PlanParts): JoinPlan {
     notes.push(msg('join.firewall')`The datacenter firewall of the cluster replaces that of this node`);
   if (!isRejoin(parts) && metricServers(own as ConfigStore).length > 0)
     notes.push(msg('join.metricServers')`The metric servers of the cluster replace those of this node`);
+  const notifications = parseSections(own.get(notificationsCfg)?.text ?? '').map(({ id }) => id);
+  if (notifications.length > 0)
+    notes.push(
+      msg(
+        'join.notifications',
+      )`The notification targets and matchers of the cluster replace those of this node: ${notifications.join(', ')}. After the join, create the missing ones again`,
+    );
   if (!isRejoin(parts) && parseSections(own.get('ha/resources.cfg')?.text ?? '').length > 0)
     notes.push(
       msg(

@@ -90,6 +90,8 @@ export const cluster = {
     'このノードとクラスタの設定が競合しています。設定は変更していません。{0}。このとおりに変更して参加するには、--resolve 1 を追加してください。',
   'join.replicationJobs':
     'レプリケーションジョブは引き継がれません: {0}。参加後に「pvesr list」を確認し、足りないジョブを「pvesr create-local-job」で作成してください。',
+  'join.notifications':
+    'このノードの通知のターゲットとマッチャー ({0}) は、クラスタの設定に置き換えられます。参加後に、不足しているものを作成し直してください',
   'join.metricServers': 'このノードのメトリクスサーバは、クラスタの設定に置き換えられます',
   'join.haResources':
     "HA リソースは引き継がれません。参加後に 'ha-manager add' でゲストを追加し直してください",
