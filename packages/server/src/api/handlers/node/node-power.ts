@@ -37,13 +37,18 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
     const done: 0 | 1 = isDone ? 1 : 0;
     return { done };
   });
+  const assertResetSafe = () => {
+    assertMachineIdle(services);
+    assertNotInstalling(services);
+  };
   table.on(
     nodeTestWatchdog,
     async () => {
+      assertResetSafe();
       await resetByWatchdog(services);
       return null;
     },
     // A dry run does not select a watchdog, because doing so may load a kernel module.
-    { plan: () => assertMachineIdle(services) },
+    { plan: assertResetSafe },
   );
 }

@@ -1,0 +1,26 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { dataPaths } from '../../../host/paths.ts';
+import { claimPidFile } from '../../../host/process/pidfile.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
+import { HandlerTable } from '../../handler-table.ts';
+import { powerHandlers } from './node-power.ts';
+
+// Only the dry run is called, because the handler would reset the machine.
+test('refuses the watchdog test while the node installs updates', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-power-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const paths = { ...dataPaths(folder), root: '/var/lib/ryokan', run: folder };
+  const table = new HandlerTable();
+  powerHandlers(table, { paths, settings: { node: 'pve1' } } as DaemonServices);
+  const entry = table.get(nodeTestWatchdog.id);
+  if (entry?.kind !== 'call') throw new Error('no handler');
+  const dryRun = async () => entry.plan?.({ node: 'pve1' }, {} as never);
+  await dryRun();
+
+  claimPidFile(join(folder, 'apt.pid'));
+  await expect(dryRun()).rejects.toThrow('is already installing updates');
+});
