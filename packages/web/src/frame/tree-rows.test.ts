@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Resource } from '../api/rows.ts';
-import { type TreeOptions, treeRows, typeahead } from './tree-rows.ts';
+import { currentIndex, type TreeOptions, treeRows, typeahead } from './tree-rows.ts';
 
 const vm = (vmid: number, node: string, name: string, tags?: string): Resource => ({
   id: `qemu/${vmid}`,
@@ -75,6 +75,31 @@ describe('treeRows', () => {
       return performance.now() - start;
     });
     expect(Math.min(...times)).toBeLessThan(200);
+  });
+});
+
+describe('a shared storage', () => {
+  const nfs = (node: string, status: string): Resource => ({
+    id: `storage/${node}/nfs`,
+    type: 'storage',
+    node,
+    storage: 'nfs',
+    shared: 1,
+    status,
+  });
+  const offline: Resource = { ...node('0'), status: 'offline' };
+  const all = [...resources, offline, nfs('0', 'available'), nfs('a', 'unknown'), nfs('b', 'available')];
+  const rows = treeRows(all, options());
+  it('is listed once, opens on a node that can use it, and names the online nodes that cannot', () => {
+    expect(rows.filter((row) => row.label === 'nfs')).toMatchObject([
+      { level: 2, position: 4, setSize: 4, path: '/storage/b/nfs', failingOn: ['a'] },
+    ]);
+  });
+  it('is selected on its page on any node', () => {
+    expect(rows[currentIndex(rows, '/storage/a/nfs/backup')]?.label).toBe('nfs');
+  });
+  it('is found by the filter', () => {
+    expect(treeRows(all, options({ filter: 'nfs' })).map((row) => row.label)).toEqual(['Datacenter', 'nfs']);
   });
 });
 

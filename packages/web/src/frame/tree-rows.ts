@@ -3,6 +3,7 @@
  * need.
  */
 import { isGuest, labelOf, pathOf, type Resource, tagsOf } from '../api/rows.ts';
+import { isSharedStorage, sharedStorages } from '../api/shared-storages.ts';
 
 export interface TreeRow {
   readonly key: string;
@@ -11,6 +12,8 @@ export interface TreeRow {
   /** Depth in the tree. The datacenter is level 1. */
   readonly level: number;
   readonly resource?: Resource;
+  /** Nodes that cannot use this shared storage, although others can. */
+  readonly failingOn?: readonly string[];
   readonly expandable: boolean;
   readonly expanded: boolean;
   /** Number of siblings, including this row, and the row's 1-based position among them. */
@@ -32,7 +35,7 @@ const kindOrder: Readonly<Record<string, number>> = { qemu: 0, lxc: 0, storage: 
 
 /**
  * Returns the visible rows. Nodes are sorted by name, each followed by its guests sorted by VMID and its
- * storages sorted by name.
+ * local storages sorted by name. Each shared storage is listed once, after the nodes.
  */
 export function treeRows(resources: readonly Resource[], options: TreeOptions): TreeRow[] {
   const filter = options.filter.trim().toLowerCase();
@@ -50,6 +53,8 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
       };
     })
     .filter(({ below: nodeChildren, matches }) => matches || nodeChildren.length > 0);
+  const shared = sharedStorages(resources).filter(({ row }) => matchesFilter(row, filter));
+  const topLevel = shownNodes.length + shared.length;
   // Expand everything while filtering so that all matches are visible.
   const isOpen = (key: string) => filter !== '' || !options.collapsed.has(key);
   rows.push({
@@ -57,7 +62,7 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
     path: '/datacenter',
     label: options.rootLabel,
     level: 1,
-    expandable: shownNodes.length > 0,
+    expandable: topLevel > 0,
     expanded: isOpen(rootKey),
     setSize: 1,
     position: 1,
@@ -67,7 +72,7 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
   shownNodes.forEach(({ node, below: nodeChildren }, index) => {
     const expanded = nodeChildren.length > 0 && isOpen(node.id);
     rows.push({
-      ...rowOf(node, 2, rootKey, shownNodes.length, index + 1),
+      ...rowOf(node, 2, rootKey, topLevel, index + 1),
       expandable: nodeChildren.length > 0,
       expanded,
     });
@@ -76,7 +81,18 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
       rows.push(rowOf(row, 3, node.id, nodeChildren.length, at + 1));
     });
   });
+  shared.forEach(({ row, failingOn }, index) => {
+    const position = shownNodes.length + index + 1;
+    rows.push({ ...rowOf(row, 2, rootKey, topLevel, position), key: `shared/${row.storage}`, failingOn });
+  });
   return rows;
+}
+
+/** Returns the index of the row of the current page. A shared storage matches its page on any node. */
+export function currentIndex(rows: readonly TreeRow[], pathname: string): number {
+  const own = rows.findIndex((row) => pathname === row.path || pathname.startsWith(`${row.path}/`));
+  const [, kind, , storage] = pathname.split('/');
+  return own < 0 && kind === 'storage' ? rows.findIndex((row) => row.key === `shared/${storage}`) : own;
 }
 
 function rowOf(
@@ -103,7 +119,7 @@ function rowOf(
 function childrenByNode(resources: readonly Resource[]): Map<string, Resource[]> {
   const byNode = new Map<string, Resource[]>();
   for (const row of resources) {
-    if (!(isGuest(row) || row.type === 'storage') || row.node === undefined) continue;
+    if (!(isGuest(row) || row.type === 'storage') || row.node === undefined || isSharedStorage(row)) continue;
     const list = byNode.get(row.node);
     if (list) list.push(row);
     else byNode.set(row.node, [row]);

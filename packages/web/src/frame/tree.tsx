@@ -11,7 +11,7 @@ import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.ts
 import { useT } from '../i18n/index.ts';
 import { guestMenu } from '../pages/guest/actions/guest-menu.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
-import { type TreeRow, treeRows, typeahead } from './tree-rows.ts';
+import { currentIndex, type TreeRow, treeRows, typeahead } from './tree-rows.ts';
 
 const rowHeight = 28;
 /** Idle time after which typing starts a new typeahead search. */
@@ -62,11 +62,6 @@ function toggle(row: TreeRow, collapsed: readonly string[]): void {
   setPreferences({
     collapsed: row.expanded ? [...collapsed, row.key] : collapsed.filter((key) => key !== row.key),
   });
-}
-
-/** Returns the index of the row whose path is a prefix of the current page's path. */
-function currentIndex(rows: readonly TreeRow[], pathname: string): number {
-  return rows.findIndex((row) => pathname === row.path || pathname.startsWith(`${row.path}/`));
 }
 
 function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () => void }) {
@@ -253,6 +248,9 @@ function Label({ row }: { row: TreeRow }) {
     return (
       <span className="ry-tree-label" title={reason && t(reason)}>
         {row.label}
+        {row.failingOn?.length ? (
+          <span className="ry-lock"> · {t('tree.failingOn', { nodes: row.failingOn.join(', ') })}</span>
+        ) : null}
         {resource?.type === 'node' && resource.status === 'offline' ? (
           <span className="ry-lock"> · {t('state.offline')}</span>
         ) : null}

@@ -207,6 +207,7 @@ export const frame = {
   'theme.auto': 'System default',
   'theme.dark': 'Dark',
   'theme.light': 'Light',
+  'tree.failingOn': 'Unavailable on {{nodes}}',
   'tree.filter': 'Filter by name, ID or tag',
   'tree.hide': 'Hide resource tree',
   'tree.label': 'Resources',

@@ -3,14 +3,16 @@ import { storageRrddata } from '@ryokan/api/methods/node/metrics.ts';
 import { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { lazy, Suspense } from 'react';
 import { Link } from 'react-router';
+import { useResources } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
-import type { Resource } from '../../api/rows.ts';
+import { pathOf, type Resource } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import { PlotsSkeleton } from '../../components/charts/plots-skeleton.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { StateBadge } from '../../components/object-icon.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
 import { type PlainKey, type Translate, useT } from '../../i18n/index.ts';
 import { storageTypeName } from '../../util/storage-type.ts';
@@ -76,7 +78,9 @@ export function StorageSummary({ node, storage, row }: { node: string; storage: 
             <Facts
               rows={[
                 [t('storage.type'), storageTypeName(type, t)],
-                [t('column.node'), node],
+                row.shared
+                  ? [t('summary.nodes'), <StorageNodes key="n" storage={storage} />]
+                  : [t('column.node'), node],
                 [t('storage.shared'), row.shared ? t('word.yes') : t('word.no')],
                 [
                   t('storage.features'),
@@ -107,6 +111,22 @@ export function StorageSummary({ node, storage, row }: { node: string; storage: 
         </Suspense>
       </Columns>
     </div>
+  );
+}
+
+/** The tree lists a shared storage once, so this is the way to its state on each node. */
+function StorageNodes({ storage }: { storage: string }) {
+  const rows = useResources().rows.filter((row) => row.type === 'storage' && row.storage === storage);
+  return (
+    <ul className="ry-id-list">
+      {rows
+        .sort((a, b) => (a.id < b.id ? -1 : 1))
+        .map((row) => (
+          <li key={row.id}>
+            <Link to={`${pathOf(row)}/summary`}>{row.node}</Link> <StateBadge row={row} />
+          </li>
+        ))}
+    </ul>
   );
 }
 
