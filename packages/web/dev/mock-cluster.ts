@@ -11,6 +11,14 @@ const records = [
   ['POST', '/access/ticket', 'admin@pve', 'ok', {}],
 ] as const;
 
+const storedOptions = new WeakMap<object, Record<string, string>>();
+
+function optionsOf(server: object): Record<string, string> {
+  const options = storedOptions.get(server) ?? { keyboard: 'ja', migration: 'secure,network=10.0.2.0/24' };
+  storedOptions.set(server, options);
+  return options;
+}
+
 export const clusterRoutes: readonly Route[] = [
   [
     'GET /cluster/audit',
@@ -30,7 +38,20 @@ export const clusterRoutes: readonly Route[] = [
         })),
       ),
   ],
-  ['GET /cluster/options', () => ok({ keyboard: 'ja' })],
+  ['GET /cluster/options', (data) => ok({ ...optionsOf(data), digest: '0'.repeat(40) })],
+  [
+    'PUT /cluster/options',
+    (data, _match, { delete: removed = '', digest: _digest, ...changed }) => {
+      const options = Object.assign(optionsOf(data), changed);
+      for (const key of removed.split(',')) delete options[key];
+      return ok();
+    },
+  ],
+  [
+    'POST /nodes/([^/]+)/migrateall',
+    (data, [, node]) => ok(data.startTask(node as string, 'migrateall', '', 2000)),
+  ],
+  ['PUT /nodes/[^/]+/maintenance', () => ok()],
   [
     'GET /cluster/ha/status/current',
     ({ nodes }) =>

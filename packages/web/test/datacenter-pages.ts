@@ -17,6 +17,15 @@ export const datacenterPages: readonly PageScenario[] = [
     },
   },
   { name: 'datacenter-search', path: '/datacenter/search' },
+  { name: 'datacenter-options', path: '/datacenter/options' },
+  {
+    name: 'datacenter-options-edit',
+    path: '/datacenter/options',
+    act: async (page) => {
+      await page.locator('.ry-actions-cell button').nth(5).click();
+      await settle(page);
+    },
+  },
   { name: 'datacenter-cluster', path: '/datacenter/cluster' },
   { name: 'datacenter-ha', path: '/datacenter/ha' },
   { name: 'datacenter-storage', path: '/datacenter/storage' },

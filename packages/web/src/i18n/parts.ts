@@ -7,6 +7,7 @@ import type { account } from './en/account.ts';
 import type { apiDocs } from './en/api-docs.ts';
 import type { certificates } from './en/certificates.ts';
 import type { cluster } from './en/cluster.ts';
+import type { datacenterOptions } from './en/datacenter-options.ts';
 import type { haRules } from './en/ha-rules.ts';
 import type { health } from './en/health.ts';
 import type { hostNetwork } from './en/host-network.ts';
@@ -35,6 +36,7 @@ export type Dictionary = typeof en &
   typeof health &
   typeof storages &
   typeof system &
+  typeof datacenterOptions &
   typeof updates &
   typeof hostNetwork &
   typeof haRules;
@@ -53,6 +55,7 @@ export const allParts = [
   'health',
   'storages',
   'system',
+  'options',
   'updates',
   'hostNetwork',
 ] as const;
@@ -81,6 +84,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     hostNetwork: async () => (await import('./en/host-network.ts')).hostNetwork,
     storages: async () => (await import('./en/storages.ts')).storages,
     system: async () => (await import('./en/system.ts')).system,
+    options: async () => (await import('./en/datacenter-options.ts')).datacenterOptions,
   },
   ja: {
     base: async () => (await import('./ja.ts')).ja,
@@ -102,6 +106,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     hostNetwork: async () => (await import('./ja/host-network.ts')).hostNetwork,
     storages: async () => (await import('./ja/storages.ts')).storages,
     system: async () => (await import('./ja/system.ts')).system,
+    options: async () => (await import('./ja/datacenter-options.ts')).datacenterOptions,
   },
 };
 

@@ -16,6 +16,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   storage: lazy(() => import('./storage/storage.tsx')),
   backups: lazyPage('guests', () => import('./backup/backups-page.tsx')),
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),
+  options: lazyPage('options', () => import('./options/options-page.tsx')),
   notifications: lazyPage('notifications', () => import('./notifications/notifications.tsx')),
   metrics: lazyPage('metrics', () => import('./metrics/metrics-page.tsx')),
   users: lazyPage('rights', () => import('./access/users.tsx')),

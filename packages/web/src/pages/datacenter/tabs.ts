@@ -40,6 +40,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       audits && { key: 'audit', title: t('tab.audit') },
     ]),
     ...tabGroup(t('nav.group.settings'), [
+      audits && { key: 'options', title: t('tab.options') },
       mappings && { key: 'notifications', title: t('tab.notifications') },
       audits && { key: 'metrics', title: t('tab.metrics') },
       audits && { key: 'acme', title: t('tab.acme') },
