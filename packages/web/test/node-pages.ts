@@ -66,10 +66,19 @@ export const nodePages: readonly PageScenario[] = [
     path: '/node/pve1/system',
     act: async (page) => {
       await page.locator('.ry-page-actions button[aria-expanded]').click();
-      await page.getByRole('menuitem').nth(1).click();
+      await page.getByRole('menuitem').first().click();
       await settle(page);
     },
   },
+  ...['migrate-all', 'maintenance'].map((dialog, place) => ({
+    name: `node-${dialog}`,
+    path: '/node/pve1/summary',
+    mockOnly: true as const,
+    act: async (page: Page) => {
+      await page.locator('.ry-page-actions button').nth(place).click();
+      await settle(page);
+    },
+  })),
   { name: 'node-shell', path: '/node/pve1/shell' },
 ];
 

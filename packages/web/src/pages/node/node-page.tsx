@@ -29,6 +29,9 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
 };
 
 const NodeActions = lazyPage('system', () => import('./system/node-actions.tsx'));
+const MaintenanceBadge = lazyPage('system', async () => ({
+  default: (await import('./system/node-actions.tsx')).MaintenanceBadge,
+}));
 
 export default function NodePage() {
   const t = useT();
@@ -43,7 +46,14 @@ export default function NodePage() {
       key={node}
       icon={<ObjectIcon row={row} bare />}
       title={node}
-      facts={<StateBadge row={row} />}
+      facts={
+        <>
+          <StateBadge row={row} />
+          <Suspense>
+            <MaintenanceBadge node={node} />
+          </Suspense>
+        </>
+      }
       actions={
         <Suspense>
           <NodeActions node={node} isOnline={row.status === 'online'} />

@@ -1,19 +1,21 @@
 /** The actions in the header of a node's page. */
 import { Button, Divider, DropdownItem, DropdownList } from '@patternfly/react-core';
-import { haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
+import { haStatus, haWhatIf, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
 import { nodeWakeOnLan } from '@ryokan/api/methods/node/system.ts';
 import { useState } from 'react';
 import { useResources } from '../../../api/hooks.ts';
-import { useCan } from '../../../api/privileges.ts';
+import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { isGuest } from '../../../api/rows.ts';
+import { type Guest, isGuest } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
-import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
 import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { toast } from '../../../components/feedback/toasts.tsx';
+import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { isActive, MigrateAllDialog } from './migrate-all-dialog.tsx';
 
 const calls = {
   reboot: (node: string) => api.call(nodePower, { node, command: 'reboot' }),
@@ -25,48 +27,96 @@ const calls = {
 type Action = keyof typeof calls;
 
 const texts = {
-  reboot: { label: 'system.reboot', title: 'system.rebootTitle', about: 'system.rebootAbout' },
-  shutdown: { label: 'system.shutdown', title: 'system.shutdownTitle', about: 'system.shutdownAbout' },
-  watchdog: { label: 'system.watchdog', title: 'system.watchdogTitle', about: 'system.watchdogAbout' },
+  reboot: {
+    label: 'system.reboot',
+    title: 'system.rebootTitle',
+    about: 'system.rebootAbout',
+    begun: 'system.goingDown',
+  },
+  shutdown: {
+    label: 'system.shutdown',
+    title: 'system.shutdownTitle',
+    about: 'system.shutdownAbout',
+    begun: 'system.goingDown',
+  },
+  watchdog: {
+    label: 'system.watchdog',
+    title: 'system.watchdogTitle',
+    about: 'system.watchdogAbout',
+    begun: 'system.goingDown',
+  },
   maintenance: {
     label: 'system.maintenance',
     title: 'system.maintenanceTitle',
     about: 'system.maintenanceAbout',
+    begun: 'system.maintenanceRequested',
   },
   endMaintenance: {
     label: 'system.endMaintenance',
     title: 'system.endMaintenanceTitle',
     about: 'system.endMaintenanceAbout',
+    begun: 'system.endMaintenanceRequested',
   },
 } as const;
+
+/** Whether there are other nodes, and the user may ask HA about them. */
+function useMayAskHa(): boolean {
+  const can = useCan();
+  const isCluster = useResources().rows.filter(({ type }) => type === 'node').length > 1;
+  return isCluster && hasAreaPrivilege('dc', 'Sys.Audit') && can('/', 'Sys.Audit');
+}
+
+function useNodesInMaintenance(): string[] {
+  const { data = [] } = useCall(haStatus, {}, { enabled: useMayAskHa(), everyMs: 5000 });
+  return data.flatMap(({ type, state, node }) =>
+    type === 'lrm' && state === 'maintenance' && node ? [node] : [],
+  );
+}
+
+export function MaintenanceBadge({ node }: { node: string }) {
+  const t = useT();
+  return useNodesInMaintenance().includes(node) ? (
+    <Badge tone="warn">{t('system.inMaintenance')}</Badge>
+  ) : null;
+}
 
 export default function NodeActions({ node, isOnline }: { node: string; isOnline: boolean }) {
   const t = useT();
   const can = useCan();
-  const [asked, setAsked] = useState<Action>();
+  const { rows } = useResources();
+  const inMaintenance = useNodesInMaintenance();
+  const [asked, setAsked] = useState<Action | 'migrate'>();
   const mayPower = can(`/nodes/${node}`, 'Sys.PowerMgmt');
-  const mayMaintain = can('/', 'Sys.Modify');
+  const isCluster = rows.some((row) => row.type === 'node' && row.node !== node);
+  const guests = rows.filter(isGuest).filter((guest) => guest.node === node);
+  const movable = isCluster ? guests.filter((guest) => canOnGuest(can, guest, 'VM.Migrate')) : [];
   if (!isOnline) return mayPower ? <WakeButton node={node} /> : null;
-  if (!mayPower && !mayMaintain) return null;
+  const button = (action: Action | 'migrate', text: string) => (
+    <Button variant="secondary" onClick={() => setAsked(action)}>
+      {text}
+    </Button>
+  );
+  const close = () => setAsked(undefined);
   return (
     <>
-      <DropdownMenu
-        toggle={{ variant: 'secondary', children: t('system.power') }}
-        popperProps={{ position: 'end' }}
-      >
-        {(close) => (
-          <PowerMenu
-            node={node}
-            mayPower={mayPower}
-            mayMaintain={mayMaintain}
-            onChoose={(action) => {
-              close();
-              setAsked(action);
-            }}
-          />
-        )}
-      </DropdownMenu>
-      {asked ? <ActionDialog node={node} action={asked} onClose={() => setAsked(undefined)} /> : null}
+      {movable.length > 0 ? button('migrate', t('system.migrateAll')) : null}
+      {isCluster && can('/', 'Sys.Modify')
+        ? inMaintenance.includes(node)
+          ? button('endMaintenance', t('system.endMaintenance'))
+          : button('maintenance', t('system.maintenanceButton'))
+        : null}
+      {mayPower ? <PowerMenu onChoose={setAsked} /> : null}
+      {asked === 'migrate' ? (
+        <MigrateAllDialog node={node} guests={movable} inMaintenance={inMaintenance} onClose={close} />
+      ) : asked ? (
+        <ActionDialog
+          node={node}
+          action={asked}
+          running={guests.filter(isActive)}
+          onMigrate={movable.length > 0 ? () => setAsked('migrate') : undefined}
+          onClose={close}
+        />
+      ) : null}
     </>
   );
 }
@@ -84,64 +134,72 @@ function WakeButton({ node }: { node: string }) {
   );
 }
 
-function PowerMenu(props: {
-  node: string;
-  mayPower: boolean;
-  mayMaintain: boolean;
-  onChoose: (action: Action) => void;
-}) {
+function PowerMenu({ onChoose }: { onChoose: (action: Action) => void }) {
   const t = useT();
-  const { data = [] } = useCall(haStatus, {}, { enabled: props.mayMaintain });
-  const agent = data.find(({ type, node }) => type === 'lrm' && node === props.node);
-  const item = (action: Action, disabledReason?: string) => (
+  const item = (action: Action, close: () => void) => (
     <DropdownItem
-      isDisabled={disabledReason !== undefined}
-      description={disabledReason}
-      onClick={() => props.onChoose(action)}
+      onClick={() => {
+        close();
+        onChoose(action);
+      }}
     >
       {t(texts[action].label)}
     </DropdownItem>
   );
   return (
-    <DropdownList>
-      {props.mayMaintain
-        ? item(
-            agent?.state === 'maintenance' ? 'endMaintenance' : 'maintenance',
-            agent ? undefined : t('system.needsHa'),
-          )
-        : null}
-      {props.mayPower ? (
-        <>
-          {item('reboot')}
-          {item('shutdown')}
+    <DropdownMenu
+      toggle={{ variant: 'secondary', children: t('system.power') }}
+      popperProps={{ position: 'end' }}
+    >
+      {(close) => (
+        <DropdownList>
+          {item('reboot', close)}
+          {item('shutdown', close)}
           <Divider component="li" />
-          {item('watchdog')}
-        </>
-      ) : null}
-    </DropdownList>
+          {item('watchdog', close)}
+        </DropdownList>
+      )}
+    </DropdownMenu>
   );
 }
 
-function ActionDialog({ node, action, onClose }: { node: string; action: Action; onClose: () => void }) {
+function ActionDialog(props: {
+  node: string;
+  action: Action;
+  running: readonly Guest[];
+  /** Opens the dialog that migrates all guests, if the user can do that. */
+  onMigrate: (() => void) | undefined;
+  onClose: () => void;
+}) {
+  const { node, action, running, onMigrate } = props;
   const t = useT();
-  const running = useResources().rows.filter(
-    (row) => isGuest(row) && row.node === node && row.status !== 'stopped',
-  ).length;
   const endsNode = action !== 'maintenance' && action !== 'endMaintenance';
+  const forecast = useCall(haWhatIf, { node }, { enabled: useMayAskHa() && endsNode, staleTime: 0 });
+  const remedy = onMigrate && { text: t('system.migrateAll'), run: onMigrate };
+  const staying = running.filter((guest) => !guest.hastate).length;
+  const checks: Check[] = [];
+  if (endsNode && forecast.data?.quorate === 0)
+    checks.push({ state: 'warning', text: t('system.losesQuorum') });
+  if (endsNode && running.length > 0)
+    checks.push({ state: 'warning', text: t('system.runningGuests', { number: running.length }), remedy });
+  if (action === 'maintenance' && staying > 0)
+    checks.push({ state: 'warning', text: t('system.maintenanceStays', { number: staying }), remedy });
   return (
-    <ConfirmDialog
+    <FormDialog
       title={t(texts[action].title, { node })}
-      confirm={t(texts[action].label)}
+      submit={t(texts[action].label)}
+      ready
       danger={endsNode}
-      onClose={onClose}
-      run={async () => {
+      checks={checks}
+      failed=""
+      onClose={props.onClose}
+      onSubmit={async () => {
         await calls[action](node);
-        if (endsNode) toast({ variant: 'success', title: t('system.goingDown', { node }) });
-        else await invalidate(haStatus);
+        toast({ variant: 'info', title: t(texts[action].begun, { node }) });
+        if (!endsNode) await invalidate(haStatus);
       }}
     >
       <p>{t(texts[action].about)}</p>
-      {endsNode && running > 0 ? <p>{t('system.runningGuests', { number: running })}</p> : null}
-    </ConfirmDialog>
+    </FormDialog>
   );
 }

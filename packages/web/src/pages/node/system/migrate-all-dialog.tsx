@@ -1,0 +1,163 @@
+import { nodeMigrateall } from '@ryokan/api/methods/guests/bulk-action.ts';
+import { lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
+import { useResources } from '../../../api/hooks.ts';
+import type { Guest, Resource } from '../../../api/rows.ts';
+import { api } from '../../../api/session.ts';
+import { useChoice } from '../../../forms/core/shown-state.ts';
+import { CheckField, SelectField } from '../../../forms/fields.tsx';
+import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+
+/** Each check is an API call, so the guests beyond this number are checked only by the migration itself. */
+const maxChecked = 40;
+const parallelChecks = 4;
+const maxNamed = 5;
+
+interface Preflight {
+  readonly targets: readonly string[];
+  readonly hasLocalDisks: boolean;
+}
+
+async function preflight({ type, node, vmid }: Guest, signal: AbortSignal): Promise<Preflight> {
+  if (type === 'lxc') {
+    const found = await api.call(lxcMigratePrecondition, { node, vmid }, { signal });
+    const targets = found.local_resources.length > 0 ? [] : found['allowed-nodes'];
+    return { targets, hasLocalDisks: found.local_disks.length > 0 };
+  }
+  const found = await api.call(qemuMigratePrecondition, { node, vmid }, { signal });
+  const isBound =
+    (found.running &&
+      found.local_resources.some((key) => !found['mapped-resource-info'][key]?.['live-migration'])) ||
+    found.local_disks.some(({ cdrom, volid }) => cdrom && volid.includes(':iso/'));
+  return {
+    targets: isBound ? [] : found.allowed_nodes,
+    hasLocalDisks: found.local_disks.some(({ cdrom }) => !cdrom),
+  };
+}
+
+/** Returns the results by VMID. A guest whose check has failed has no entry. */
+function usePreflights(node: string, guests: readonly Guest[]) {
+  return useQuery({
+    queryKey: ['migrate-all-preflight', node],
+    gcTime: 0,
+    queryFn: async ({ signal }) => {
+      const results: Record<number, Preflight | undefined> = {};
+      const queue = guests.slice(0, maxChecked);
+      const work = async () => {
+        for (let guest = queue.shift(); guest && !signal.aborted; guest = queue.shift())
+          results[guest.vmid] = await preflight(guest, signal).catch(() => undefined);
+      };
+      await Promise.all(Array.from({ length: parallelChecks }, work));
+      return results;
+    },
+  }).data;
+}
+
+export const isActive = (guest: Guest): boolean => guest.status !== 'stopped';
+const freeMemory = ({ maxmem = 0, mem = 0 }: Resource) => maxmem - mem;
+
+export function MigrateAllDialog(props: {
+  node: string;
+  /** The guests of the node that the user may migrate. */
+  guests: readonly Guest[];
+  /** Nodes in maintenance mode, which are not offered as targets. */
+  inMaintenance: readonly string[];
+  onClose: () => void;
+}) {
+  const { node } = props;
+  const t = useT();
+  const format = useFormat();
+  const targets = useResources()
+    .rows.filter((row) => row.type === 'node' && row.status === 'online' && row.node !== node)
+    .filter((row) => !props.inMaintenance.includes(row.node ?? ''));
+  // Chosen once, so that the target does not change with the usage while the dialog is open.
+  const [roomiest] = useState(() => [...targets].sort((a, b) => freeMemory(b) - freeMemory(a))[0]?.node);
+  const [target, setTarget] = useChoice(
+    targets.map((row) => row.node ?? ''),
+    roomiest,
+  );
+  const [withStopped, setWithStopped] = useState(true);
+  const guests = props.guests.filter((guest) => withStopped || isActive(guest));
+  const found = usePreflights(node, props.guests);
+
+  const blocked = guests.filter(
+    (guest) => guest.lock || found?.[guest.vmid]?.targets.includes(target) === false,
+  );
+  const moving = guests.filter((guest) => !blocked.includes(guest));
+  const needed = moving.filter(isActive).reduce((sum, guest) => sum + (guest.memhost ?? guest.mem ?? 0), 0);
+  const targetRow = targets.find((row) => row.node === target);
+  const names = (list: readonly Guest[]) => {
+    const named = list.slice(0, maxNamed).map(guestDisplayName).join(', ');
+    return list.length > maxNamed
+      ? t('system.andMore', { guests: named, number: list.length - maxNamed })
+      : named;
+  };
+  const checks: Check[] = [];
+  const note = (state: Check['state'], list: readonly Guest[], text: (guests: string) => string) => {
+    if (list.length > 0) checks.push({ state, text: text(names(list)) });
+  };
+  if (!targetRow) checks.push({ state: 'error', text: t('system.migrateNoTarget') });
+  else if (guests.length === 0) checks.push({ state: 'error', text: t('system.migrateNoGuests') });
+  else if (found) {
+    if (targetRow.maxmem && needed > freeMemory(targetRow))
+      checks.push({
+        state: 'warning',
+        text: t('system.migrateMemory', { node: target, needed: format.bytes(needed) }),
+      });
+    note(moving.length > 0 ? 'warning' : 'error', blocked, (guests) =>
+      t('system.migrateBlocked', { node: target, guests }),
+    );
+    const restarted = moving.filter((guest) => guest.type === 'lxc' && isActive(guest));
+    note('warning', restarted, (guests) => t('system.migrateRestarts', { guests }));
+    const copied = moving.filter((guest) => found[guest.vmid]?.hasLocalDisks);
+    note('info', copied, (guests) => t('system.migrateDisks', { guests }));
+    const unchecked = moving.filter((guest) => !found[guest.vmid]);
+    note('info', unchecked, (guests) => t('system.migrateUnchecked', { guests }));
+  }
+  return (
+    <FormDialog
+      title={t('system.migrateTitle', { node })}
+      submit={t('system.migrateSubmit', { count: moving.length })}
+      ready={target !== ''}
+      checks={checks}
+      checking={found === undefined}
+      failed=""
+      onClose={props.onClose}
+      onSubmit={() =>
+        api.call(nodeMigrateall, {
+          node,
+          target,
+          vms: moving.map(({ vmid }) => vmid).join(','),
+          'with-local-disks': true,
+        })
+      }
+    >
+      <SelectField
+        id="target"
+        label={t('system.migrateTarget')}
+        help={t('system.migrateHelp')}
+        value={target}
+        onChange={setTarget}
+        choices={targets.map((row) => ({
+          value: row.node ?? '',
+          label: row.maxmem
+            ? t('system.migrateFree', { node: row.node ?? '', free: format.bytes(freeMemory(row)) })
+            : (row.node ?? ''),
+        }))}
+      />
+      {props.guests.every(isActive) ? null : (
+        <CheckField
+          id="with-stopped"
+          label={t('system.migrateStopped')}
+          value={withStopped}
+          onChange={setWithStopped}
+        />
+      )}
+    </FormDialog>
+  );
+}
