@@ -28,7 +28,11 @@ export const updatesCheck = (services: Pick<Services, 'paths' | 'settings'>): He
   },
 });
 
-function* packageFindings({ updates, broken }: UpgradePlan): Generator<Finding> {
+export function* packageFindings({
+  updates,
+  held,
+  broken,
+}: Pick<UpgradePlan, 'updates' | 'held' | 'broken'>): Generator<Finding> {
   const security = updates.filter(({ Security }) => Security).map(({ Package }) => Package);
   if (security.length > 0)
     yield finding(
@@ -40,6 +44,19 @@ function* packageFindings({ updates, broken }: UpgradePlan): Generator<Finding> 
         remedy: msg(
           'updates.installRemedy',
         )`Run 'pvenode updates install', or 'ryokan cluster update' in a cluster`,
+      },
+    );
+  // apt does not say where the update of such a package comes from.
+  if (held.length > 0)
+    yield finding(
+      'packages-held',
+      'warning',
+      msg('updates.heldPending')`Updates that are kept back and may be security updates: ${held.length}`,
+      {
+        evidence: held.slice(0, maxNamedPackages).join(', '),
+        remedy: msg(
+          'updates.heldRemedy',
+        )`Release the packages with 'apt-mark unhold', or resolve their dependencies`,
       },
     );
   if (broken.length > 0)

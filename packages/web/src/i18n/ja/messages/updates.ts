@@ -77,6 +77,9 @@ export const updates = {
   'updates.stillRuns': 'クラスタアップデートはノード「{0}」でまだ実行中です。',
   'updates.recordOutdated': 'アップデート中に設定がリストアされたか、ノードがクラスタを離脱しました。',
   'updates.diesRepeatedly': 'アップデートのタスクが繰り返し異常終了しました。',
+  'updates.heldPending':
+    '保留されているアップデートが {0} 件あります。セキュリティアップデートが含まれている可能性があります。',
+  'updates.heldRemedy': 'apt-mark unhold で保留を解除するか、依存関係を解決してください。',
   'updates.securityPending': '未適用のセキュリティアップデートが {0} 件あります。',
   'updates.installRemedy':
     'pvenode updates install を実行してください。クラスタでは ryokan cluster update を使用します。',
