@@ -5,6 +5,7 @@ import { useLocation, useNavigate } from 'react-router';
 import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
 import { hasFailed, isGuest, labelOf, offlineReason } from '../api/rows.ts';
+import { Badge } from '../components/badge.tsx';
 import { GuestName } from '../components/guest-name.tsx';
 import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
 import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.tsx';
@@ -193,6 +194,9 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
               <Twisty row={row} onToggle={() => toggle(row, collapsed)} />
               {row.resource ? <ObjectIcon row={row.resource} /> : <DatacenterIcon />}
               <Label row={row} />
+              {row.resource && isGuest(row.resource) && hasFailed(row.resource) ? (
+                <Badge tone="bad">{t('state.failed')}</Badge>
+              ) : null}
             </div>
           );
         })}
@@ -259,7 +263,6 @@ function Label({ row }: { row: TreeRow }) {
   return (
     <span className="ry-tree-label">
       <GuestName guest={resource} />
-      {hasFailed(resource) ? <span className="ry-state-bad"> · {t('state.failed')}</span> : null}
       {resource.lock ? <span className="ry-lock"> · {resource.lock}</span> : null}
     </span>
   );
