@@ -42,6 +42,11 @@ export interface HealthCheck {
    * minute and on each request for the node's warnings, which the Web UI shows as banners.
    */
   readonly intervalMs?: number;
+  /**
+   * For a slow check: a cheap summary of the configuration that it reads. If it has changed, a request for the
+   * findings runs the check before it is due, so that a remedied finding disappears at once.
+   */
+  inputs?(): string;
   /** Returns no findings only if everything is healthy. Throws if the state cannot be determined. */
   run(): readonly Finding[] | Promise<readonly Finding[]>;
 }

@@ -36,6 +36,17 @@ test('measures the age of a backup against the schedule of its job', async () =>
   expect(await weekly.after(55)).toEqual(['info backups-no-job']);
 });
 
+test('has new inputs after a backup and after a change of a job', async () => {
+  const { store } = await setUp('schedule daily; vmid 100');
+  const check = backupsCheck(store, guests, { statesOf: async () => new Map() });
+  const seen = [check.inputs?.(), check.inputs?.()];
+  await updateBackupState(store, 100, good);
+  seen.push(check.inputs?.());
+  await store.commit([], [{ path: 'jobs.cfg', text: 'vzdump: job\n\tschedule daily\n\tvmid 101\n' }]);
+  seen.push(check.inputs?.());
+  expect(new Set(seen).size).toBe(3);
+});
+
 test('keeps the time of the last good backup through failed ones', async () => {
   const { store, after } = await setUp('schedule daily; vmid 100,101');
   await updateBackupState(store, 100, good);

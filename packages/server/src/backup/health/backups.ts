@@ -6,7 +6,7 @@ import { readUserConfig } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
+import { backupStatePath, guestOwner } from '../../guests/core/guest-store.ts';
 import type { GuestSummary } from '../../guests/core/summary.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { isEnabled, jobs, nextRun } from '../../tasks/jobs.ts';
@@ -32,6 +32,14 @@ export const backupsCheck = (
   id: 'backups',
   scope: 'cluster',
   intervalMs: 10 * 60_000,
+  inputs: () =>
+    JSON.stringify([
+      jobs(store, jobSectionType),
+      [...guests()].map(({ vmid, node, tags, template }) => [
+        ...[vmid, node, tags, template],
+        store.get(backupStatePath(vmid))?.revision,
+      ]),
+    ]),
   async run() {
     const covered = withJobs(
       store,

@@ -18,6 +18,23 @@ test('runs a slow check only when it is due or all checks are requested', async 
   expect(await runsAfter('due')).toBe(3);
 });
 
+test('runs a slow check on request if its inputs have changed', async () => {
+  let [inputs, runs] = ['a', 0];
+  const run = () => {
+    runs++;
+    return [];
+  };
+  const runner = new CheckRunner(
+    [{ id: 'slow', intervalMs: 3600_000, inputs: () => inputs, run }],
+    log,
+    () => 0,
+  );
+  const runsAfter = async (mode: 'due' | 'quick') => (await runner.results(mode, true, 60_000)) && runs;
+  expect([await runsAfter('due'), await runsAfter('quick')]).toEqual([1, 1]);
+  inputs = 'b';
+  expect([await runsAfter('due'), await runsAfter('quick'), await runsAfter('quick')]).toEqual([1, 2, 2]);
+});
+
 test('reports a check that outlasts a refresh or hangs as unknown, and does not start it again', async () => {
   let [now, runs] = [0, 0];
   const run = () => (++runs === 1 ? [] : new Promise<never>(() => {}));

@@ -21,6 +21,8 @@ interface CheckState {
   /** On the monotonic clock, so that setting the time back does not suspend the checks. */
   startedAtMs: number;
   running?: Promise<void> | undefined;
+  /** The check's `inputs` when it last started. */
+  inputs?: string | undefined;
 }
 
 export class CheckRunner {
@@ -62,11 +64,14 @@ export class CheckRunner {
     const ageMs = this.monotonicMs() - state.startedAtMs;
     if (state.running) return ageMs < hungAfterMs ? state.running : undefined;
     const maxAgeMs = state.result?.complete ? intervalMs : Math.min(intervalMs, retryMs);
-    const isForced = mode === 'all' || (mode === 'quick' && intervalMs <= roundMs);
+    const inputs = inputsOf(check);
+    const isForced =
+      mode === 'all' || (mode === 'quick' && (intervalMs <= roundMs || inputs !== state.inputs));
     if (!isForced && ageMs < maxAgeMs - dueToleranceMs) return undefined;
     // Another node has run the checks of the cluster in the meantime.
     if (ageMs > 3 * Math.max(intervalMs, roundMs)) state.result = undefined;
     state.startedAtMs = this.monotonicMs();
+    state.inputs = inputs;
     state.running = this.run(check, state);
     return state.running;
   }
@@ -92,6 +97,15 @@ export class CheckRunner {
         state.result,
       );
     return state?.result ?? failedResult(check, msg('health.checkRuns')`It is still running.`, undefined);
+  }
+}
+
+/** If the inputs cannot be read, the run of the check reports why. */
+function inputsOf(check: HealthCheck): string | undefined {
+  try {
+    return check.inputs?.();
+  } catch {
+    return undefined;
   }
 }
 
