@@ -75,7 +75,7 @@ export function GuestOverview(props: {
           {
             key: 'status',
             title: t('column.status'),
-            width: '8.5rem',
+            width: '7.5rem',
             render: (guest) => <StateBadge row={guest} />,
           },
           {
@@ -88,7 +88,7 @@ export function GuestOverview(props: {
           {
             key: 'cpu',
             title: t('column.cpu'),
-            width: '8.5rem',
+            width: '7rem',
             wide: true,
             render: (guest) =>
               guest.status === 'stopped' ? (
@@ -100,7 +100,7 @@ export function GuestOverview(props: {
           {
             key: 'memory',
             title: t('column.memory'),
-            width: '8.5rem',
+            width: '7rem',
             wide: true,
             render: (guest) =>
               guest.status === 'stopped' ? (
