@@ -237,7 +237,10 @@ function Summary({ type, name, draft }: { type: string; name: string; draft: Sto
           [t('storage.type'), storageTypeName(type, t)],
           [t('storageWizard.location'), formatStorageLocation(values)],
           [t('storage.content'), content.map((kind) => t(`content.${kind}`)).join(', ') || undefined],
-          [t('storageOption.nodes'), String(values.nodes ?? t('storageOption.allNodes'))],
+          [
+            t('storageOption.nodes'),
+            String(values.nodes ?? t('storageOption.allNodes')).replaceAll(',', ', '),
+          ],
           [t('storage.shared'), yesOrNo(storageTypeInfo(type)?.shared ?? values.shared)],
           [
             t('storageOption.retention'),
