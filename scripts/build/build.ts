@@ -22,6 +22,7 @@ import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import type { BuildOptions } from 'esbuild';
 import { buildCli } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
+import { manualSources, renderManual } from '../manual/render.ts';
 
 /** Programs in dist/ and their entry points. */
 const programs = {
@@ -123,6 +124,8 @@ export async function build(request: BuildRequest = {}): Promise<void> {
     })),
   ];
   await Promise.all(parts.map((part) => buildPart(part, { force: request.force })));
+  // The manual is stored in dist/web. It is a part of its own, so that editing it does not rebuild the Web UI.
+  await buildPart({ name: 'manual', sources: manualSources, make: buildManual }, { force: request.force });
 }
 
 /** Brings only the `ryokan` program up to date. This is quick, prints nothing and needs no C compiler. */
@@ -295,6 +298,15 @@ async function buildClient(): Promise<void> {
   );
 }
 
+async function buildManual(): Promise<void> {
+  const folder = inProject('dist', 'web', 'manual');
+  const files = renderManual();
+  for (const [name, content] of files) replaceFile(join(folder, name), content);
+  // Names that start with a dot are the temporary files of a concurrent build.
+  for (const name of readdirSync(folder))
+    if (!files.has(name) && !name.startsWith('.')) rmSync(join(folder, name), { force: true });
+}
+
 async function buildWeb(): Promise<void> {
   if (!existsSync(inProject('packages/web/index.html'))) return;
   const target = inProject('dist', 'web');
@@ -310,6 +322,8 @@ async function buildWeb(): Promise<void> {
       // development build.
       env: { ...process.env, NODE_ENV: 'production', NO_COLOR: '1' },
     });
+    // The new folder has no manual yet.
+    rmSync(inProject('dist', '.manual-stamp'), { force: true });
     if (existsSync(target)) renameSync(target, old);
     renameSync(fresh, target);
   } catch (error) {

@@ -21,6 +21,8 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'assets/both-1.js.gz'), gzipSync(script));
   writeFileSync(join(folder, 'assets/plain-1.js'), script);
   writeFileSync(join(folder, 'assets/short-1.js'), 'export {};\n');
+  mkdirSync(join(folder, 'manual'));
+  writeFileSync(join(folder, 'manual/index.html'), 'contents');
   const files = new StaticFiles(folder);
   server = createServer((message, response) => files.serve(message, response));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -81,4 +83,10 @@ test('responds with 304 and no body when the ETag matches', async () => {
   const again = await get('/assets/both-1.js', { 'If-None-Match': headers.etag ?? '' });
   expect(again.status).toBe(304);
   expect(again.body.length).toBe(0);
+});
+
+test('serves the contents of the manual at its folder, and 404 for a page that it does not have', async () => {
+  for (const path of ['/manual', '/manual/', '/manual/index.html'])
+    expect(String((await get(path)).body)).toBe('contents');
+  expect((await get('/manual/missing.html')).status).toBe(404);
 });

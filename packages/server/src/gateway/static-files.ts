@@ -1,7 +1,7 @@
 /**
  * Serves the Web UI files from memory. Files are loaded at startup, and their compressed variants on first
  * request. Unknown paths return index.html to support client-side routing. Files under assets/ have a content
- * hash in their name, so browsers may cache them indefinitely.
+ * hash in their name, so browsers may cache them indefinitely. The manual is under manual/.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -41,6 +41,7 @@ const types: Readonly<Record<string, string>> = {
   '.json': 'application/json;charset=UTF-8',
   '.woff2': 'font/woff2',
   '.txt': 'text/plain;charset=UTF-8',
+  '.yml': 'text/plain;charset=UTF-8',
   '.webmanifest': 'application/manifest+json',
 };
 
@@ -69,8 +70,12 @@ export class StaticFiles {
   serve(request: IncomingMessage, response: ServerResponse): void {
     const path = (request.url ?? '/').split('?')[0] ?? '/';
     const asset = path.startsWith('/assets/');
-    const file = this.files.get(path) ?? (asset ? undefined : this.files.get('/index.html'));
-    if (!file) return notFound(response, asset ? 'no such file' : 'the Web UI is not built: run ./ryokan up');
+    const isRoute = !asset && !/^\/manual(?:\/|$)/.test(path);
+    const file =
+      this.files.get(path.replace(/^\/manual\/?$/, '/manual/index.html')) ??
+      (isRoute ? this.files.get('/index.html') : undefined);
+    if (!file)
+      return notFound(response, isRoute ? 'the Web UI is not built: run ./ryokan up' : 'no such file');
     const headers: Record<string, string> = {
       ...securityHeaders,
       'Content-Type': file.type,

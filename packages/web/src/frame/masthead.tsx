@@ -2,16 +2,18 @@ import { Button, DropdownGroup, DropdownItem, DropdownList } from '@patternfly/r
 import BarsIcon from '@patternfly/react-icons/dist/esm/icons/bars-icon';
 import GlobeIcon from '@patternfly/react-icons/dist/esm/icons/globe-icon';
 import MoonIcon from '@patternfly/react-icons/dist/esm/icons/moon-icon';
+import HelpIcon from '@patternfly/react-icons/dist/esm/icons/outlined-question-circle-icon';
 import SearchIcon from '@patternfly/react-icons/dist/esm/icons/search-icon';
 import UserIcon from '@patternfly/react-icons/dist/esm/icons/user-icon';
 import type { ReactNode } from 'react';
-import { Link, useNavigate } from 'react-router';
+import { Link, useLocation, useNavigate } from 'react-router';
 import { logout, useSession } from '../api/session.ts';
 import { DropdownMenu } from '../components/dropdown-menu.tsx';
 import { Logo } from '../components/logo.tsx';
 import { switchLanguage, useT } from '../i18n/index.ts';
 import { type Language, setPreferences, type ThemeChoice, usePreferences } from '../util/preferences.ts';
 import { CreateMenu } from './create-menu.tsx';
+import { manualUrl } from './manual-topics.ts';
 
 export function AppMasthead(props: { treeShown: boolean; onToggleTree: () => void; onSearch: () => void }) {
   const t = useT();
@@ -36,11 +38,30 @@ export function AppMasthead(props: { treeShown: boolean; onToggleTree: () => voi
       </button>
       <div className="ry-masthead-end">
         <CreateMenu />
+        <ManualLink />
         <LanguageMenu />
         <ThemeMenu />
         <UserMenu />
       </div>
     </header>
+  );
+}
+
+function ManualLink() {
+  const t = useT();
+  const { pathname } = useLocation();
+  const { language } = usePreferences();
+  return (
+    <Button
+      component="a"
+      variant="plain"
+      size="sm"
+      href={manualUrl(pathname, language)}
+      target="_blank"
+      aria-label={t('menu.manual')}
+      title={t('menu.manual')}
+      icon={<HelpIcon />}
+    />
   );
 }
 

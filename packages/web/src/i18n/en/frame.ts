@@ -26,6 +26,7 @@ export const frame = {
   'loginLink.invalid': 'This login link has expired, has been used, or belongs to another node.',
   'loginLink.needed': 'Requires root@pam. For a login link, run on the node:',
   'menu.language': 'Language',
+  'menu.manual': 'Manual for this page',
   'menu.theme': 'Theme',
   'menu.user': 'Account',
   'nav.account': 'My account',

@@ -26,6 +26,7 @@ export const frame = {
   'loginLink.invalid': 'このログインリンクは、期限切れか、使用済みか、ほかのノードのものです。',
   'loginLink.needed': 'root@pam でのログインが必要です。ノードでログインリンクを作成できます:',
   'menu.language': '言語',
+  'menu.manual': 'このページのマニュアル',
   'menu.theme': 'テーマ',
   'menu.user': 'アカウント',
   'nav.account': 'マイアカウント',

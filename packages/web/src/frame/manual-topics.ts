@@ -1,0 +1,77 @@
+/** Maps the pages of the Web UI to the manual, which the node serves at /manual/. */
+
+/**
+ * Keys are `KIND/TAB`, or `KIND` for the remaining tabs. `guest` stands for both VMs and containers. Values are pages of
+ * docs/guide, with an English anchor that also works in Japanese.
+ */
+export const manualTopics: Readonly<Record<string, string>> = {
+  account: 'users#two-factor-authentication',
+  'api-docs': 'api',
+  'create/import': 'import',
+  'create/lxc': 'containers#create',
+  'create/qemu': 'vms',
+  'datacenter/acme': 'certificates#order-a-certificate-with-acme',
+  'datacenter/audit': 'security#the-audit-log',
+  'datacenter/backups': 'backup#jobs',
+  'datacenter/cluster': 'cluster',
+  'datacenter/firewall': 'firewall',
+  'datacenter/ha': 'ha',
+  'datacenter/health': 'health',
+  'datacenter/mappings': 'vms#hardware',
+  'datacenter/metrics': 'metrics',
+  'datacenter/notifications': 'notifications',
+  'datacenter/options': 'reference#datacenter-options',
+  'datacenter/permissions': 'users#roles',
+  'datacenter/pools': 'users#pools',
+  'datacenter/realms': 'realms',
+  'datacenter/replication': 'replication',
+  'datacenter/storage': 'storage',
+  'datacenter/tasks': 'logs#other-logs',
+  'datacenter/timeline': 'logs',
+  'datacenter/updates': 'updates#update-a-cluster',
+  'datacenter/users': 'users',
+  'guest/backups': 'backup',
+  'guest/firewall': 'firewall',
+  'guest/permissions': 'users#roles',
+  'guest/tasks': 'logs#other-logs',
+  'guest/timeline': 'logs',
+  lxc: 'containers',
+  'lxc/network': 'network#network-devices-of-guests',
+  'lxc/resources': 'containers#disks',
+  'lxc/snapshots': 'containers#snapshots-and-clones',
+  node: 'system',
+  'node/certificates': 'certificates',
+  'node/disks': 'storage#node-disks',
+  'node/firewall': 'firewall',
+  'node/guests': 'cluster#migrate-all-guests-of-a-node',
+  'node/logs': 'logs#system-log',
+  'node/network': 'network#host-network',
+  'node/repositories': 'updates#repositories',
+  'node/shell': 'system#shells',
+  'node/tasks': 'logs#other-logs',
+  'node/updates': 'updates',
+  qemu: 'vms',
+  'qemu/agent': 'vms#guest-agent',
+  'qemu/cloudinit': 'vms#cloud-init',
+  'qemu/console': 'vms#console',
+  'qemu/hardware': 'vms#hardware',
+  'qemu/serial': 'vms#console',
+  'qemu/snapshots': 'vms#snapshots',
+  storage: 'storage',
+  'storage/backup': 'backup#restore',
+  'storage/import': 'import',
+  'storage/iso': 'storage#content',
+  'storage/permissions': 'users#roles',
+  'storage/set-aside': 'storage#set-aside-volumes',
+  'storage/vztmpl': 'containers#templates',
+};
+
+/** Returns the URL of the manual for a path of the Web UI. A page without a topic gets the table of contents. */
+export function manualUrl(pathname: string, language: string): string {
+  const [kind = '', ...rest] = pathname.split('/').filter(Boolean);
+  const keys = [`${kind}/${rest.at(-1)}`, kind];
+  if (kind === 'qemu' || kind === 'lxc') keys.unshift(`guest/${rest.at(-1)}`);
+  const key = keys.find((candidate) => Object.hasOwn(manualTopics, candidate));
+  const [page, anchor] = (manualTopics[key ?? ''] ?? 'index').split('#');
+  return `/manual/${page}${language === 'ja' ? '.ja' : ''}.html${anchor ? `#${anchor}` : ''}`;
+}
