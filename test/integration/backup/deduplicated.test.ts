@@ -264,7 +264,7 @@ test('boot-tests a backup and removes the temporary guest afterwards', async () 
     findings: ['no-job', 'same-disk'],
   });
   const tested = await node.cli('vzdump', '440', '--storage', 'store', '--test-only', '1');
-  expect(tested.stdout).toMatch(/1 backups tested/);
+  expect(tested.stdout).toMatch(/backups tested: 1/);
   const timedOut = node.cli(
     'vzdump',
     'boot-test',

@@ -94,5 +94,5 @@ export async function waitForTargetTask(targetTask: TargetTask, upid: string): P
 const targetFailedError = (target: string, reason: string | undefined) =>
   new RyokanError(
     'failed',
-    msg('migration.targetFailed')`Node '${target}' could not take over the guest: ${String(reason)}`,
+    msg('migration.targetFailed')`The task on the target node '${target}' failed: ${String(reason)}`,
   );

@@ -90,7 +90,7 @@ export async function testNewest(
   const count = results.filter(
     (result) => result.volid !== undefined && (result.test !== undefined || hasChecksums(result)),
   ).length;
-  task.log(msg('backup.tested')`INFO: ${count} backups tested`);
+  task.log(msg('backup.tested')`INFO: backups tested: ${count}`);
   return results;
 }
 

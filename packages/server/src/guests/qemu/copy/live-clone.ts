@@ -99,6 +99,6 @@ async function withWritesQuiesced(
   work: () => Promise<void>,
 ): Promise<void> {
   if (await whileFrozen(services, vmid, qmp, task, work)) return;
-  task.log(msg('qemu.pausingInstead')`pausing the guest instead`);
+  task.log(msg('qemu.pausingInstead')`the file systems are not frozen, so the guest is paused briefly`);
   await whilePaused(qmp, () => task.undo(resumeUndo, { vmid }), work);
 }

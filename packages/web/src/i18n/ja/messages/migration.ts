@@ -62,7 +62,7 @@ export const migration = {
     'VM {0} は実行中です。オンラインでマイグレーションするか、先にシャットダウンしてください。',
   'migration.sameNode': '移動先が現在のノードです。',
   'migration.takenBack': '移動元のノードが、ゲスト {0} のマイグレーションを取り消しました。',
-  'migration.targetFailed': 'ノード「{0}」はゲストを引き継げませんでした: {1}',
+  'migration.targetFailed': 'ターゲットノード「{0}」のタスクが失敗しました: {1}',
   'migration.copied': '「{0}」をコピーしました',
   'migration.copiedDisks': 'コピーしたディスク: {0}',
   'migration.moved': 'VM {0} はノード「{1}」に移動しました',

@@ -155,7 +155,7 @@ export const qemu = {
   'qemu.pausedFor': 'ゲストは {0} ミリ秒間一時停止していました',
   'qemu.cloudInitMade': 'cloud-init イメージ「{0}」を生成しました',
   'qemu.ofJob': '{0}: {1}',
-  'qemu.pausingInstead': '代わりにゲストを一時停止します',
+  'qemu.pausingInstead': 'ファイルシステムを静止しないため、ゲストを短時間だけ一時停止します',
   'qemu.limitsIgnored': '{0}: scsiblock=1 では I/O 制限を使用できないため、無視します',
   'qemu.noAvx512': 'cpu: KVM なしでは AVX-512 を使用できないため、x86-64-v3 を使用します',
   'qemu.physBitsIgnored': 'cpu: guest-phys-bits には QEMU 9.1 が必要なため、無視します',
