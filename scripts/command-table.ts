@@ -6,6 +6,7 @@ import type { CommandTable } from '@ryokan/admin/command.ts';
 import { buildCommand } from './build/prepare.ts';
 import { check } from './check/check.ts';
 import { writeGenerated } from './generate/generated-files.ts';
+import { writeScreenshots } from './manual/screenshots.ts';
 import { packageCommand } from './package/package.ts';
 import { runBench, runTests } from './test/run-tests.ts';
 import { areas, suites } from './test/suites.ts';
@@ -39,13 +40,7 @@ export const developmentCommands: CommandTable = [
         },
         {
           usage: `test ${suites.map(({ name }) => name).join('|')} [PATH...]`,
-          description:
-            'Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the area, ' +
-            'plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED, RYOKAN_CLUSTER_SECONDS), fuzz ' +
-            '(20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run), soak (half an hour of killed ' +
-            'processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS), backup-model (an hour of random backup and ' +
-            'storage operations with faults; RYOKAN_SEED, RYOKAN_MODEL_SECONDS) and ha (10,000 random runs of ' +
-            'the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)',
+          description: 'Runs one suite. docs/contributing.md describes the suites and their settings',
         },
       ],
       run: runTests,
@@ -59,6 +54,11 @@ export const developmentCommands: CommandTable = [
       name: 'generate',
       help: [{ usage: 'generate', description: 'Writes docs/generated/ and scripts/commands.sh' }],
       run: writeGenerated,
+    },
+    {
+      name: 'screenshots',
+      help: [{ usage: 'screenshots', description: 'Writes the images of the manual to docs/guide/images/' }],
+      run: writeScreenshots,
     },
     {
       name: 'build',

@@ -23,6 +23,7 @@ look_up_command() {
     test) kind=development ;;
     check) kind=development ;;
     generate) kind=development ;;
+    screenshots) kind=development ;;
     build) kind=development ;;
     package) kind=development ;;
     bench) kind=development ;;
@@ -109,15 +110,10 @@ Ryokan, a virtualization platform for Debian.
                              Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a
                              throwaway system. --run runs a command or a shell there instead
   ./ryokan test unit|integration|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
-                             Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the
-                             area, plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED,
-                             RYOKAN_CLUSTER_SECONDS), fuzz (20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run),
-                             soak (half an hour of killed processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS),
-                             backup-model (an hour of random backup and storage operations with faults; RYOKAN_SEED,
-                             RYOKAN_MODEL_SECONDS) and ha (10,000 random runs of the HA simulator; RYOKAN_HA_SEED,
-                             RYOKAN_HA_RUNS)
+                             Runs one suite. docs/contributing.md describes the suites and their settings
   ./ryokan check             Checks types, lint, format, import rules and generated files
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
+  ./ryokan screenshots       Writes the images of the manual to docs/guide/images/
   ./ryokan build [--packages]
                              Builds dist/. With --packages, also installs the missing Debian packages of a node
   ./ryokan package [--key FILE] [--output DIR]

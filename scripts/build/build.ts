@@ -222,17 +222,17 @@ function removeOldChunks(dist: string, present: ReadonlySet<string>): void {
 export async function bundle(
   entries: Array<{ in: string; out: string }>,
   outdir: string,
-  more: Pick<BuildOptions, 'plugins' | 'splitting' | 'chunkNames'> = {},
+  more: Pick<BuildOptions, 'plugins' | 'splitting' | 'chunkNames' | 'external'> = {},
 ): Promise<string[]> {
   const options: BuildOptions = {
     entryPoints: entries,
     outdir,
-    ...more,
     bundle: true,
     platform: 'node',
     target: 'node20',
     format: 'esm',
     external,
+    ...more,
     banner: { js: commonJsBanner },
     legalComments: 'none',
     // Minify because V8 keeps the source text in memory. Limit the line length to keep positions in stack
