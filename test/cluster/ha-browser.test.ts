@@ -68,7 +68,7 @@ test('adds, runs, edits and removes a replication job', async () => {
   await choose('Edit');
   await dialog.getByLabel('Schedule').fill('*/5');
   await pressInDialog(page, 'Save');
-  await row.getByText('*/5').waitFor();
+  await row.getByText('Every 5 minutes').waitFor();
   await choose('Remove');
   await pressInDialog(page, 'Remove');
   await row.waitFor({ state: 'detached', timeout: 60_000 });
@@ -116,6 +116,6 @@ test('migrates a VM, puts it under HA, and shows its recovery after a node failu
     });
   await isStarted();
   // The two remaining nodes would lose their quorum in another failure.
-  await row.getByText('Unprotected').waitFor({ timeout: 30_000 });
+  await row.getByText('Cannot fail over').waitFor({ timeout: 30_000 });
   await screenshot(page, 'ha/4-returned');
 });

@@ -3,6 +3,12 @@ import { fail, ok, type Route } from './mock-reply.ts';
 
 const now = () => Math.floor(Date.now() / 1000);
 const day = 86_400;
+/** A black PNG of 320 × 200 pixels. */
+const blackScreen =
+  'iVBORw0KGgoAAAANSUhEUgAAAUAAAADIAQAAAACxfwUGAAAAHklEQVR42u3BAQ0AAADCoPdPbQ8HFAAAAAAAAADwYiAIAAFD65fuAAAAAElFTkSuQmCC';
+
+/** Time of the last boot test of every guest. */
+export const testTime = Date.parse('2026-12-03T01:10:00Z') / 1000;
 
 export const backupRoutes: Route[] = [
   [
@@ -23,25 +29,57 @@ export const backupRoutes: Route[] = [
           'prune-backups': { 'keep-daily': 7 },
           comment: 'Every night',
         },
+        {
+          id: 'weekly',
+          type: 'vzdump',
+          enabled: 1,
+          schedule: 'sat 2:30',
+          vmid: '100,101',
+          storage: 'backup-nfs',
+          'next-run': now() + 3 * day,
+        },
       ]),
   ],
+  ['(?:POST /cluster/backup|PUT /cluster/backup/[^/]+)', () => ok()],
+  [
+    'POST /cluster/backup/[^/]+/run',
+    (data) => ok(data.nodes.slice(0, 2).map((node) => data.startTask(node, 'vzdump', '', 3000))),
+  ],
+  [
+    'GET /cluster/backup-info/runs',
+    ({ tasks }) => {
+      const part = (node: string) => ({ node, status: 'ok', guests: 12, upid: tasks[0]?.upid });
+      const failed = { ...part('pve2'), status: 'failed', problem: "storage 'backup-nfs' is full" };
+      const silent = { node: 'pve3', status: 'unknown', guests: 9 };
+      const lastNight = now() - (now() % day) - 11 * 3600;
+      return ok([
+        { id: 'nightly', time: lastNight, status: 'failed', nodes: [part('pve1'), failed, silent] },
+        { id: 'nightly', time: lastNight - day, status: 'ok', nodes: ['pve1', 'pve2', 'pve3'].map(part) },
+        { id: 'weekly', time: lastNight - 3 * day, status: 'ok', nodes: [part('pve1')] },
+      ]);
+    },
+  ],
+  ['GET /nodes/([^/]+)/vzdump/boot-test/(\\d+)', () => ok({ screenshot: blackScreen })],
   ['GET /cluster/backup-info/not-backed-up', () => ok([])],
   [
     'GET /cluster/backup-info/guests',
-    (data) =>
+    (data, _, { vmid: only }) =>
       ok(
-        [...data.guests.values()].slice(0, 40).map(({ vmid, name, node }, index) => {
-          const guest = { vmid, name, type: 'qemu', node };
-          if (index % 9 === 4) return { ...guest, findings: ['no-backup', 'no-job'] };
-          const backup = {
-            time: now() - day / 3,
-            volume: `backup-nfs:backup/vm/${vmid}/2026-01-31T23:59:59Z`,
-          };
-          if (index % 5 === 2)
-            return { ...guest, 'last-backup': backup, findings: ['same-disk', 'never-tested'] };
-          const test = { ...backup, time: now() - 5 * day, seconds: 21 };
-          return { ...guest, 'last-backup': backup, 'last-test': test, findings: [] };
-        }),
+        [...data.guests.values()]
+          .filter(({ vmid }) => (only === undefined ? vmid < 140 : String(vmid) === only))
+          .map(({ vmid, name, node }) => {
+            const index = vmid - 100;
+            const guest = { vmid, name, type: 'qemu', node, jobs: ['nightly'] };
+            if (index % 9 === 4) return { ...guest, jobs: [], findings: ['no-backup', 'no-job'] };
+            const backup = {
+              time: now() - day / 3,
+              volume: `backup-nfs:backup/vm/${vmid}/2026-01-31T23:59:59Z`,
+            };
+            if (index % 5 === 2)
+              return { ...guest, 'last-backup': backup, findings: ['same-disk', 'never-tested'] };
+            const test = { ...backup, time: testTime, seconds: 21 };
+            return { ...guest, 'last-backup': backup, 'last-test': test, findings: [] };
+          }),
       ),
   ],
   ['GET /cluster/recovery-key', () => ok({})],
@@ -53,7 +91,7 @@ export const backupRoutes: Route[] = [
     'GET /cluster/jobs/schedule-analyze',
     (_, __, { schedule = '' }) =>
       /^[\w*]/.test(schedule)
-        ? ok([1, 2, 3].map((run) => ({ timestamp: now() + run * day, utc: '' })))
+        ? ok([1, 2, 3].map((run) => ({ timestamp: now() + run * day, utc: '', timezone: 'Asia/Tokyo' })))
         : fail(400, 'Parameter verification failed.', { schedule: 'invalid schedule' }),
   ],
   [

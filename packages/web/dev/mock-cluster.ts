@@ -1,4 +1,5 @@
 /** Mock server routes for a three-node cluster whose last node is offline. */
+import { haServices } from './mock-ha.ts';
 import { ok, type Route } from './mock-reply.ts';
 
 const addressOf = (index: number) => `192.0.2.${index + 1}`;
@@ -54,7 +55,7 @@ export const clusterRoutes: readonly Route[] = [
   ['PUT /nodes/[^/]+/maintenance', () => ok()],
   [
     'GET /cluster/ha/status/current',
-    ({ nodes }) =>
+    ({ nodes, ...data }) =>
       ok([
         { id: 'quorum', type: 'quorum', node: nodes[0], status: 'OK', quorate: 1 },
         { id: 'master', type: 'master', node: nodes[0], status: `${nodes[0]} (active)` },
@@ -66,15 +67,7 @@ export const clusterRoutes: readonly Route[] = [
           state: index === 2 ? 'unknown' : 'online',
           status: `${node} (${index === 2 ? 'old timestamp - dead?' : 'active'})`,
         })),
-        ...[100, 103].map((vmid, index) => ({
-          id: `service:vm:${vmid}`,
-          type: 'service',
-          node: nodes[index],
-          sid: `vm:${vmid}`,
-          status: `vm:${vmid}`,
-          state: index === 0 ? 'started' : 'recovery',
-          request_state: 'started',
-        })),
+        ...haServices(data),
       ]),
   ],
   [

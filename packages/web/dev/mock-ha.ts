@@ -1,4 +1,6 @@
 /** Mock server routes for HA rules, load balancing and replication. */
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import type { MockData } from './mock-data.ts';
 import { GiB, ok, type Route, resourceOf } from './mock-reply.ts';
 
 const digest = '0'.repeat(40);
@@ -7,7 +9,37 @@ const now = () => Math.floor(Date.now() / 1000);
 /** VMID of the guest that is on the wrong node until the rebalancing plan is applied. */
 const misplaced = 104;
 
+/** The servers on which the failed guest has been retried, identified by their guests. */
+const retried = new WeakSet<MockData['guests']>();
+
+/** Returns the HA status of a protected guest, one that cannot fail over, a stranded one and a failed one. */
+export function haServices({ guests }: Pick<MockData, 'guests'>): object[] {
+  const localDisk = msg(
+    'ha.localDisk',
+  )`its disk ${'scsi0'} is on the storage '${'local'}', which is not shared`;
+  const reason = msg('ha.refusedByObstacle')`${'pve1'}: ${localDisk}`;
+  const states = {
+    100: { state: 'started', protected: 1 },
+    101: { state: 'started', protected: 0, ...withTexts({ 'unprotected-reason': reason }) },
+    102: { state: 'recovery', protected: 0, ...withTexts({ 'recovery-blocker': reason }) },
+    103: retried.has(guests) ? { state: 'started', protected: 1 } : { state: 'error', protected: 0 },
+  };
+  return Object.entries(states).flatMap(([vmid, state]) => {
+    const [sid, node] = [`vm:${vmid}`, guests.get(Number(vmid))?.node];
+    const row = { id: `service:${sid}`, type: 'service', sid, node, status: sid, request_state: 'started' };
+    return node === undefined ? [] : { ...row, ...state };
+  });
+}
+
 export const haRoutes: readonly Route[] = [
+  [
+    'POST /cluster/ha/resources/[^/]+/retry',
+    ({ guests }) => {
+      retried.add(guests);
+      return ok();
+    },
+  ],
+  ['POST /cluster/(?:ha/resources|replication)', () => ok()],
   [
     'GET /cluster/ha/rules',
     () =>

@@ -1,4 +1,5 @@
 /** Mock server routes for storages and volumes. */
+import { testTime } from './mock-backups.ts';
 import { fail, GiB, ok, type Route, rrd, storageRow } from './mock-reply.ts';
 
 function nodeStorage(node: string, storage: string) {
@@ -31,6 +32,8 @@ const backupsOn = (storage: string, vmid: number) =>
       ctime,
       encrypted: '0e:ab:d4',
       ...(age === 0 ? { 'immutable-until': Math.floor(Date.now() / 1000) + 86_400 } : {}),
+      ...(age === 0 ? { 'boot-test': { time: testTime, seconds: 21, node: 'pve1' } } : {}),
+      ...(age === 2 ? { 'boot-test': { time: ctime + 900, problem: 'the guest was not up in time' } } : {}),
       ...(age === 1 ? { protected: 1, notes: 'before the upgrade' } : {}),
     };
   });

@@ -27,14 +27,25 @@ const add = async (page: Page) => {
   await page.waitForTimeout(500);
 };
 
+/** Clicks the last element that matches the selector, which opens a dialog. */
+const click = (selector: string) => async (page: Page) => {
+  await page.locator(selector).last().click();
+  await waitForDialog(page);
+  await page.waitForTimeout(500);
+};
+
+/** Opens the first action in a row of the Protection card. `row` is one-based. */
+const fromProtection = (row: number) =>
+  click(`.ry-protection > :nth-child(${row}) .ry-protection-actions > :first-child`);
+
 const ha = '/datacenter/ha';
 
 export const clusterPages: readonly PageScenario[] = [
   { name: 'ha-add', path: ha, act: fromPanel(0) },
   { name: 'ha-rule', path: ha, act: fromPanel(2) },
-  { name: 'ha-rule-edit', path: ha, act: fromMenu(6, 0) },
+  { name: 'ha-rule-edit', path: ha, act: fromMenu(8, 0) },
   { name: 'ha-balance', path: ha, act: fromPanel(3) },
-  { name: 'ha-what-if', path: ha, act: fromMenu(2, 0) },
+  { name: 'ha-what-if', path: ha, act: fromMenu(4, 0) },
   { name: 'replication', path: '/datacenter/replication' },
   { name: 'replication-add', path: '/datacenter/replication', act: add },
   {
@@ -45,6 +56,22 @@ export const clusterPages: readonly PageScenario[] = [
       await page.getByRole('menuitem').nth(2).click();
       await waitForDialog(page);
       await page.waitForTimeout(500);
+    },
+  },
+  { name: 'protection-gaps', path: '/qemu/101/summary' },
+  { name: 'protection-failed', path: '/qemu/103/summary' },
+  { name: 'protection-test', path: '/qemu/100/summary', act: fromProtection(2) },
+  { name: 'protection-job', path: '/qemu/104/summary', act: fromProtection(1) },
+  { name: 'protection-replica', path: '/qemu/104/summary', act: fromProtection(3) },
+  { name: 'protection-ha', path: '/qemu/104/summary', act: fromProtection(4) },
+  { name: 'backup-runs', path: '/datacenter/backups', act: click('.ry-table tbody tr:first-child .ry-link') },
+  {
+    name: 'backup-picker',
+    path: '/datacenter/backups',
+    act: async (page) => {
+      await add(page);
+      await page.locator('#guests').selectOption('some');
+      await page.locator('.ry-picker input').first().check();
     },
   },
   { name: 'backup-now', path: '/qemu/100/backups', act: add },

@@ -1,9 +1,10 @@
 import { scheduleAnalyze } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
-import { calendarEventProblem } from '@ryokan/api/schema/calendar-event.ts';
+import { calendarEventProblem, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { useDeferredValue } from 'react';
 import { useCall } from '../api/query.ts';
 import { useT } from '../i18n/index.ts';
-import { useFormat } from '../util/use-format.ts';
+import { usePreferences } from '../util/preferences.ts';
+import { useScheduleWords } from '../util/use-schedule-words.ts';
 import { TextField } from './fields.tsx';
 
 export const isSchedule = (text: string): boolean => calendarEventProblem(text.trim()) === undefined;
@@ -29,16 +30,30 @@ export function ScheduleField(props: {
   );
 }
 
-/** Shows the next run times. The node computes them, because schedules use its clock and time zone. */
+/** Shows the schedule in words and its next runs. Both are in the node's time zone, not in that of the browser. */
 function NextRuns({ schedule }: { schedule: string }) {
   const t = useT();
-  const format = useFormat();
+  const { language } = usePreferences();
+  const inWords = useScheduleWords();
   const deferredSchedule = useDeferredValue(schedule.trim());
   const { data = [] } = useCall(
     scheduleAnalyze,
     { schedule: deferredSchedule, iterations: 3 },
     { enabled: isSchedule(deferredSchedule), staleTime: 60_000 },
   );
-  const times = data.map(({ timestamp }) => format.dateTime(timestamp));
-  return times.length === 0 ? null : t('schedule.nextRuns', { times: times.join(' · ') });
+  if (!isSchedule(schedule)) return null;
+  const timeZone = parseCalendarEvent(schedule).utc ? 'UTC' : data[0]?.timezone;
+  const format = new Intl.DateTimeFormat(language, {
+    ...({ month: 'short', day: 'numeric', weekday: 'short', hour: '2-digit', minute: '2-digit' } as const),
+    hourCycle: 'h23',
+    ...(timeZone === undefined ? { timeZoneName: 'short' } : { timeZone }),
+  });
+  const times = data.map(({ timestamp }) => format.format(timestamp * 1000));
+  return (
+    <>
+      {inWords(schedule)}
+      <br />
+      {t('schedule.nextRuns', { times: times.join(' · ') || '–' })}
+    </>
+  );
 }

@@ -6,6 +6,7 @@ import { container } from './en/container.ts';
 import { containerWizard } from './en/container-wizard.ts';
 import { devices } from './en/devices.ts';
 import { firewall } from './en/firewall.ts';
+import { guestProtection } from './en/guest-protection.ts';
 import { hardware } from './en/hardware.ts';
 import { importing } from './en/import.ts';
 import { mappings } from './en/mappings.ts';
@@ -21,6 +22,7 @@ export const enGuests = {
   ...containerWizard,
   ...devices,
   ...firewall,
+  ...guestProtection,
   ...hardware,
   ...importing,
   ...mappings,

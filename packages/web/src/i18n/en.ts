@@ -5,6 +5,7 @@ import { forms } from './en/forms.ts';
 import { frame } from './en/frame.ts';
 import { guest } from './en/guest.ts';
 import { node } from './en/node.ts';
+import { protection } from './en/protection.ts';
 import { storage } from './en/storage.ts';
 
 export const en = {
@@ -14,5 +15,6 @@ export const en = {
   ...frame,
   ...guest,
   ...node,
+  ...protection,
   ...storage,
 } as const;

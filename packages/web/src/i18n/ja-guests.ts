@@ -6,6 +6,7 @@ import { container } from './ja/container.ts';
 import { containerWizard } from './ja/container-wizard.ts';
 import { devices } from './ja/devices.ts';
 import { firewall } from './ja/firewall.ts';
+import { guestProtection } from './ja/guest-protection.ts';
 import { hardware } from './ja/hardware.ts';
 import { importing } from './ja/import.ts';
 import { mappings } from './ja/mappings.ts';
@@ -21,6 +22,7 @@ export const jaGuests = {
   ...containerWizard,
   ...devices,
   ...firewall,
+  ...guestProtection,
   ...hardware,
   ...importing,
   ...mappings,

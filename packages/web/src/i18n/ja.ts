@@ -5,6 +5,7 @@ import { forms } from './ja/forms.ts';
 import { frame } from './ja/frame.ts';
 import { guest } from './ja/guest.ts';
 import { node } from './ja/node.ts';
+import { protection } from './ja/protection.ts';
 import { storage } from './ja/storage.ts';
 
 export const ja = {
@@ -14,5 +15,6 @@ export const ja = {
   ...frame,
   ...guest,
   ...node,
+  ...protection,
   ...storage,
 } as const;

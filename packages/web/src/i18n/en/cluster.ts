@@ -97,7 +97,7 @@ export const cluster = {
   'ha.endMaintenanceFailed': 'The maintenance mode of {{node}} could not be ended',
   'ha.fullAfter': '{{percent}} of the memory of {{node}} would be assigned to guests',
   'ha.guest': 'Guest',
-  'ha.guestHelp': 'Its disks have to be on shared storages, so that other nodes can run it.',
+  'ha.guestHelp': 'Its disks must be on shared storage or replicated, so that other nodes can run it.',
   'ha.help.disabled': 'The guest is stopped. If its node fails, it is not recovered.',
   'ha.help.ignored': 'High availability does not manage the guest.',
   'ha.help.started': 'The guest is running. If its node fails, it starts on another one.',
@@ -105,7 +105,6 @@ export const cluster = {
   'ha.maintenance': 'Maintenance mode',
   'ha.maintenanceAbout':
     'Its highly available guests are migrated to other nodes. They return when maintenance mode ends.',
-  'ha.maintenanceBlocked': '{{name}} cannot leave {{node}} for maintenance',
   'ha.maintenanceTitle': 'Put {{node}} into maintenance mode?',
   'ha.manager': 'Manager',
   'ha.noGuests': 'No guests',
@@ -126,8 +125,6 @@ export const cluster = {
   'ha.resources': 'Highly available guests',
   'ha.seconds': 'Seconds',
   'ha.target': 'Target node',
-  'ha.unprotected': 'Unprotected',
-  'ha.unprotectedTitle': '{{name}} cannot fail over to another node',
   'ha.whatIf': 'If this node fails',
   'ha.whatIfTitle': 'If {{node}} fails now',
 } as const;

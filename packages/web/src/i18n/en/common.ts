@@ -120,6 +120,6 @@ export const common = {
   'table.chosen_other': '{{count}} selected',
   'table.clearChoice': 'Clear selection',
   'schedule.invalid': 'Invalid schedule. Examples: daily, mon..fri 22:00, */15.',
-  'schedule.nextRuns': 'Next runs: {{times}} (time zone of the node)',
+  'schedule.nextRuns': 'Next runs: {{times}}',
   'schedule.title': 'Schedule',
 } as const;

@@ -99,7 +99,8 @@ export const cluster = {
   'ha.endMaintenanceFailed': '{{node}} のメンテナンスモードを終了できませんでした',
   'ha.fullAfter': '{{node}} のメモリの {{percent}} がゲストに割り当てられます',
   'ha.guest': 'ゲスト',
-  'ha.guestHelp': 'ほかのノードで実行できるように、ディスクは共有ストレージに置く必要があります。',
+  'ha.guestHelp':
+    'ほかのノードで実行するには、ディスクを共有ストレージに置くか、レプリケーションする必要があります。',
   'ha.help.disabled': '停止します。ノードに障害が起きても引き継がれません。',
   'ha.help.ignored': '高可用性 (HA) の管理対象から外します。',
   'ha.help.started': '実行します。ノードに障害が起きると、別のノードで起動します。',
@@ -107,7 +108,6 @@ export const cluster = {
   'ha.maintenance': 'メンテナンスモード',
   'ha.maintenanceAbout':
     '高可用性 (HA) のゲストはほかのノードにマイグレーションされます。メンテナンスモードが終わると元のノードに戻ります。',
-  'ha.maintenanceBlocked': '{{name}} をメンテナンス中の {{node}} から移動できません',
   'ha.maintenanceTitle': '{{node}} をメンテナンスモードにしますか?',
   'ha.manager': 'マネージャ',
   'ha.noGuests': 'ゲストはありません',
@@ -129,8 +129,6 @@ export const cluster = {
   'ha.resources': '高可用性 (HA) のゲスト',
   'ha.seconds': '秒',
   'ha.target': 'ターゲットノード',
-  'ha.unprotected': '保護なし',
-  'ha.unprotectedTitle': '{{name}} は別のノードにフェイルオーバーできません',
   'ha.whatIf': 'このノードの障害時',
   'ha.whatIfTitle': '{{node}} に今障害が起きた場合',
 } as const;

@@ -114,6 +114,6 @@ export const common = {
   'table.chosen_other': '{{count}} 件を選択中',
   'table.clearChoice': '選択を解除',
   'schedule.invalid': 'スケジュールが正しくありません。例: daily、mon..fri 22:00、*/15',
-  'schedule.nextRuns': '次回以降の実行: {{times}} (ノードのタイムゾーン)',
+  'schedule.nextRuns': '次回以降の実行: {{times}}',
   'schedule.title': 'スケジュール',
 } as const;

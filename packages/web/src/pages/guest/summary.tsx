@@ -13,13 +13,13 @@ import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import type { PlotsProps } from '../../components/charts/plots.tsx';
 import { PlotsSkeleton } from '../../components/charts/plots-skeleton.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
-import { useHaStateText } from '../../components/ha-state.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
+import { ProtectionCard } from './protection/protection-card.tsx';
 
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
@@ -60,9 +60,6 @@ export function GuestSummary(
   const running = state.status !== 'stopped' && state.status !== 'unknown';
   const metrics: GuestMetrics & { maxcpu?: number | undefined } = { ...guest, ...current };
   const count = current?.cpus ?? guest.maxcpu ?? 0;
-  const { hastate } = guest;
-  const haText = useHaStateText();
-  const ha: Fact = hastate === undefined ? undefined : [t('summary.ha'), haText(hastate)];
   return (
     <div className="ry-summary">
       <GuestProblemAlerts
@@ -87,12 +84,13 @@ export function GuestSummary(
         side={
           <>
             <Panel title={t('summary.details')}>
-              <Facts rows={[...props.facts, ha]} />
+              <Facts rows={props.facts} />
             </Panel>
             <Notes guest={guest} text={descriptionOf(config)} loaded={config !== undefined} />
           </>
         }
       >
+        <ProtectionCard guest={guest} state={state} />
         <GuestPlots guest={guest} />
       </Columns>
     </div>

@@ -12,6 +12,7 @@ import { guestDisplayName, pathOf } from '../../api/rows.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
 import { type ContentType, type Volume, volumeName } from '../../api/volumes.ts';
 import { Badge } from '../../components/badge.tsx';
+import { BootTestBadge } from '../../components/boot-test-badge.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../components/tables/data-table.tsx';
@@ -27,6 +28,9 @@ const UploadDialog = lazy(() =>
 const DownloadDialog = lazy(() => import('./download-dialog.tsx'));
 const CopyVolumeDialog = lazyPage('guests', () => import('./copy-volume-dialog.tsx'));
 const RestoreVolumeDialog = lazyPage('guests', () => import('./restore-volume-dialog.tsx'));
+const FilesDialog = lazyPage('guests', () => import('../guest/backups/files-dialog.tsx'));
+const BootTestDialog = lazyPage('guests', () => import('../guest/backups/boot-test-dialog.tsx'));
+const TestResultDialog = lazyPage('guests', () => import('../guest/backups/test-result-dialog.tsx'));
 const VolumeNotesDialog = lazy(() => import('./volume-notes-dialog.tsx'));
 const RemoveVolumeDialog = lazy(() => import('./remove-volume-dialog.tsx'));
 
@@ -59,7 +63,10 @@ const createGuestLinks: Readonly<
 
 type Open =
   | { readonly dialog: 'upload' | 'download' | 'template' }
-  | { readonly dialog: 'copy' | 'remove' | 'restore' | 'notes'; readonly volume: Volume };
+  | {
+      readonly dialog: 'copy' | 'remove' | 'restore' | 'files' | 'test' | 'result' | 'notes';
+      readonly volume: Volume;
+    };
 
 /** Lists the volumes of one content type on a storage, with actions to upload, download and remove them. */
 export function StorageContent({
@@ -147,6 +154,22 @@ export function StorageContent({
           sort: (volume) => volume.format,
           render: (volume) => volume.format,
         },
+    ...(content === 'backup'
+      ? [
+          {
+            key: 'test',
+            title: t('bootTest.start'),
+            width: '8.5rem',
+            wide: true,
+            render: (volume: Volume) => (
+              <BootTestBadge
+                test={volume['boot-test']}
+                onOpen={() => setOpen({ dialog: 'result', volume })}
+              />
+            ),
+          },
+        ]
+      : []),
     {
       key: 'size',
       title: t('column.size'),
@@ -186,6 +209,12 @@ export function StorageContent({
             label: t('content.restore'),
             onClick: () => setOpen({ dialog: 'restore', volume }),
           },
+        ]
+      : []),
+    ...(content === 'backup' && volume.vmid !== undefined && hasAreaPrivilege('vms', 'VM.Backup')
+      ? [
+          { key: 'files', label: t('bootTest.files'), onClick: () => setOpen({ dialog: 'files', volume }) },
+          { key: 'test', label: t('bootTest.start'), onClick: () => setOpen({ dialog: 'test', volume }) },
         ]
       : []),
     ...(content === 'backup'
@@ -254,6 +283,15 @@ export function StorageContent({
         ) : null}
         {open?.dialog === 'restore' ? (
           <RestoreVolumeDialog node={node} volume={open.volume} onClose={() => setOpen(undefined)} />
+        ) : null}
+        {open?.dialog === 'files' ? (
+          <FilesDialog node={node} volume={open.volume} onClose={() => setOpen(undefined)} />
+        ) : null}
+        {open?.dialog === 'test' ? (
+          <BootTestDialog node={node} volume={open.volume} onClose={() => setOpen(undefined)} />
+        ) : null}
+        {open?.dialog === 'result' ? (
+          <TestResultDialog volume={open.volume} onClose={() => setOpen(undefined)} />
         ) : null}
         {open?.dialog === 'notes' ? (
           <VolumeNotesDialog

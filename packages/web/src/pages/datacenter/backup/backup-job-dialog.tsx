@@ -6,19 +6,27 @@ import {
   backupJobUpdate,
   guestsNotBackedUp,
 } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { useNodeNames } from '../../../api/hooks.ts';
+import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
-import { useStorages } from '../../../api/volumes.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from '../../guest/backups/modes.ts';
 import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';
-import { isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
+import { type BackupStorage, backupStoragesIn, holdsDisks } from './backup-storages.ts';
+import {
+  type GuestSelection,
+  isSelectionComplete,
+  matchingGuests,
+  selectionOf,
+  selectionParams,
+} from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
 import { RetentionFields } from './retention-fields.tsx';
 
@@ -35,13 +43,17 @@ type Test = keyof typeof tests;
 
 /**
  * Creates or edits a backup job. Previews the next runs and how many existing backups the retention rules
- * would remove.
+ * would remove. With `vmid`, a new job starts with that guest selected.
  */
-export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[number]; onClose: () => void }) {
+export function BackupJobDialog(props: {
+  job?: ResultOf<typeof backupJobs>[number];
+  vmid?: number;
+  onClose: () => void;
+}) {
   const t = useT();
-  const { job, onClose } = props;
-  const [node = ''] = useNodeNames();
-  const { storages } = useStorages(node, 'backup');
+  const { job, vmid, onClose } = props;
+  const nodeCount = useNodeNames().length;
+  const storages = backupStoragesIn(useResources().rows);
   const [chosen, setStorage] = useState(job && String(job.storage ?? ''));
   // A job without a storage writes to its `dumpdir`, or to the default destination of each node.
   const otherDestination =
@@ -49,7 +61,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
       ? [{ value: '', label: String(job.dumpdir ?? t('backupJob.nodeDefault')) }]
       : [];
   const [schedule, setSchedule] = useState(job?.schedule ?? '22:00');
-  const [guests, setGuests] = useState(() => selectionOf(job));
+  const [guests, setGuests] = useState<GuestSelection>(() =>
+    vmid === undefined ? selectionOf(job) : { ...selectionOf(undefined), mode: 'some', ids: String(vmid) },
+  );
   const [mode, setMode] = useState(job ? (job.mode as BackupMode | undefined) : 'snapshot');
   const [comment, setComment] = useState(job?.comment ?? '');
   const [enabled, setEnabled] = useState(job?.enabled !== 0);
@@ -67,6 +81,8 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
   const offersTestsOnly =
     test !== 'off' || (Number(job?.['test-only']) === 1 && (job?.['boot-test'] ?? 'off') === 'off');
   const storage = chosen ?? storages[0]?.storage ?? '';
+  const destination = storages.find((entry) => entry.storage === storage);
+  const warning = useStorageWarning(destination, guests, job?.node);
   const copyTargets = useCopyTargets(storage, copyTo);
   const retention = Object.entries(keep)
     .filter(([, count]) => Number(count) > 0)
@@ -110,17 +126,22 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
           const removed = gone.length > 0 ? { delete: gone.join(',') } : {};
           await api.call(backupJobUpdate, { id: job.id, ...values, ...rule, ...removed });
         } else await api.call(backupJobCreate, { ...values, ...rule });
-        await invalidate(backupJobs, guestsNotBackedUp);
+        await invalidate(backupJobs, guestsNotBackedUp, guestBackupStates);
       }}
     >
       <SelectField
         id="storage"
         label={t('column.storage')}
+        problem={storage === '' && otherDestination.length === 0 ? t('backup.noStorage') : undefined}
+        warning={warning}
         value={storage}
         onChange={setStorage}
         choices={[
           ...otherDestination,
-          ...storages.map((entry) => ({ value: entry.storage, label: entry.storage })),
+          ...storages.map(({ storage: name, nodes }) => ({
+            value: name,
+            label: nodes.length < nodeCount ? t('backupJob.onlyOn', { name, nodes: nodes.join(', ') }) : name,
+          })),
         ]}
       />
       <ScheduleField id="schedule" value={schedule} onChange={setSchedule} suggestions={schedules} />
@@ -143,7 +164,11 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
           onChange={({ 'keep-all': _all, ...counts }) => setKeep(counts)}
         />
       </div>
-      <Preview node={node} storage={storage} retention={retention} />
+      <Preview
+        node={destination?.isAvailable ? (destination.nodes[0] ?? '') : ''}
+        storage={storage}
+        retention={retention}
+      />
       {copyTargets.length > 0 ? (
         <SelectField
           id="copy-to"
@@ -182,6 +207,21 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
       <CheckField id="enabled" label={t('backupJob.enabled')} value={enabled} onChange={setEnabled} />
     </FormDialog>
   );
+}
+
+/** Returns why the storage is a poor destination for the selected guests. `onlyNode` is the job's restriction. */
+function useStorageWarning(
+  storage: BackupStorage | undefined,
+  selection: GuestSelection,
+  onlyNode: string | undefined,
+): string | undefined {
+  const t = useT();
+  const { rows } = useResources();
+  if (!storage) return undefined;
+  const nodes = new Set(matchingGuests(selection, rows.filter(isGuest)).map(({ node }) => node));
+  const lacking = [...nodes].filter((node) => node === (onlyNode ?? node) && !storage.nodes.includes(node));
+  if (lacking.length > 0) return t('backupJob.notOnNodes', { nodes: lacking.sort().join(', ') });
+  return holdsDisks(storage) ? t('backupJob.localStorage') : undefined;
 }
 
 /**

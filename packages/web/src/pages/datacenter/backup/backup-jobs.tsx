@@ -1,77 +1,59 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
-import { backupJobDelete, backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
-import { withoutStorageOptions } from '@ryokan/api/schema/backup-options.ts';
+import {
+  backupJobDelete,
+  backupJobRuns,
+  backupJobStart,
+  backupJobs,
+  guestsNotBackedUp,
+} from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { guestDisplayName, isGuest } from '../../../api/rows.ts';
 import { run, trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
+import { toast } from '../../../components/feedback/toasts.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { useScheduleWords } from '../../../util/use-schedule-words.ts';
 import { BackupJobDialog } from './backup-job-dialog.tsx';
+import { idsIn, selectionOf } from './guest-selection.ts';
+import { RunBadge, RunsDialog } from './job-runs.tsx';
 
 export type BackupJob = ResultOf<typeof backupJobs>[number];
 
 type OpenDialog =
   | { readonly dialog: 'add' }
-  | { readonly dialog: 'edit' | 'remove'; readonly job: BackupJob };
+  | { readonly dialog: 'edit' | 'remove' | 'runs'; readonly job: BackupJob };
 
-const jobOnlyKeys = new Set([
-  'id',
-  'type',
-  'schedule',
-  'enabled',
-  'comment',
-  'next-run',
-  'repeat-missed',
-  'node',
-]);
-
-/**
- * Converts a job to the parameters of a single backup run. Options that the job returns as objects are
- * serialized to property strings.
- */
-function optionsOf(job: BackupJob): object {
-  const text = (value: object) => Object.entries(value).map(([key, fieldValue]) => `${key}=${fieldValue}`);
-  return Object.fromEntries(
-    Object.entries(job.dumpdir === undefined ? job : withoutStorageOptions(job))
-      .filter(([key, value]) => !jobOnlyKeys.has(key) && value !== undefined)
-      .map(([key, value]) => [
-        key,
-        typeof value === 'object' && !Array.isArray(value) ? text(value as object).join(',') : value,
-      ]),
-  );
-}
+/** Polling interval for the results, which change without an event when a node does not report. */
+const everyMs = 5000;
 
 /** Lists the datacenter's backup jobs and links to the guests that no job covers. */
 export default function BackupJobs() {
   const t = useT();
-  const { data, error, refetch } = useCall(backupJobs, {});
+  const { data, error, refetch } = useCall(backupJobs, {}, { everyMs: 60_000 });
   const [open, setOpen] = useState<OpenDialog>();
   const canModify = hasAreaPrivilege('dc', 'Sys.Modify');
-  const { rows } = useResources();
-  const nodes = rows.flatMap((row) =>
-    row.type === 'node' && row.status === 'online' ? [row.node ?? ''] : [],
-  );
-  const start = (job: BackupJob) =>
-    run(t('backupJob.runFailed'), async () => {
-      // A node that refuses the job must not keep the others from backing up their guests.
-      await Promise.all(
-        (job.node ? [job.node] : nodes).map(async (node) =>
-          trackTask(await api.call(backupRun, { node, ...optionsOf(job) })),
-        ),
-      );
-    });
+  const inWords = useScheduleWords();
+  const results = useCall(backupJobRuns, {}, { everyMs });
+  const runsOf = (job: BackupJob) => results.data?.filter(({ id }) => id === job.id) ?? [];
+  const start = async (job: BackupJob) => {
+    const upids = await run(t('backupJob.runFailed'), () => api.call(backupJobStart, { id: job.id }));
+    if (upids?.length === 1) trackTask(upids[0]);
+    else if (upids) toast({ variant: 'info', title: t('backupJob.started') });
+    await invalidate(backupJobRuns);
+  };
   if (error && !data)
     return (
       <div className="ry-summary">
@@ -83,32 +65,65 @@ export default function BackupJobs() {
     {
       key: 'schedule',
       title: t('schedule.title'),
-      width: 'min(16rem, 28vw)',
       sort: (job) => job.schedule,
-      render: (job) => job.schedule,
+      render: (job) => (
+        <>
+          <span title={job.schedule}>{inWords(job.schedule)}</span>{' '}
+          {job.enabled === 0 ? <Badge tone="quiet">{t('backupJob.disabled')}</Badge> : null}
+          {job.comment ? <div className="ry-subtle">{job.comment}</div> : null}
+        </>
+      ),
     },
-    { key: 'guests', title: t('backupJob.guests'), render: (job) => <Guests job={job} /> },
+    {
+      key: 'guests',
+      title: t('backupJob.guests'),
+      width: 'min(14rem, max(14vw, 5.5rem))',
+      render: (job) => (
+        <>
+          <Guests job={job} />
+          {job.node ? ` (${job.node})` : ''}
+          {job['test-only'] ? <div className="ry-subtle">{t('backupJob.testOnly')}</div> : null}
+        </>
+      ),
+    },
     {
       key: 'storage',
       title: t('column.storage'),
-      width: '10rem',
+      width: 'min(9rem, 10vw)',
       wide: true,
       sort: (job) => String(job.storage ?? job.dumpdir ?? t('backupJob.nodeDefault')),
       render: (job) => String(job.storage ?? job.dumpdir ?? t('backupJob.nodeDefault')),
     },
     {
+      key: 'result',
+      title: t('backupJob.lastResult'),
+      width: 'min(13rem, max(14vw, 7.5rem))',
+      render: (job) => {
+        const [last] = runsOf(job);
+        if (results.error) return <Badge tone="warn">{t('state.unknown')}</Badge>;
+        if (!last) return <span className="ry-subtle">{results.data ? t('backupJob.neverRun') : '…'}</span>;
+        return (
+          <button type="button" className="ry-link" onClick={() => setOpen({ dialog: 'runs', job })}>
+            <RunBadge status={last.status} /> <Time at={last.time} />
+          </button>
+        );
+      },
+    },
+    {
       key: 'next',
       title: t('backupJob.next'),
-      width: 'min(12rem, 28vw)',
+      width: 'min(8rem, 10vw)',
+      wide: true,
       sort: (job) => (job.enabled === 0 ? undefined : job['next-run']),
-      render: (job) =>
-        job.enabled !== 0 && job['next-run'] ? <Time at={job['next-run']} /> : t('backupJob.disabled'),
+      render: (job) => (job.enabled !== 0 && job['next-run'] ? <Time at={job['next-run']} /> : '–'),
     },
-    { key: 'comment', title: t('access.comment'), wide: true, render: (job) => job.comment },
   ];
   const entries = (job: BackupJob): MenuEntry[] => [
     { key: 'run', label: t('backupJob.run'), onClick: () => void start(job) },
     { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ dialog: 'edit', job }) },
+    ...(runsOf(job).length > 0
+      ? [{ key: 'runs', label: t('backupJob.runs'), onClick: () => setOpen({ dialog: 'runs', job }) }]
+      : []),
     {
       key: 'remove',
       label: t('action.remove'),
@@ -119,10 +134,11 @@ export default function BackupJobs() {
   return (
     <>
       <DataTable<BackupJob>
+        wraps
         label={t('tab.backups')}
         rows={data}
         rowKey={(job) => job.id}
-        filterBy={(job) => [job.id, job.comment, job.schedule]}
+        filterBy={(job) => [job.id, job.comment, job.schedule, inWords(job.schedule), job.storage, job.vmid]}
         initialSort={{ key: 'next' }}
         columns={columns}
         {...(canModify ? { menu: { nameOf: ({ id }: BackupJob) => id, entries } } : {})}
@@ -140,6 +156,13 @@ export default function BackupJobs() {
       />
       {open?.dialog === 'add' ? <BackupJobDialog onClose={() => setOpen(undefined)} /> : null}
       {open?.dialog === 'edit' ? <BackupJobDialog job={open.job} onClose={() => setOpen(undefined)} /> : null}
+      {open?.dialog === 'runs' ? (
+        <RunsDialog
+          about={open.job.comment ?? inWords(open.job.schedule)}
+          runs={runsOf(open.job)}
+          onClose={() => setOpen(undefined)}
+        />
+      ) : null}
       {open?.dialog === 'remove' ? (
         <ConfirmDialog
           title={t('backupJob.removeTitle')}
@@ -159,17 +182,32 @@ export default function BackupJobs() {
 
 function Guests({ job }: { job: BackupJob }) {
   const t = useT();
+  const { rows } = useResources();
+  const ids = idsIn(selectionOf(job));
+  const only =
+    ids.length === 1 ? rows.filter(isGuest).find(({ vmid }) => String(vmid) === ids[0]) : undefined;
   if (job.pool) return t('backupJob.ofPool', { pool: String(job.pool) });
-  if (job.vmid) return String(job.vmid).split(',').join(', ');
+  if (job.vmid)
+    return only ? (
+      guestDisplayName(only)
+    ) : (
+      <span title={ids.join(', ')}>{t('backupJob.count', { count: ids.length })}</span>
+    );
   if (job.tags) return t('backupJob.ofTags', { tags: job.tags.split(/[,;]/).join(', ') });
-  return job.exclude ? t('backupJob.allBut', { ids: String(job.exclude) }) : t('backupJob.all');
+  return job.exclude ? (
+    <span title={ids.join(', ')}>{t('backupJob.allButCount', { count: ids.length })}</span>
+  ) : (
+    t('backupJob.all')
+  );
 }
 
 /** Shows how many guests are not covered by a backup job, with a link to the list. */
 function UncoveredGuestsLink() {
   const t = useT();
   const { data = [] } = useCall(guestsNotBackedUp, {});
-  const count = data.filter(({ reason }) => reason !== 'disks-excluded').length;
+  const count = data.filter(
+    ({ reason = 'no-job' }) => reason === 'no-job' || reason === 'job-disabled',
+  ).length;
   return count === 0 ? null : (
     <Link to="/datacenter/backups?part=guests">{t('backupJob.leftOut', { count })}</Link>
   );

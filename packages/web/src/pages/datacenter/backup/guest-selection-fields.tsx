@@ -2,10 +2,17 @@ import { poolList } from '@ryokan/api/methods/access/pools.ts';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
-import { isGuest, tagsOf } from '../../../api/rows.ts';
+import { isGuest } from '../../../api/rows.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
-import { type GuestSelection, type GuestSelectionMode, idsIn, tagsIn } from './guest-selection.ts';
+import { GuestPicker } from './guest-picker.tsx';
+import {
+  type GuestSelection,
+  type GuestSelectionMode,
+  idsIn,
+  isSelectionComplete,
+  matchingGuests,
+} from './guest-selection.ts';
 
 const modeLabels = {
   all: 'backupJob.all',
@@ -24,16 +31,11 @@ export function GuestSelectionFields(props: {
   const { value, onChange } = props;
   const { rows } = useResources();
   const { data: pools = [] } = useCall(poolList, {});
-  const ids = idsIn(value);
-  const named = ids.map((id) => rows.find((row) => isGuest(row) && String(row.vmid) === id));
-  const unknown = ids.filter((_, index) => named[index] === undefined);
-  const names = named.flatMap((row) => (row && isGuest(row) ? [guestDisplayName(row)] : []));
-  const tags = tagsIn(value).map((tag) => tag.toLowerCase());
-  const tagged = rows.flatMap((row) =>
-    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag.toLowerCase()))
-      ? [guestDisplayName(row)]
-      : [],
-  );
+  const matching = matchingGuests(value, rows.filter(isGuest));
+  const warning = matching.length === 0 && isSelectionComplete(value) ? t('backupJob.noMatch') : undefined;
+  const names = [...matching.slice(0, 5).map(guestDisplayName), ...(matching.length > 5 ? ['…'] : [])];
+  const matches =
+    matching.length > 0 ? `${t('backupJob.count', { count: matching.length })}: ${names.join(', ')}` : '';
   return (
     <>
       <SelectField
@@ -52,15 +54,11 @@ export function GuestSelectionFields(props: {
           .map((mode) => ({ value: mode, label: t(modeLabels[mode]) }))}
       />
       {value.mode === 'some' || value.mode === 'others' ? (
-        <TextField
+        <GuestPicker
           id="vmid"
-          label={t('backupJob.ids')}
-          required
-          placeholder="100, 101"
-          help={names.join(', ') || t('backupJob.idsHelp')}
-          problem={unknown.length > 0 ? t('backupJob.unknown', { ids: unknown.join(', ') }) : undefined}
-          value={value.ids}
-          onChange={(text) => onChange({ ...value, ids: text })}
+          label={t(value.mode === 'some' ? 'backupJob.includedGuests' : 'backupJob.excludedGuests')}
+          value={idsIn(value)}
+          onChange={(ids) => onChange({ ...value, ids: ids.join(',') })}
         />
       ) : null}
       {value.mode === 'tags' ? (
@@ -68,7 +66,8 @@ export function GuestSelectionFields(props: {
           id="tags"
           label={t('guest.tags')}
           required
-          help={tagged.join(', ') || t('backupJob.tagsHelp')}
+          warning={warning}
+          help={matches || t('backupJob.tagsHelp')}
           value={value.tags}
           onChange={(tags) => onChange({ ...value, tags })}
         />
@@ -77,6 +76,8 @@ export function GuestSelectionFields(props: {
         <SelectField
           id="pool"
           label={t('backupJob.pool')}
+          help={matches}
+          warning={warning}
           value={value.pool}
           onChange={(pool) => onChange({ ...value, pool })}
           choices={[...new Set([...pools.map(({ poolid }) => poolid), value.pool])]

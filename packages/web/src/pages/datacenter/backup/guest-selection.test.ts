@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { BackupJob } from './backup-jobs.tsx';
-import { isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
+import { changeToInclude, isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
 
 const job = (selection: object) => ({ id: 'x', type: 'vzdump', enabled: 1, ...selection }) as BackupJob;
 
@@ -23,4 +23,17 @@ it('requires numeric VMIDs when guests are listed explicitly', () => {
     false,
     false,
   ]);
+});
+
+it.each([
+  [{ vmid: '101' }, { vmid: '101,100' }],
+  [{ all: 1, exclude: '100,101' }, { exclude: '101' }],
+  [{ exclude: '100' }, { all: true, delete: 'exclude' }],
+  [{ pool: 'web' }, undefined],
+  [{ vmid: '101', enabled: 0 }, undefined],
+  [{ vmid: '101', 'test-only': 1 }, undefined],
+  [{ vmid: '101', node: 'pve2' }, undefined],
+] as const)('adds guest 100 to the job %j with the update %j', (options, update) => {
+  const job = { id: 'nightly', type: 'vzdump', enabled: 1, ...options } as const;
+  expect(changeToInclude(job, { vmid: 100, node: 'pve1' })).toEqual(update);
 });

@@ -1,11 +1,12 @@
 /** How a backup job selects its guests: all, listed VMIDs, all except listed VMIDs, by pool, or by tag. */
+import type { Guest } from '../../../api/rows.ts';
 import type { BackupJob } from './backup-jobs.tsx';
 
 export type GuestSelectionMode = 'all' | 'some' | 'others' | 'pool' | 'tags';
 
 export interface GuestSelection {
   readonly mode: GuestSelectionMode;
-  /** VMID list as typed by the user. */
+  /** Comma-separated VMIDs. */
   readonly ids: string;
   readonly pool: string;
   /** Tag list as typed by the user. */
@@ -31,6 +32,40 @@ export function isSelectionComplete(selection: GuestSelection): boolean {
   return (
     mode === 'all' || (mode === 'pool' ? pool !== '' : ids.length > 0 && ids.every((id) => /^\d+$/.test(id)))
   );
+}
+
+type Selectable = Pick<Guest, 'vmid' | 'node' | 'pool' | 'tags'>;
+
+/** Returns the guests that the selection matches at present. */
+export function matchingGuests<G extends Selectable>(selection: GuestSelection, guests: readonly G[]): G[] {
+  const ids = new Set(idsIn(selection).map(Number));
+  const tags = tagsIn(selection).map((tag) => tag.toLowerCase());
+  const matchers: Record<GuestSelectionMode, (guest: G) => boolean> = {
+    all: () => true,
+    some: ({ vmid }) => ids.has(vmid),
+    others: ({ vmid }) => !ids.has(vmid),
+    pool: ({ pool }) => pool === selection.pool,
+    tags: (guest) => wordsIn(guest.tags?.toLowerCase() ?? '').some((tag) => tags.includes(tag)),
+  };
+  return guests.filter(matchers[selection.mode]);
+}
+
+/** Returns the update that makes a job back up the guest too, or undefined if its list of guests cannot do that. */
+export function changeToInclude(
+  job: BackupJob,
+  { vmid, node }: Selectable,
+): { vmid: string } | { exclude: string } | { all: true; delete: 'exclude' } | undefined {
+  const id = String(vmid);
+  const selection = selectionOf(job);
+  const ids = idsIn(selection);
+  if (!job.enabled || job['test-only'] || (job.node ?? node) !== node) return undefined;
+  if (selection.mode === 'some')
+    return ids.includes(id) || wordsIn(job.exclude ?? '').includes(id)
+      ? undefined
+      : { vmid: [...ids, id].join(',') };
+  if (selection.mode !== 'others' || !ids.includes(id)) return undefined;
+  const rest = ids.filter((other) => other !== id);
+  return rest.length > 0 ? { exclude: rest.join(',') } : { all: true, delete: 'exclude' };
 }
 
 interface SelectionUpdate {

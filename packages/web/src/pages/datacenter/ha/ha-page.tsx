@@ -3,32 +3,33 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
 import { haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
-import { textIn } from '@ryokan/api/text.ts';
-import { useState } from 'react';
+import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
-import { useResources } from '../../../api/hooks.ts';
+import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type Guest, isGuest, pathOf } from '../../../api/rows.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { toastError } from '../../../components/feedback/toasts.tsx';
 import { HaState, useHaStateText } from '../../../components/ha-state.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { localized } from '../../../i18n/messages.ts';
+import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { Arming } from './arming.tsx';
 import { BalancePlan } from './balance-plan.tsx';
-import { maintenanceBlockers } from './maintenance-blockers.ts';
-import { ResourceDialog } from './resource-dialog.tsx';
+import { urgencyOf } from './failover.ts';
+import { FailoverStatus } from './failover-status.tsx';
+import ResourceDialog from './resource-dialog.tsx';
 import { Rules } from './rules.tsx';
 import { sidOf } from './sid.ts';
 import { WhatIfDialog } from './what-if-dialog.tsx';
+
+const ReplicationDialog = lazyPage('guests', () => import('../replication/replication-dialog.tsx'));
 
 type Row = ResultOf<typeof haStatus>[number];
 
@@ -37,6 +38,7 @@ const everyMs = 2000;
 
 type OpenDialog =
   | { readonly what: 'add' }
+  | { readonly what: 'replicate'; readonly vmid: number }
   | { readonly what: 'edit' | 'remove'; readonly row: Row }
   | { readonly what: 'fails' | 'maintenance'; readonly node: string };
 
@@ -63,35 +65,18 @@ export default function HighAvailabilityPage() {
               ) : null
             }
           >
-            {all.filter(isUnprotected).map((row) => (
-              <Alert
-                key={row.id}
-                isInline
-                variant="warning"
-                title={t('ha.unprotectedTitle', { name: labelOf(row, guests) })}
-              >
-                {reasonOf(row)}
-              </Alert>
-            ))}
             <Resources rows={all.filter(({ type }) => type === 'service')} guests={guests} onOpen={setOpen} />
           </Panel>
           <Panel title={t('summary.nodes')} className="ry-span" actions={<Arming />}>
-            {maintenanceBlockers(all).map(({ row, reason }) => (
-              <Alert
-                key={row.id}
-                isInline
-                variant="warning"
-                title={t('ha.maintenanceBlocked', { name: labelOf(row, guests), node: row.node })}
-              >
-                {localized(reason)}
-              </Alert>
-            ))}
             <Nodes rows={all} onOpen={setOpen} />
           </Panel>
           <Rules />
           <BalancePlan />
-          {open?.what === 'add' ? <ResourceDialog taken={all} onClose={close} /> : null}
-          {open?.what === 'edit' ? <ResourceDialog taken={all} row={open.row} onClose={close} /> : null}
+          {open?.what === 'add' ? <ResourceDialog onClose={close} /> : null}
+          {open?.what === 'edit' ? <ResourceDialog row={open.row} onClose={close} /> : null}
+          <Suspense fallback={null}>
+            {open?.what === 'replicate' ? <ReplicationDialog vmid={open.vmid} onClose={close} /> : null}
+          </Suspense>
           {open?.what === 'remove' ? (
             <ConfirmDialog
               title={t('ha.removeTitle', { name: labelOf(open.row, guests) })}
@@ -124,12 +109,6 @@ export default function HighAvailabilityPage() {
 
 const mayChange = () => hasAreaPrivilege('nodes', 'Sys.Console');
 
-/** A guest that is meant to be stopped, or was only just added, needs no warning. */
-const isUnprotected = (row: Row): boolean =>
-  row.protected === 0 && row.request_state === 'started' && row.state !== 'queued';
-
-const reasonOf = (row: Row): string => localized(textIn(row, 'unprotected-reason') ?? '');
-
 async function setMaintenance(node: string, mode: 'enable' | 'disable'): Promise<void> {
   await api.call(haMaintenance, { node, mode });
   await invalidate(haStatus);
@@ -155,11 +134,13 @@ function Resources(props: {
       label={t('ha.resources')}
       rows={rows}
       rowKey={({ id }) => id}
-      initialSort={{ key: 'name' }}
+      initialSort={{ key: 'state' }}
+      {...(rows.length > 10 ? { filterBy: (row: Row) => [labelOf(row, guests), row.node] } : {})}
       columns={[
         {
           key: 'name',
           title: t('column.name'),
+          width: 'min(18rem, max(20vw, 7.5rem))',
           sort: (row) => labelOf(row, guests),
           render: (row) => {
             const guest = guests.get(row.sid ?? '');
@@ -169,30 +150,25 @@ function Resources(props: {
         {
           key: 'node',
           title: t('column.node'),
-          width: 'min(10rem, 17vw)',
+          width: 'min(8rem, 10vw)',
+          wide: true,
           sort: ({ node }) => node,
           render: ({ node }) => node,
         },
         {
           key: 'state',
           title: t('column.status'),
-          width: 'min(16rem, 29vw)',
-          sort: ({ state }) => state,
-          render: (row) => (
-            <>
-              <HaState state={row.state ?? ''} />{' '}
-              {isUnprotected(row) ? (
-                <Badge tone="warn" title={reasonOf(row)}>
-                  {t('ha.unprotected')}
-                </Badge>
-              ) : null}
-            </>
-          ),
+          sort: urgencyOf,
+          render: (row) => {
+            const guest = guests.get(row.sid ?? '');
+            const replicate = () => guest && onOpen({ what: 'replicate', vmid: guest.vmid });
+            return <FailoverStatus row={row} guest={guest} onReplicate={replicate} />;
+          },
         },
         {
           key: 'wanted',
           title: t('ha.requested'),
-          width: 'min(10rem, 13vw)',
+          width: 'min(9rem, 13vw)',
           wide: true,
           render: ({ request_state = '' }) => textOf(request_state),
         },
@@ -220,6 +196,7 @@ function Resources(props: {
 
 function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDialog) => void }) {
   const t = useT();
+  const offline = useOfflineNodeNames();
   const agents = rows.filter(({ type }) => type === 'lrm');
   const manager = rows.find(({ type }) => type === 'master')?.node;
   return (
@@ -238,7 +215,17 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
           sort: ({ node }) => node,
           render: ({ node }) => <Link to={`/node/${node}`}>{node}</Link>,
         },
-        { key: 'state', title: t('column.status'), render: ({ state = '' }) => <HaState state={state} /> },
+        {
+          key: 'state',
+          title: t('column.status'),
+          render: ({ node, state = '' }) =>
+            // The manager says "unknown" of a node that it cannot reach, also after it has fenced the node.
+            offline.includes(node) && (state === 'unknown' || state === 'gone') ? (
+              <Badge tone="bad">{t('state.offline')}</Badge>
+            ) : (
+              <HaState state={state} />
+            ),
+        },
         {
           key: 'manager',
           title: t('ha.manager'),

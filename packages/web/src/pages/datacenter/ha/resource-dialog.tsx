@@ -1,4 +1,3 @@
-import type { ResultOf } from '@ryokan/api/method.ts';
 import { haAdvice, haResourceCreate, haResourceUpdate } from '@ryokan/api/methods/ha/ha.ts';
 import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
@@ -8,15 +7,15 @@ import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { useHaStateText } from '../../../components/ha-state.tsx';
+import { useChoice } from '../../../forms/core/shown-state.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
+import type { HaRow } from './failover.ts';
 import { sidOf } from './sid.ts';
 
-type Row = ResultOf<typeof haStatus>[number];
 const states = ['started', 'stopped', 'disabled', 'ignored'] as const;
 const stateHelp = {
   started: 'ha.help.started',
@@ -25,28 +24,46 @@ const stateHelp = {
   ignored: 'ha.help.ignored',
 } as const;
 
-/** Adds a guest to HA or changes its requested state. */
-export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClose: () => void }) {
-  const { taken, row, onClose } = props;
+/** Advice that means that the guest would not fail over. */
+const blockingAdvice = new Set<string | undefined>([
+  'ha.adviceNoCluster',
+  'ha.adviceOnlyNode',
+  'ha.adviceNoTarget',
+]);
+
+/** Adds a guest to HA or changes its requested state. With `vmid`, that guest is added. */
+export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onClose: () => void }) {
+  const { row, vmid, onClose } = props;
   const t = useT();
   const textOf = useHaStateText();
   const { rows } = useResources();
+  const { data: taken = [] } = useCall(haStatus, {});
   const known = new Set(taken.map(({ sid }) => sid));
-  const guests = rows.filter(isGuest).filter((guest) => !guest.template && !known.has(sidOf(guest)));
-  const [chosen, setChosen] = useState<string>();
+  const guests = rows
+    .filter(isGuest)
+    .filter((guest) =>
+      vmid === undefined ? !guest.template && !known.has(sidOf(guest)) : guest.vmid === vmid,
+    );
+  const [chosen, setChosen] = useChoice(guests.map(sidOf));
   const [state, setState] = useState<(typeof states)[number]>(
     states.find((candidate) => candidate === row?.request_state) ?? 'started',
   );
-  const sid = row?.sid ?? chosen ?? (guests[0] ? sidOf(guests[0]) : '');
-  const { data: advice = [] } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
+  const sid = row?.sid ?? chosen;
+  const edited = rows.filter(isGuest).find((guest) => sidOf(guest) === sid);
+  const { data: advice = [], isLoading } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
   // The dialog warns that the cluster has only one network link, so submitting the dialog counts as accepting
   // that risk.
   const acceptsSingleLink = advice.some((entry) => entry.texts?.advice?.id === 'ha.adviceOneLink');
   return (
     <FormDialog
-      title={row ? t('ha.edit', { name: sid }) : t('ha.add')}
+      title={row ? t('ha.edit', { name: edited ? guestDisplayName(edited) : sid }) : t('ha.add')}
       submit={row ? t('action.save') : t('access.add')}
       ready={sid !== ''}
+      checking={isLoading}
+      checks={(row ? [] : advice).map((entry) => ({
+        state: blockingAdvice.has(entry.texts?.advice?.id) ? 'warning' : 'info',
+        text: localized(textIn(entry, 'advice') ?? ''),
+      }))}
       onClose={onClose}
       onSubmit={async () => {
         await (row
@@ -62,6 +79,9 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
       {row ? null : (
         <SelectField
           id="ha-guest"
+          name="sid"
+          required
+          disabled={vmid !== undefined}
           label={t('ha.guest')}
           help={t('ha.guestHelp')}
           value={sid}
@@ -69,9 +89,6 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
           choices={guests.map((guest) => ({ value: sidOf(guest), label: guestDisplayName(guest) }))}
         />
       )}
-      {advice.map((entry) => (
-        <Alert key={entry.advice} isInline variant="info" title={localized(textIn(entry, 'advice') ?? '')} />
-      ))}
       <SelectField
         id="ha-state"
         label={t('ha.requested')}

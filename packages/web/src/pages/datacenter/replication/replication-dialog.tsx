@@ -4,44 +4,47 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { useState } from 'react';
-import { guestDisplayName } from '../../../api/guest-kinds.ts';
-import { useResources } from '../../../api/hooks.ts';
-import { invalidate } from '../../../api/query.ts';
-import { isGuest } from '../../../api/rows.ts';
+import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
+import { useNodeNames, useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { type Guest, isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
+import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import type { ReplicationJob } from './replication.tsx';
+import type { ReplicationJob } from './job-state.tsx';
+import { localStoragesOf } from './local-storages.ts';
 
 const defaultSchedule = '*/15';
 
-/** Dialog for adding or editing a replication job. */
-export function ReplicationDialog(props: {
-  jobs: readonly ReplicationJob[];
+/** Dialog for adding or editing a replication job. With `vmid`, the new job is for that guest. */
+export default function ReplicationDialog(props: {
   job?: ReplicationJob;
+  vmid?: number;
   onClose: () => void;
 }) {
-  const { jobs, job, onClose } = props;
+  const { job, vmid, onClose } = props;
   const t = useT();
   const { rows } = useResources();
-  const guests = rows.filter(isGuest).filter((candidate) => !candidate.template);
-  const [chosen, setChosen] = useState<string>();
-  const [node, setNode] = useState<string>();
+  const { data: jobs = [], isLoading } = useCall(replicationList, {});
+  const guests = rows
+    .filter(isGuest)
+    .filter((candidate) => !candidate.template && candidate.vmid === (vmid ?? candidate.vmid));
+  const [chosen, setChosen] = useChoice(guests.map((candidate) => String(candidate.vmid)));
   const [schedule, setSchedule] = useState(job?.schedule ?? defaultSchedule);
   const [rate, setRate] = useState(job?.rate === undefined ? '' : String(job.rate));
   const [enabled, setEnabled] = useState(!job?.disable);
-  const guest = guests.find((candidate) => String(candidate.vmid) === chosen) ?? guests[0];
-  const taken = [
-    guest?.node,
-    ...jobs.flatMap((other) => (other.guest === guest?.vmid ? [other.target] : [])),
-  ];
-  const nodes = rows.flatMap((row) =>
-    row.type === 'node' && row.node && !taken.includes(row.node) ? [row.node] : [],
+  const guest = job ? undefined : guests.find((candidate) => String(candidate.vmid) === chosen);
+  const own = jobs.filter((other) => other.guest === guest?.vmid);
+  const others = useNodeNames().filter((name) => name !== guest?.node);
+  const nodes = others.filter((name) => !own.some((other) => other.target === name));
+  const warningFor = useTargetWarning(guest);
+  const [target, setTarget] = useChoice(
+    nodes,
+    nodes.find((name) => warningFor(name) === undefined),
   );
-  // The chosen node may not be a possible target of the guest that was chosen afterward.
-  const target = job?.target ?? nodes.find((name) => name === node) ?? nodes[0] ?? '';
   const save = async () => {
     const common = { schedule: schedule.trim(), disable: !enabled };
     const limit = rate.trim() === '' ? {} : { rate: Number(rate) };
@@ -49,19 +52,18 @@ export function ReplicationDialog(props: {
       const removed = rate.trim() === '' && job.rate !== undefined ? { delete: 'rate' } : {};
       await api.call(replicationUpdate, { id: job.id, ...common, ...limit, ...removed });
     } else if (guest) {
-      const numbers = jobs
-        .filter((existing) => existing.guest === guest.vmid)
-        .map((existing) => existing.jobnum);
-      const id = `${guest.vmid}-${Math.max(-1, ...numbers) + 1}`;
+      const id = `${guest.vmid}-${Math.max(-1, ...own.map(({ jobnum }) => jobnum)) + 1}`;
       await api.call(replicationCreate, { id, target, ...common, ...limit });
     }
     await invalidate(replicationList);
   };
+  const noTarget = t(others.length === 0 ? 'protection.needsCluster' : 'replication.noTarget');
   return (
     <FormDialog
       title={job ? t('replication.edit', { id: job.id }) : t('replication.add')}
       submit={job ? t('action.save') : t('access.add')}
-      ready={target !== '' && isSchedule(schedule) && (job !== undefined || guest !== undefined)}
+      ready={isSchedule(schedule) && (job !== undefined || (guest !== undefined && target !== ''))}
+      checking={isLoading}
       onClose={onClose}
       onSubmit={save}
     >
@@ -69,8 +71,10 @@ export function ReplicationDialog(props: {
         <>
           <SelectField
             id="replication-guest"
+            name="id"
             label={t('replication.guest')}
-            value={guest ? String(guest.vmid) : ''}
+            disabled={vmid !== undefined}
+            value={chosen}
             onChange={setChosen}
             choices={guests.map((candidate) => ({
               value: String(candidate.vmid),
@@ -81,8 +85,10 @@ export function ReplicationDialog(props: {
             id="replication-target"
             label={t('clone.target')}
             help={t('replication.targetHelp')}
+            problem={target === '' ? noTarget : undefined}
+            warning={warningFor(target)}
             value={target}
-            onChange={setNode}
+            onChange={setTarget}
             choices={nodes.map((name) => ({ value: name, label: name }))}
           />
         </>
@@ -110,4 +116,26 @@ export function ReplicationDialog(props: {
       />
     </FormDialog>
   );
+}
+
+/** Returns a function that says why a node is a poor target for the guest. */
+function useTargetWarning(guest: Guest | undefined): (node: string) => string | undefined {
+  const t = useT();
+  const { rows } = useResources();
+  const offline = useOfflineNodeNames();
+  const { type = 'qemu', node: owner = '', vmid = 0 } = guest ?? {};
+  const enabled = guest !== undefined && !offline.includes(owner);
+  const { data: config = {} } = useCall(kindOf({ type }).config, { node: owner, vmid }, { enabled });
+  const has = (node: string, storage: string) =>
+    rows.some((row) => row.node === node && row.storage === storage);
+  // The list omits the storages that the user may not see, on the guest's node as well.
+  const needed = localStoragesOf(config, rows).filter((storage) => has(owner, storage));
+  return (node) => {
+    if (node === '') return undefined;
+    if (offline.includes(node)) return t('replication.targetOffline', { node });
+    const lacking = needed.filter((storage) => !has(node, storage));
+    return lacking.length > 0
+      ? t('replication.lacksStorage', { node, storages: lacking.join(', ') })
+      : undefined;
+  };
 }

@@ -1,12 +1,10 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeReplicationRun,
   replicationDelete,
   replicationList,
 } from '@ryokan/api/methods/migration/replication.ts';
-import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
@@ -15,7 +13,6 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest, pathOf } from '../../../api/rows.ts';
 import { run, trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
-import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -23,10 +20,9 @@ import { type Column, DataTable } from '../../../components/tables/data-table.ts
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { localized } from '../../../i18n/messages.ts';
-import { ReplicationDialog } from './replication-dialog.tsx';
-
-export type ReplicationJob = ResultOf<typeof replicationList>[number];
+import { useScheduleWords } from '../../../util/use-schedule-words.ts';
+import { JobState, type ReplicationJob } from './job-state.tsx';
+import ReplicationDialog from './replication-dialog.tsx';
 
 /** Polling interval that keeps the displayed age of the replicas current. */
 const everyMs = 5000;
@@ -39,6 +35,7 @@ export default function Replication() {
   const answer = useCall(replicationList, {}, { everyMs });
   const { rows } = useResources();
   const [open, setOpen] = useState<Open>();
+  const inWords = useScheduleWords();
   const close = () => setOpen(undefined);
   const guests = new Map(rows.filter(isGuest).map((guest) => [guest.vmid, guest]));
   const columns: Column<ReplicationJob>[] = [
@@ -61,9 +58,9 @@ export default function Replication() {
     {
       key: 'schedule',
       title: t('schedule.title'),
-      width: '8rem',
+      width: 'min(11rem, 13vw)',
       wide: true,
-      render: (job) => job.schedule,
+      render: (job) => <span title={job.schedule}>{inWords(job.schedule)}</span>,
     },
     {
       key: 'age',
@@ -76,7 +73,7 @@ export default function Replication() {
       key: 'state',
       title: t('column.status'),
       width: 'min(19rem, 28vw)',
-      render: (job) => <State job={job} />,
+      render: (job) => <JobState job={job} />,
     },
   ];
   const start = (job: ReplicationJob) =>
@@ -99,6 +96,7 @@ export default function Replication() {
       {(jobs) => (
         <>
           <DataTable<ReplicationJob>
+            wraps
             label={t('tab.replication')}
             rows={jobs}
             rowKey={(job) => job.id}
@@ -117,8 +115,8 @@ export default function Replication() {
             }
             empty={<Empty title={t('replication.none')}>{t('replication.noneBody')}</Empty>}
           />
-          {open?.dialog === 'add' ? <ReplicationDialog jobs={jobs} onClose={close} /> : null}
-          {open?.dialog === 'edit' ? <ReplicationDialog jobs={jobs} job={open.job} onClose={close} /> : null}
+          {open?.dialog === 'add' ? <ReplicationDialog onClose={close} /> : null}
+          {open?.dialog === 'edit' ? <ReplicationDialog job={open.job} onClose={close} /> : null}
           {open?.dialog === 'remove' ? (
             <ConfirmDialog
               title={t('replication.removeTitle', { id: open.job.id })}
@@ -135,23 +133,5 @@ export default function Replication() {
         </>
       )}
     </Loaded>
-  );
-}
-
-function State({ job }: { job: ReplicationJob }) {
-  const t = useT();
-  if (job.remove_job) return <Badge tone="warn">{t('replication.removing')}</Badge>;
-  if (job.disable) return <Badge tone="quiet">{t('backupJob.disabled')}</Badge>;
-  if (job.pid !== undefined) return <Badge tone="good">{t('replication.running')}</Badge>;
-  const error = textIn(job, 'error');
-  if (error === undefined) return <Badge tone="good">{t('replication.ok')}</Badge>;
-  const reason = localized(error);
-  return (
-    <span title={reason}>
-      <Badge tone="bad">
-        {job.fail_count ? t('replication.failed', { count: job.fail_count }) : t('replication.overdue')}
-      </Badge>{' '}
-      {reason}
-    </span>
   );
 }

@@ -10,6 +10,7 @@ import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { suitabilityOf } from '../../datacenter/backup/backup-storages.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from './modes.ts';
 
 /** Dialog for starting an immediate backup of one guest. */
@@ -18,13 +19,14 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
   const format = useFormat();
   const { guest, state, onClose } = props;
   const { node, vmid } = guest;
-  const { storages } = useStorages(node, 'backup');
+  const { storages, loaded } = useStorages(node, 'backup');
   const [chosen, setStorage] = useState<string>();
   const [mode, setMode] = useState<BackupMode>('snapshot');
   const [notes, setNotes] = useState('{{guestname}}');
   const [keep, setKeep] = useState(false);
   const [prunes, setPrunes] = useState(true);
-  const storage = chosen ?? storages[0]?.storage ?? '';
+  const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));
+  const storage = chosen ?? preferred?.storage ?? '';
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
   return (
     <FormDialog
@@ -46,6 +48,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
       <SelectField
         id="storage"
         label={t('column.storage')}
+        problem={loaded && storage === '' ? t('backup.noStorage') : undefined}
         value={storage}
         onChange={setStorage}
         choices={storages.map((candidate) => ({
@@ -68,6 +71,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
       ) : null}
       <TextField
         id="notes"
+        name="notes-template"
         label={t('backup.notes')}
         help={t('backup.notesHelp', { variables: '{{guestname}}, {{node}}, {{vmid}}, {{cluster}}' })}
         value={notes}

@@ -4,12 +4,14 @@ import { backupVerify } from '@ryokan/api/methods/backup/backup-verification.ts'
 import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { lazy, Suspense, useEffect, useState } from 'react';
+import { useOfflineNodeNames } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages, type Volume, volumeName } from '../../../api/volumes.ts';
 import { Badge } from '../../../components/badge.tsx';
+import { BootTestBadge } from '../../../components/boot-test-badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
 import { RunningTasks, useTasksOf } from '../../../components/feedback/running-tasks.tsx';
@@ -21,17 +23,22 @@ import type { GuestTabProps } from '../guest-page.tsx';
 import { MissingNodesAlert } from '../missing-nodes-alert.tsx';
 import { GuestFindings } from './findings.tsx';
 import { type GuestBackup, refetchBackups, useGuestBackups } from './guest-backups.ts';
+import { storageOf } from './restore-target.ts';
 
 const BackupDialog = lazy(() => import('./backup-dialog.tsx'));
 const RestoreDialog = lazy(() => import('./restore-dialog.tsx'));
 const FilesDialog = lazy(() => import('./files-dialog.tsx'));
 const BootTestDialog = lazy(() => import('./boot-test-dialog.tsx'));
+const TestResultDialog = lazy(() => import('./test-result-dialog.tsx'));
 const VolumeNotesDialog = lazy(() => import('../../storage/volume-notes-dialog.tsx'));
 const RemoveVolumeDialog = lazy(() => import('../../storage/remove-volume-dialog.tsx'));
 
 type Open =
   | { readonly dialog: 'backup' }
-  | { readonly dialog: 'restore' | 'files' | 'test' | 'notes' | 'remove'; readonly volume: GuestBackup };
+  | {
+      readonly dialog: 'restore' | 'files' | 'test' | 'result' | 'notes' | 'remove';
+      readonly volume: GuestBackup;
+    };
 
 const taskTypes = new Set([
   'vzdump',
@@ -47,27 +54,24 @@ const taskTypes = new Set([
 
 const isImmutable = (volume: Volume): boolean => (volume['immutable-until'] ?? 0) * 1000 > Date.now();
 
-export const storageOf = (volid: string): string => volid.slice(0, volid.indexOf(':'));
-
 /** Lists the backups of a guest across all storages of the cluster. */
 export default function Backups({ guest, state }: GuestTabProps) {
   const t = useT();
   const can = useCan();
   const { node, vmid } = guest;
   const [open, setOpen] = useState<Open>();
-  const { storages, loaded: storagesLoaded } = useStorages(node, 'backup');
+  const isOffline = useOfflineNodeNames().includes(node);
+  const { storages, loaded: storagesLoaded } = useStorages(isOffline ? '' : node, 'backup');
   const { backups, loaded, missing } = useGuestBackups(node, vmid);
   const running = useTasksOf(vmid, taskTypes);
   useEffect(
     () => onTaskEnd((task) => void ((task.node === node || task.id === String(vmid)) && refetchBackups())),
     [node, vmid],
   );
-  const reason = !canOnGuest(can, guest, 'VM.Backup')
-    ? t('reason.noPermission')
-    : storagesLoaded && storages.length === 0
-      ? t('backup.noStorage')
-      : undefined;
-  const columns = useColumns(node);
+  const reason = canOnGuest(can, guest, 'VM.Backup') ? undefined : t('reason.noPermission');
+  const noStorage = storagesLoaded && storages.length === 0 ? t('backup.noStorage') : undefined;
+  const noBackupReason = reason ?? (isOffline ? t('backup.nodeOffline') : noStorage);
+  const columns = useColumns(node, (volume) => setOpen({ dialog: 'result', volume }));
   const format = useFormat();
   const protect = (volume: GuestBackup) =>
     run(t('config.failed'), async () => {
@@ -91,13 +95,13 @@ export default function Backups({ guest, state }: GuestTabProps) {
     },
     {
       key: 'files',
-      label: t('backup.files'),
+      label: t('bootTest.files'),
       reason,
       onClick: () => setOpen({ dialog: 'files', volume }),
     },
     {
       key: 'test',
-      label: t('backup.test'),
+      label: t('bootTest.start'),
       reason,
       onClick: () => setOpen({ dialog: 'test', volume }),
     },
@@ -132,7 +136,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
   const backUp = (
     <Button
       icon={<SaveIcon />}
-      isDisabled={reason !== undefined || Boolean(state.lock)}
+      isDisabled={noBackupReason !== undefined || Boolean(state.lock)}
       onClick={() => setOpen({ dialog: 'backup' })}
     >
       {t('backup.now')}
@@ -153,7 +157,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
           <>
             <GuestFindings vmid={vmid} />
             {backUp}
-            {reason ? <span className="ry-subtle">{reason}</span> : null}
+            {noBackupReason ? <span className="ry-subtle">{noBackupReason}</span> : null}
             <RunningTasks tasks={running} />
           </>
         }
@@ -171,17 +175,11 @@ export default function Backups({ guest, state }: GuestTabProps) {
             onClose={() => setOpen(undefined)}
           />
         ) : open?.dialog === 'files' ? (
-          <FilesDialog
-            guest={{ ...guest, node: open.volume.node }}
-            volume={open.volume}
-            onClose={() => setOpen(undefined)}
-          />
+          <FilesDialog node={open.volume.node} volume={open.volume} onClose={() => setOpen(undefined)} />
         ) : open?.dialog === 'test' ? (
-          <BootTestDialog
-            guest={{ ...guest, node: open.volume.node }}
-            volume={open.volume}
-            onClose={() => setOpen(undefined)}
-          />
+          <BootTestDialog node={open.volume.node} volume={open.volume} onClose={() => setOpen(undefined)} />
+        ) : open?.dialog === 'result' ? (
+          <TestResultDialog volume={open.volume} onClose={() => setOpen(undefined)} />
         ) : open?.dialog === 'notes' ? (
           <VolumeNotesDialog
             node={open.volume.node}
@@ -202,7 +200,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
   );
 }
 
-function useColumns(guestNode: string): Column<GuestBackup>[] {
+function useColumns(guestNode: string, showTest: (volume: GuestBackup) => void): Column<GuestBackup>[] {
   const t = useT();
   const format = useFormat();
   return [
@@ -226,9 +224,14 @@ function useColumns(guestNode: string): Column<GuestBackup>[] {
     {
       key: 'state',
       title: t('column.status'),
-      width: 'min(17rem, 30vw)',
+      width: 'min(21rem, 30vw)',
       render: (volume) => (
         <>
+          {volume['boot-test'] ? (
+            <>
+              <BootTestBadge test={volume['boot-test']} onOpen={() => showTest(volume)} />{' '}
+            </>
+          ) : null}
           {volume.protected ? <Badge tone="info">{t('backup.protected')}</Badge> : null}
           {isImmutable(volume) ? <Badge tone="info">{t('backup.immutable')}</Badge> : null}
           {volume.encrypted ? (
@@ -236,7 +239,9 @@ function useColumns(guestNode: string): Column<GuestBackup>[] {
               {t('backup.encrypted')}
             </Badge>
           ) : null}
-          {volume.verification?.state === 'failed' ? <Badge tone="bad">{t('backup.damaged')}</Badge> : null}
+          {volume.verification?.state === 'failed' || volume.damaged ? (
+            <Badge tone="bad">{t('backup.damaged')}</Badge>
+          ) : null}
           {volume.unreadable ? (
             <Badge tone="bad" title={volume.unreadable}>
               {t('backup.unreadable')}

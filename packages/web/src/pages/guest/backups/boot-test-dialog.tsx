@@ -1,6 +1,6 @@
 import { backupBootTest } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
-import type { Guest } from '../../../api/rows.ts';
 import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
@@ -10,10 +10,10 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
 /** Dialog that tests a backup by restoring and booting it as a temporary guest. */
-export default function BootTestDialog(props: { guest: Guest; volume: Volume; onClose: () => void }) {
+export default function BootTestDialog(props: { node: string; volume: Volume; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
-  const { guest, volume, onClose } = props;
+  const { node, volume, onClose } = props;
   const [marker, setMarker] = useState('');
   const [screenMarker, setScreenMarker] = useState('');
   const [minutes, setMinutes] = useState('10');
@@ -32,7 +32,7 @@ export default function BootTestDialog(props: { guest: Guest; volume: Volume; on
         const timeout = Math.round(Number(minutes) * 60);
         trackTask(
           await api.call(backupBootTest, {
-            node: guest.node,
+            node,
             volume: volume.volid,
             timeout,
             ...markerParams,
@@ -41,7 +41,7 @@ export default function BootTestDialog(props: { guest: Guest; volume: Volume; on
       }}
     >
       <p>{t('backup.testBody')}</p>
-      {guest.type === 'qemu' ? (
+      {isVmBackup(volume.volid) ? (
         <>
           <TextField
             id="marker"
@@ -65,6 +65,8 @@ export default function BootTestDialog(props: { guest: Guest; volume: Volume; on
       ) : null}
       <NumberField
         id="minutes"
+        name="timeout"
+        required
         label={t('backup.testTimeout')}
         min={1}
         max={1440}

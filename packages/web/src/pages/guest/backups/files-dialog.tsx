@@ -6,7 +6,6 @@ import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import type { Guest } from '../../../api/rows.ts';
 import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
@@ -20,17 +19,17 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { storageOf } from './backups.tsx';
+import { storageOf } from './restore-target.ts';
 
 type Entry = ResultOf<typeof fileRestoreList>[number];
 
 /** Dialog for browsing a backup and downloading individual files and directories. */
-export default function FilesDialog(props: { guest: Guest; volume: Volume; onClose: () => void }) {
+export default function FilesDialog(props: { node: string; volume: Volume; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
-  const { guest, volume, onClose } = props;
+  const { node, volume, onClose } = props;
   const [path, setPath] = useState<readonly Entry[]>([]);
-  const volumeParams = { node: guest.node, storage: storageOf(volume.volid), volume: volume.volid };
+  const volumeParams = { node, storage: storageOf(volume.volid), volume: volume.volid };
   const { data, error, refetch } = useCall(fileRestoreList, {
     ...volumeParams,
     filepath: path.at(-1)?.filepath ?? '/',
@@ -83,8 +82,8 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
     },
   ];
   return (
-    <Dialog title={t('backup.files')} about={t('backup.filesAbout')} size="large" onClose={onClose}>
-      <Breadcrumb aria-label={t('backup.files')}>
+    <Dialog title={t('bootTest.files')} about={t('backup.filesAbout')} size="large" onClose={onClose}>
+      <Breadcrumb aria-label={t('bootTest.files')}>
         {[{ text: t('backup.filesTop') }, ...path].map((crumb, index) => (
           <BreadcrumbItem
             key={index === 0 ? '/' : path[index - 1]?.filepath}
@@ -102,12 +101,12 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
       </Breadcrumb>
       {warning ? <Alert isInline variant="warning" title={localized(warning)} /> : null}
       {error instanceof ApiError && error.text?.id === 'backup.notUnpacked' ? (
-        <PackedDisk node={guest.node} volume={volume.volid} disk={path[0]?.text ?? ''} onUnpacked={refetch} />
+        <PackedDisk node={node} volume={volume.volid} disk={path[0]?.text ?? ''} onUnpacked={refetch} />
       ) : error ? (
         <ErrorNotice error={error} onRetry={refetch} />
       ) : data ? (
         <DataTable<Entry>
-          label={t('backup.files')}
+          label={t('bootTest.files')}
           rows={data}
           rowKey={(entry) => entry.filepath}
           filterBy={(entry) => [entry.text]}

@@ -30,30 +30,39 @@ const findings = {
 const weights = { bad: 100, warn: 10, info: 1 } as const;
 
 export const findingsSeverity = (state: BackupState): number =>
-  state.findings.reduce((sum, finding) => sum + weights[findings[finding].tone], 0);
+  state.findings.reduce(
+    (sum, finding) => sum + weights[findings[finding].tone],
+    state.overdue ? weights.warn : 0,
+  );
 
 export function Findings({ state }: { state: BackupState }) {
   const t = useT();
-  if (state.findings.length === 0) return <Badge tone="good">{t('coverage.proven')}</Badge>;
-  return state.findings.map((finding) => {
-    const { words, tone } = findings[finding];
-    const fact = finding === 'test-failed' ? state['last-test'] : state['last-backup'];
-    const reason = fact && textIn(fact, 'problem');
-    return (
-      <Badge
-        key={finding}
-        tone={tone}
-        title={finding.endsWith('failed') && reason ? localized(reason) : undefined}
-      >
-        {t(words)}
-      </Badge>
-    );
-  });
+  if (state.findings.length === 0 && !state.overdue) return <Badge tone="good">{t('coverage.proven')}</Badge>;
+  return (
+    <>
+      {state.overdue ? <Badge tone="warn">{t('coverage.overdue')}</Badge> : null}
+      {state.findings.map((finding) => (
+        <FindingBadge key={finding} finding={finding} state={state} />
+      ))}
+    </>
+  );
+}
+
+export function FindingBadge({ finding, state }: { finding: Finding; state: BackupState }) {
+  const t = useT();
+  const { words, tone } = findings[finding];
+  const fact = finding === 'test-failed' ? state['last-test'] : state['last-backup'];
+  const reason = fact && textIn(fact, 'problem');
+  return (
+    <Badge tone={tone} title={finding.endsWith('failed') && reason ? localized(reason) : undefined}>
+      {t(words)}
+    </Badge>
+  );
 }
 
 /** Fetches and shows the backup findings of a single guest, for use on the guest's page. */
 export function GuestFindings({ vmid }: { vmid: number }) {
-  const { data } = useCall(guestBackupStates, {}, { enabled: hasAreaPrivilege('dc', 'Sys.Audit') });
+  const { data } = useCall(guestBackupStates, { vmid }, { enabled: hasAreaPrivilege('dc', 'Sys.Audit') });
   const state = data?.find((entry) => entry.vmid === vmid);
   return state ? (
     <span>

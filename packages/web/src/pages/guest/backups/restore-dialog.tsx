@@ -14,11 +14,13 @@ import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages, type Volume } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
+import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { nodesThatCanRead, originalStorages } from './restore-target.ts';
 import { useVolumeSizes } from './volume-sizes.tsx';
 
 /**
@@ -28,17 +30,15 @@ import { useVolumeSizes } from './volume-sizes.tsx';
 type RestoreMode = 'new' | 'over' | 'disk' | 'config';
 
 /** Returns the keys of the disks in a VM backup, parsed from the `#qmdump#map` comments in its config. */
-function useBackupDiskKeys(node: string, volume: string, enabled: boolean): string[] {
-  const { data = '' } = useCall(backupConfig, { node, volume }, { enabled });
-  return [...data.matchAll(/^#qmdump#map:([^:]+):/gm)].map(([, key = '']) => key);
-}
+const diskKeysIn = (config: string): string[] =>
+  [...config.matchAll(/^#qmdump#map:([^:]+):/gm)].map(([, key = '']) => key);
 
 /**
  * Dialog for restoring a backup as a new guest or over the existing one. To overwrite, the user must type the
  * guest's VMID or name.
  */
 export default function RestoreDialog(props: {
-  /** The guest that the backup belongs to. The restore runs on this guest's node. */
+  /** The guest that the backup belongs to. Its `node` can read the backup, and is the default target. */
   guest: GuestRef & { readonly name?: string | undefined };
   /**
    * Undefined if the guest no longer exists, in which case the backup can only be restored as a new guest.
@@ -53,17 +53,21 @@ export default function RestoreDialog(props: {
   // After a VMID is reused, the backup can be of another guest type. It can then only become a new guest.
   const guest = { ...props.guest, type: isVmBackup(volume.volid) ? 'qemu' : 'lxc' } as const;
   const state = guest.type === props.guest.type ? props.state : undefined;
-  const { node, vmid } = guest;
+  const { node: source, vmid } = guest;
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { rows } = useResources();
-  const { storages } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
   const [mode, setMode] = useState<RestoreMode>('new');
+  const targets = nodesThatCanRead(rows, source, volume.volid);
+  const [node, setNode] = useChoice(mode === 'new' ? targets : [source], source);
+  const { storages, loaded } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
+  const { data: config = '' } = useCall(backupConfig, { node: source, volume: volume.volid });
+  const lacking = originalStorages(config).filter((name) => !storages.some((own) => own.storage === name));
   const replaces = mode === 'over';
   const [keepDays, setKeepDays] = useState('3');
   const [disk, setDisk] = useState<string>();
   const [typedId, setTypedId] = useState<string>();
   const [typed, setTyped] = useState('');
-  const [storage, setStorage] = useState('');
+  const [storage, setStorage] = useChoice(['', ...storages.map((candidate) => candidate.storage)]);
   const [start, setStart] = useState(false);
   const [live, setLive] = useState(false);
   const isRemoved = !rows.some((row) => row.vmid === vmid);
@@ -73,8 +77,8 @@ export default function RestoreDialog(props: {
   const isRunning = state !== undefined && powerState(state) !== 'stopped';
   const confirmed =
     typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
-  const disks = useBackupDiskKeys(node, volume.volid, mode === 'disk');
-  const sizes = useVolumeSizes(node, volume.volid, guest.type === 'lxc' && mode !== 'config');
+  const disks = diskKeysIn(config);
+  const sizes = useVolumeSizes(source, volume.volid, guest.type === 'lxc' && mode !== 'config');
   const ready = {
     new: Number(newid) >= 100 && !taken,
     over: confirmed && !isRunning && keepDays.trim() !== '',
@@ -172,6 +176,7 @@ export default function RestoreDialog(props: {
           <Alert isInline variant="warning" title={t('backup.restoreLoses', { when })} />
           <NumberField
             id="keep-replaced"
+            required
             label={t('backup.keepReplaced')}
             help={t('backup.keepReplacedHelp')}
             min={0}
@@ -190,6 +195,16 @@ export default function RestoreDialog(props: {
           choices={disks.map((key) => ({ value: key, label: key }))}
         />
       ) : null}
+      {mode === 'new' && rows.filter(({ type }) => type === 'node').length > 1 ? (
+        <SelectField
+          id="node"
+          label={t('clone.target')}
+          help={targets.length === 1 ? t('backup.onlyNode', { node }) : undefined}
+          value={node}
+          onChange={setNode}
+          choices={targets.map((name) => ({ value: name, label: name }))}
+        />
+      ) : null}
       {mode === 'new' ? (
         <VmidField
           id="newid"
@@ -201,7 +216,13 @@ export default function RestoreDialog(props: {
       {mode === 'config' ? null : (
         <SelectField
           id="storage"
+          name={['storage', 'target-storage']}
           label={t('clone.storage')}
+          warning={
+            storage === '' && loaded && lacking.length > 0
+              ? t('backup.notOnTarget', { node, storages: lacking.join(', ') })
+              : undefined
+          }
           value={storage}
           onChange={setStorage}
           choices={[
@@ -224,7 +245,13 @@ export default function RestoreDialog(props: {
         <CheckField id="start" label={t('backup.startAfter')} value={start} onChange={setStart} />
       )}
       {replaces || mode === 'config' ? (
-        <TextField id="confirm" label={t('remove.type', { vmid })} value={typed} onChange={setTyped} />
+        <TextField
+          id="confirm"
+          required
+          label={t('remove.type', { vmid })}
+          value={typed}
+          onChange={setTyped}
+        />
       ) : null}
     </FormDialog>
   );

@@ -1,0 +1,23 @@
+/** Japanese strings for failover, boot tests and schedules, which several dictionary parts share. */
+export const protection = {
+  'bootTest.failed': 'テスト失敗',
+  'bootTest.passed': 'テスト成功',
+  'bootTest.start': '起動テスト',
+  'bootTest.files': 'ファイルをリストア',
+  'failover.cannot': 'フェイルオーバー不可',
+  'failover.gaveUp': 'HA はこのゲストの復旧を断念しました。原因を取り除いてから再試行してください。',
+  'failover.lastError': '直近のエラー: {{reason}}',
+  'failover.maintenance': 'メンテナンス中の {{node}} から移動できません: {{reason}}',
+  'failover.noNode': '引き継げるノードなし',
+  'failover.openHardware': 'ハードウェアを開く',
+  'failover.protected': '保護済み',
+  'failover.replicate': 'レプリケーションジョブを追加',
+  'failover.retryFailed': 'HA のエラーを解除できませんでした',
+  'failover.underWay': 'ノード {{node}} で障害が発生しました。別のノードへの引き継ぎを進めています。',
+  'schedule.daily': '毎日 {{times}}',
+  'schedule.everyHours_other': '{{count}} 時間ごと',
+  'schedule.everyMinutes_other': '{{count}} 分ごと',
+  'schedule.monthly': '毎月 {{days}} 日 {{times}}',
+  'schedule.weekly': '毎週 {{days}} {{times}}',
+  'schedule.range': '{{first}}〜{{last}}',
+} as const;

@@ -1,0 +1,13 @@
+import { scheduleAnalyze } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
+import { useCall } from '../api/query.ts';
+import { useT } from '../i18n/index.ts';
+import { usePreferences } from './preferences.ts';
+import { scheduleInWords } from './schedule-words.ts';
+
+/** Returns a function that describes a schedule in words, with the time zone of the node. */
+export function useScheduleWords(): (schedule: string | undefined) => string {
+  const t = useT();
+  const { language } = usePreferences();
+  const { data } = useCall(scheduleAnalyze, { schedule: 'daily', iterations: 1 }, { staleTime: 60_000 });
+  return (schedule = '') => scheduleInWords(schedule, t, language, data?.[0]?.timezone);
+}

@@ -1,0 +1,78 @@
+/** Browser tests for the Protection card, the HA page, backup jobs and restore points, on the mock server. */
+import type { Locator, Page } from 'playwright-core';
+import { expect, test } from 'vitest';
+import { browserWithPages } from './browser-with-pages.ts';
+
+const { open, withServer } = browserWithPages();
+
+/** Clicks a button and returns the path and the parameters of the change that it sends. */
+async function submit(page: Page, button: Locator): Promise<Record<string, string>> {
+  const [request] = await Promise.all([
+    page.waitForRequest((sent) => sent.method() !== 'GET' && /\/json\/(?:cluster|nodes)\//.test(sent.url())),
+    button.click(),
+  ]);
+  const path = decodeURIComponent(new URL(request.url()).pathname).replace('/api2/json', '');
+  return { path, ...Object.fromEntries(new URLSearchParams(request.postData() ?? '')) };
+}
+
+const inDialog = (page: Page, name: string) =>
+  page.getByRole('dialog').getByRole('button', { name, exact: true });
+
+test('the HA page gives the reason in each row and retries a failed guest', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/ha');
+    const row = (text: string) => page.getByRole('row').filter({ hasText: text });
+    await row('No node can take over').getByText('which is not shared').waitFor();
+    await row('Cannot fail over').getByRole('button', { name: 'Add replication job' }).waitFor();
+    await row('pve3').getByText('Offline').waitFor();
+    const retry = row('VM 103').getByRole('button', { name: 'Retry' });
+    expect(await submit(page, retry)).toMatchObject({ path: '/cluster/ha/resources/vm:103/retry' });
+    await row('VM 103').getByText('Protected').waitFor();
+  });
+});
+
+test('the Protection card sets up a backup job, a replica and HA for its guest', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/qemu/104/summary');
+    const sent = [];
+    for (const name of ['Add to backup job', 'Add replication job', 'Enable HA']) {
+      await page.getByRole('button', { name }).click();
+      sent.push(await submit(page, inDialog(page, 'Add')));
+      await page.getByRole('dialog').waitFor({ state: 'detached' });
+    }
+    expect(sent).toMatchObject([
+      { path: '/cluster/backup/weekly', vmid: '100,101,104' },
+      { path: '/cluster/replication', id: '104-0', target: 'pve2' },
+      { path: '/cluster/ha/resources', sid: 'vm:104', state: 'started' },
+    ]);
+  });
+});
+
+test('a backup job shows its last run, and a new one gets the backup storage and the picked guests', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/backups');
+    const row = page.getByRole('row').filter({ hasText: 'Every day at 22:00 (Asia/Tokyo)' });
+    await row.getByRole('button', { name: /^Failed/ }).click();
+    await page.getByRole('dialog').getByText('The node has not reported a result').waitFor();
+    await page.keyboard.press('Escape');
+    await page.getByRole('button', { name: 'Add backup job' }).click();
+    await page.locator('#guests').selectOption('some');
+    await page.getByLabel('Guests to back up').fill('103');
+    await page.getByRole('checkbox', { name: /^VM 103/ }).check();
+    expect(await submit(page, inDialog(page, 'Add'))).toMatchObject({ storage: 'backup-nfs', vmid: '103' });
+  });
+});
+
+test('a restore point on a storage shows its boot test and is restored to the chosen node', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/storage/pve1/backup-nfs/backup');
+    const row = page.getByRole('row').filter({ hasText: 'VM 100' }).filter({ hasText: 'Test passed' });
+    await row.getByRole('button', { name: 'Test passed' }).click();
+    await page.getByRole('img', { name: 'Screen of the guest' }).waitFor();
+    await page.keyboard.press('Escape');
+    await row.getByRole('button', { name: /^Actions for/ }).click();
+    await page.getByRole('menuitem', { name: 'Restore', exact: true }).click();
+    await page.getByLabel('Target node').selectOption('pve2');
+    expect(await submit(page, inDialog(page, 'Restore'))).toMatchObject({ path: '/nodes/pve2/qemu' });
+  });
+});
