@@ -65,6 +65,8 @@ export interface ClientOptions {
   readonly onUnauthenticated?: (csrf: string | undefined) => void;
   /** Called if a successful response has warnings, for example about a volume that was kept. */
   readonly onWarnings?: (warnings: readonly AnyText[]) => void;
+  /** Called if a successful response has notes on settings that were saved but cannot work. */
+  readonly onNotes?: (notes: readonly AnyText[]) => void;
   readonly fetch?: typeof fetch;
 }
 
@@ -133,8 +135,10 @@ async function sendRequest<T>(
     if (response.status === 401) options.onUnauthenticated?.(csrf);
     throw await errorOf(response);
   }
-  const body = (await response.json()) as Envelope<T> & { readonly warnings?: readonly string[] };
+  const body = (await response.json()) as Envelope<T> &
+    Partial<Record<'warnings' | 'notes', readonly string[]>>;
   if (body.warnings?.length) options.onWarnings?.(textsIn({ ...body, warnings: body.warnings }, 'warnings'));
+  if (body.notes?.length) options.onNotes?.(textsIn({ ...body, notes: body.notes }, 'notes'));
   return body;
 }
 

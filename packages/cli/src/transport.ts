@@ -15,6 +15,8 @@ export interface Envelope {
   readonly total?: number;
   /** Warnings of a change that runs without a task. */
   readonly warnings?: readonly string[];
+  /** Settings that were saved but cannot work. */
+  readonly notes?: readonly string[];
 }
 
 export interface CallOptions {

@@ -9,7 +9,7 @@ import { isRecord, machineReadableText } from '../output/render.ts';
 import { pad } from '../output/width.ts';
 import { readParams, showResponse } from '../run-method.ts';
 import type { Session } from '../session.ts';
-import { warnOfUnknownNodes } from './unknown-nodes.ts';
+import { printNotes } from './notes.ts';
 
 export const pveshVerbs = { get: 'GET', create: 'POST', set: 'PUT', delete: 'DELETE' } as const;
 export type PveshVerb = keyof typeof pveshVerbs;
@@ -84,11 +84,11 @@ export async function runPvesh(
   const spec = pathSpec(session, word, path, match);
   assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
-  const { data } = await session.api.call(match.method.verb, encodedPath(session, match), params);
-  await warnOfUnknownNodes(session, match.method, params);
+  const response = await session.api.call(match.method.verb, encodedPath(session, match), params);
+  printNotes(session, response);
   // Render the result from its schema, ignoring the output format of the method's own CLI command.
   const { command: _command, columns: _columns, ...method } = match.method;
-  return showResponse(session, method, data, undefined, { ...params, ...match.values });
+  return showResponse(session, method, response.data, undefined, { ...params, ...match.values });
 }
 
 /** Parses the options that follow the path. */

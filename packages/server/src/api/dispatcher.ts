@@ -115,6 +115,8 @@ export interface DispatcherParts {
    * the call as requested.
    */
   readonly redirect?: (method: Method, params: Record<string, unknown>) => Redirection | undefined;
+  /** Returns the result of a successful call with notes on its settings. See policy/notes.ts. */
+  readonly withNotes?: (method: Method, params: Record<string, unknown>, result: unknown) => unknown;
 }
 
 export class Dispatcher {
@@ -321,6 +323,7 @@ export class Dispatcher {
     assertLocalNode(method, params, this.services.settings.node);
     const redirection = this.parts.redirect?.(method, params);
     if (redirection) return this.startRedirectedTask(redirection, call, { head, format, trail }, extra);
+    const reply = (value: unknown) => success(this.parts.withNotes?.(method, params, value) ?? value, format);
     if (entry.kind === 'task') {
       const undo = (await entry.handler.check?.(params, call)) ?? [];
       if (head.upload?.phase === 'begin') return success(null, format);
@@ -328,7 +331,7 @@ export class Dispatcher {
       trail.upid = upid;
       const { buildResponse: answer } = entry.handler;
       const data = answer ? await answer(upid, params, call) : upid;
-      return success(new Reply(data, extra), format);
+      return reply(new Reply(data, extra));
     }
     const result = await entry.handle(params, call);
     if (result instanceof BatchReply) return success(await this.runBatch(result, head, call), format);
@@ -349,7 +352,7 @@ export class Dispatcher {
       const contentType = 'application/octet-stream';
       return { status: 200, reason: 'OK', contentType, body: Buffer.alloc(0), file, fileName, warning };
     }
-    return success(result, format);
+    return reply(result);
   }
 
   private runBatch(batch: BatchReply, head: RequestHead, call: Call): Promise<object[]> {

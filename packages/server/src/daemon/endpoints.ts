@@ -15,6 +15,7 @@ import { Forwarder } from '../api/forward.ts';
 import { haRedirection } from '../api/ha-redirect.ts';
 import { spiceTunnel } from '../api/handlers/qemu/spice.ts';
 import { IdempotentCalls } from '../api/idempotency.ts';
+import { withNotes } from '../api/policy/notes.ts';
 import { serveGateway, serveLocal } from '../api/servers.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
@@ -42,6 +43,7 @@ export function createDispatcher({ core, services, certificate, forwardingTokens
     forwardingTokens,
     forwarder,
     redirect: (method, params) => haRedirection(services, method, params),
+    withNotes: (method, params, result) => withNotes(services, method, params, result),
   });
 }
 

@@ -97,11 +97,15 @@ async function announceHaRequest(type: HaRequestType, { id, node }: Task): Promi
   }
 }
 
-/** Shows a toast whenever a change without a task succeeds with warnings. Call once at startup. */
+/** Shows a toast whenever a change succeeds with warnings or notes. Call once at startup. */
 export function announceWarnings(): () => void {
-  return onApiWarnings((warnings) => {
+  return onApiWarnings((warnings, kind) => {
     const body = warnings.map(localized).join('\n');
-    toast({ variant: 'warning', title: translate('task.changedWithWarnings'), body });
+    toast({
+      variant: 'warning',
+      title: translate(kind === 'notes' ? 'form.cannotWork' : 'task.changedWithWarnings'),
+      body,
+    });
   });
 }
 

@@ -64,10 +64,11 @@ export function useSession(): Session | undefined {
   }, session);
 }
 
-const warningListeners = new Set<(warnings: readonly AnyText[]) => void>();
+type WarningListener = (texts: readonly AnyText[], kind: 'warnings' | 'notes') => void;
+const warningListeners = new Set<WarningListener>();
 
-/** Subscribes to the warnings of successful responses. Returns a function that unsubscribes. */
-export function onApiWarnings(listener: (warnings: readonly AnyText[]) => void): () => void {
+/** Subscribes to the warnings and notes of successful responses. Returns a function that unsubscribes. */
+export function onApiWarnings(listener: WarningListener): () => void {
   warningListeners.add(listener);
   return () => warningListeners.delete(listener);
 }
@@ -82,7 +83,10 @@ export const api = createClient({
   headers: () => ({ [confirmsHeader]: '1' }),
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
   onWarnings(warnings) {
-    for (const listener of warningListeners) listener(warnings);
+    for (const listener of warningListeners) listener(warnings, 'warnings');
+  },
+  onNotes(notes) {
+    for (const listener of warningListeners) listener(notes, 'notes');
   },
 });
 /**

@@ -1,10 +1,14 @@
 /** Strings that all forms share. */
 export const forms = {
+  'form.cannotWork': 'Saved, but the settings will not work',
   'form.checking': 'Checking…',
   'form.choose': 'Select…',
+  'form.mismatch': 'The text does not match.',
   'form.noChoices': 'None available',
   'form.notANumber': 'Enter a number.',
   'form.notOffered': '{{value}} (not available)',
+  'form.notUrl': 'Enter a URL that starts with http:// or https://.',
+  'form.positive': 'Enter a number greater than 0.',
   'guest.byId': 'Guest {{vmid}}',
   'haRequest.failed': '{{name}}: HA failed to carry out the request',
   'haRequest.hamigrate': '{{name}} is now on {{node}}',

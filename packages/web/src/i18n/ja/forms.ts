@@ -1,10 +1,14 @@
 /** Strings that all forms share. */
 export const forms = {
+  'form.cannotWork': '保存しましたが、この設定では動作しません',
   'form.checking': '確認しています…',
   'form.choose': '選択してください',
+  'form.mismatch': '入力内容が一致しません。',
   'form.noChoices': '選択肢がありません',
   'form.notANumber': '数値を入力してください。',
   'form.notOffered': '{{value}} (利用不可)',
+  'form.notUrl': 'http:// または https:// で始まる URL を入力してください。',
+  'form.positive': '0 より大きい数値を入力してください。',
   'guest.byId': 'ゲスト {{vmid}}',
   'haRequest.failed': '{{name}}: HA が要求を実行できませんでした',
   'haRequest.hamigrate': '{{name}} を {{node}} に移動しました',

@@ -1,9 +1,19 @@
 /** Japanese messages about guest and cluster config. */
 export const config = {
+  'config.balloonAboveMemory':
+    '最小メモリ ({0} MiB) がメモリ ({1} MiB) を超えているため、VM は起動できません。最小メモリ (balloon) を減らしてください。',
+  'config.bridgeNotOnNode':
+    '{1} のブリッジ「{0}」がノードに存在しないため、ゲストは起動できません。ブリッジを作成するか、別のブリッジを選択してください。',
+  'config.cpusAboveNode':
+    'ノードの CPU は {1} 個のため、vCPU が {0} 個の VM は起動できません。ソケットまたはコアを減らしてください。',
+  'config.memoryAboveNode':
+    'ノードのメモリは {1} MiB のため、メモリが {0} MiB の VM は起動できません。メモリを減らしてください。',
   'config.modified': '設定が別のユーザーによって変更されました。再読み込みしてからやり直してください。',
   'config.noSpace':
     'ディスクに空き容量がないため、設定ストア「{0}」に書き込めません。不要なファイルを削除してください。',
   'config.nulCharacter': 'NUL 文字を含むテキストは保存できません。',
+  'config.pcieWithoutQ35':
+    '{0} が PCI Express を使用しているため、VM は起動できません。マシンタイプを q35 にするか、PCI Express (pcie) を無効にしてください。',
   'config.storeDamaged':
     '設定ストア「{0}」が破損しています。ノードを停止し、ryokan restore-config でバックアップをリストアしてください。',
   'config.movingToCluster': 'このノードの設定をクラスタに移しています。しばらくしてからやり直してください。',
@@ -16,6 +26,8 @@ export const config = {
   'config.badCharacters':
     '「{0}」のテキストに、保存できない文字 (NUL または不完全なサロゲートペア) が含まれています。',
   'config.closed': '設定ストアは閉じられています。',
+  'config.vcpusAboveTotal':
+    'ソケット × コアは {1} のため、有効な vCPU が {0} 個の VM は起動できません。有効な vCPU (vcpus) を減らしてください。',
   'config.watchFailed':
     '「{0}」の変更を監視できません: {1}。inotify の上限に達している場合は、fs.inotify.max_user_watches か fs.inotify.max_user_instances を増やしてください。',
   'config.notRemovable': '「{0}」は削除できません。',

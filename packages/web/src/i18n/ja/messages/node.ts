@@ -1,5 +1,6 @@
 /** Japanese messages about node status. */
 export const node = {
+  'node.notMember': 'ノード「{0}」は存在しません。「pvesh get /nodes」で名前を確認してください。',
   'node.refused': 'ノードからの応答: {0}',
   'node.diskFull':
     '{0} のファイルシステムに空き容量がありません (空き {1})。ディスクが拡張されるゲストは一時停止し、設定の変更も失敗することがあります。ISO イメージ、テンプレート、未使用のディスクを削除するか、ファイルシステムを拡張してください。',

@@ -10,14 +10,12 @@ const { manifest } = buildCliManifest(
   [jobs.backupJobCreate, storages.storageCreate, storages.storageUpdate],
   '1.0',
 );
-const warning = "warning: there is no node 'pve9'. Check the name with 'pvesh get /nodes'\n";
 
 it.each([
-  ['pvesm add dir typo --path /typo --nodes pve1,pve9', warning],
-  ['pvesh create /cluster/backup --schedule daily --all 1 --node pve9', warning],
-  ['pvesm set local --nodes pve1', ''],
-])('%s warns only of unknown nodes', async (words, expected) => {
-  daemon.handle = ({ verb }) => ({ body: { data: verb === 'GET' ? [{ node: 'pve1' }] : null } });
+  'pvesm add dir typo --path /typo --nodes pve9',
+  'pvesh create /cluster/backup --schedule daily --all 1 --node pve9',
+])('%s prints the notes of the response and succeeds', async (words) => {
+  daemon.handle = () => ({ body: { data: null, notes: ["There is no node 'pve9'"] } });
   const { code, err } = await runTest(words.split(' '), { socket: daemon.socket, manifest: () => manifest });
-  expect({ code, err }).toEqual({ code: 0, err: expected });
+  expect({ code, err }).toEqual({ code: 0, err: "note: There is no node 'pve9'\n" });
 });

@@ -1,0 +1,45 @@
+import type { Method } from '@ryokan/api/method.ts';
+import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
+import { storageCreate } from '@ryokan/api/methods/storage/storage.ts';
+import { msg, textsIn, withTexts } from '@ryokan/api/text.ts';
+import { expect, test } from 'vitest';
+import type { Services } from '../../node/services.ts';
+import { Reply } from '../handler-table.ts';
+import { withNotes } from './notes.ts';
+
+const documents: Readonly<Record<string, string>> = {
+  'vmlist/100': 'qemu pve1\n',
+  'nodes/pve1/qemu-server/100.conf': 'memory: 256\nballoon: 128\n',
+};
+const services = {
+  settings: { node: 'pve1' },
+  membership: { members: { nodes: { pve1: {}, pve2: {} } } },
+  store: { get: (path: string) => documents[path] && { text: documents[path], revision: 1, digest: '' } },
+} as unknown as Services;
+
+const notesOf = (method: Method, params: Record<string, unknown>) =>
+  (withNotes(services, method, params, null) as Reply | null)?.extra.notes;
+
+test('points out unknown nodes only', () => {
+  expect(notesOf(storageCreate, { nodes: 'pve2,pve9' })).toEqual([expect.stringContaining("'pve9'")]);
+  expect(notesOf(storageCreate, { nodes: 'pve1,pve2' })).toBeUndefined();
+});
+
+test('points out a backup job that never runs or misses its guests', () => {
+  expect(notesOf(backupJobCreate, { schedule: '2020-01-01 03:00', vmid: '100,999', node: 'pve2' })).toEqual([
+    expect.stringContaining('never runs'),
+    expect.stringContaining("Guest 100 is on node 'pve1'"),
+    expect.stringContaining('Guest 999 does not exist'),
+  ]);
+  expect(notesOf(backupJobCreate, { schedule: 'daily', vmid: '100' })).toBeUndefined();
+});
+
+test('checks a change against the stored config and keeps the warnings of the response', () => {
+  const warning = msg('test.kept')`kept`;
+  const reply = new Reply(null, withTexts({ warnings: [warning] }));
+  const { extra } = withNotes(services, qemuConfigSet, { vmid: 100, memory: '64' }, reply) as Reply;
+  const body = extra as { warnings: string[]; notes: string[] };
+  expect(textsIn(body, 'warnings')).toEqual([warning]);
+  expect(textsIn(body, 'notes')).toMatchObject([{ id: 'config.balloonAboveMemory' }]);
+});

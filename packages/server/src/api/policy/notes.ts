@@ -1,0 +1,94 @@
+/**
+ * Points out settings that a call has saved although they cannot work. The notes are sent next to `data`. They
+ * are never task warnings, which clients such as Terraform treat as a failure.
+ */
+import { availableParallelism, totalmem } from 'node:os';
+import type { Method } from '@ryokan/api/method.ts';
+import { backupJobCreate, backupJobUpdate } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
+import { qemuConfigSet, qemuConfigSetAsync, qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { calendarEventProblem, nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { startObstacles } from '@ryokan/api/schema/start-obstacles.ts';
+import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
+import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
+import { isBridge } from '../../network/bridge.ts';
+import { isOvsBridge } from '../../network/open-vswitch.ts';
+import type { Services } from '../../node/services.ts';
+import { Reply } from '../handler-table.ts';
+
+type Params = Readonly<Record<string, unknown>>;
+
+const guestTypes: ReadonlyMap<string, GuestType> = new Map([
+  ...[qemuCreate, qemuConfigSet, qemuConfigSetAsync].map(({ id }) => [id, 'qemu'] as const),
+  ...[lxcCreate, lxcConfigSet].map(({ id }) => [id, 'lxc'] as const),
+]);
+
+/** Adds the notes on a successful call to its result. */
+export function withNotes(services: Services, method: Method, params: Params, result: unknown): unknown {
+  if (method.verb !== 'POST' && method.verb !== 'PUT') return result;
+  if (result !== null && !(result instanceof Reply)) return result;
+  let notes: Text[] = [];
+  try {
+    notes = [
+      ...guestNotes(services, method, params),
+      ...nodeNotes(services, method, params),
+      ...jobNotes(services, method, params),
+    ];
+  } catch (error) {
+    // The change is saved, so the call must still succeed.
+    services.log.warn({ err: error, method: method.id }, 'failed to check the saved settings');
+  }
+  if (notes.length === 0) return result;
+  const { data, extra, headers } = result ?? new Reply(null);
+  const added = withTexts({ notes });
+  return new Reply(
+    data,
+    { ...extra, ...added, texts: { ...(extra.texts as object), ...added.texts } },
+    headers,
+  );
+}
+
+function guestNotes(services: Services, method: Method, params: Params): Text[] {
+  const type = guestTypes.get(method.id);
+  // The config of a restored guest is not known yet.
+  if (!type || params.archive !== undefined || params.restore) return [];
+  const file = tryReadGuest(services, type, Number(params.vmid))?.file;
+  const stored = Object.entries({ ...file?.properties, ...file?.pending.properties });
+  const config = Object.fromEntries(stored.filter(([key]) => !(key in (file?.pending.delete ?? {}))));
+  return startObstacles(type, config, params, {
+    cpus: availableParallelism(),
+    memoryMib: Math.floor(totalmem() / 1024 ** 2),
+    hasBridge: (name) => isBridge(name) || isOvsBridge(name),
+  });
+}
+
+/** A setting may name an unknown node, because the node may join later. */
+function nodeNotes({ membership, settings }: Services, method: Method, params: Params): Text[] {
+  if (method.task) return [];
+  const known = [settings.node, 'localhost', ...Object.keys(membership.members?.nodes ?? {})];
+  return ['node', 'nodes']
+    .filter((key) => !method.path.includes(`{${key}}`))
+    .filter((key) => String(method.params.properties[key]?.format).startsWith('pve-node'))
+    .flatMap((key) => splitList(String(params[key] ?? '')))
+    .filter((name) => !known.includes(name))
+    .map((name) => msg('node.notMember')`There is no node '${name}'. Check the name with 'pvesh get /nodes'`);
+}
+
+function* jobNotes({ store }: Services, method: Method, params: Params): Iterable<Text> {
+  const { schedule, node } = params;
+  const isEvent = typeof schedule === 'string' && calendarEventProblem(schedule) === undefined;
+  if (isEvent && nextEvent(parseCalendarEvent(schedule), Date.now()) === undefined)
+    yield msg(
+      'job.neverRuns',
+    )`The schedule '${schedule}' matches no time in the future, so the job never runs`;
+  if (method.id !== backupJobCreate.id && method.id !== backupJobUpdate.id) return;
+  for (const vmid of splitList(String(params.vmid ?? ''))) {
+    const owner = guestOwner(store, Number(vmid));
+    if (!owner) yield msg('job.unknownGuest')`Guest ${vmid} does not exist, so the job cannot back it up`;
+    else if (typeof node === 'string' && node !== 'localhost' && owner.node !== node)
+      yield msg(
+        'job.guestElsewhere',
+      )`Guest ${vmid} is on node '${owner.node}', so the job for node '${node}' does not back it up`;
+  }
+}
