@@ -105,12 +105,25 @@ export const haRoutes: readonly Route[] = [
         running: guests.get(Number(vmid))?.status === 'running',
         allowed_nodes: [nodes[1]],
         not_allowed_nodes: { pve3: { unavailable_storages: ['fast'] } },
-        local_disks: [0, 1].map((disk) => ({
-          volid: `local:${vmid}/vm-${vmid}-disk-${disk}.qcow2`,
-          size: 32 * GiB,
-          cdrom: false,
-          is_unused: false,
-        })),
+        local_disks: [
+          ...[0, 1].map((disk) => ({
+            volid: `local:${vmid}/vm-${vmid}-disk-${disk}.qcow2`,
+            size: 32 * GiB,
+            cdrom: false,
+            is_unused: false,
+          })),
+          // The installer is reported for one VM only, so that both forms of the dialog can be seen.
+          ...(vmid === '102' && !guests.get(102)?.pending.ide2
+            ? [
+                {
+                  volid: 'local:iso/debian-13.1.0-amd64-netinst.iso',
+                  size: GiB,
+                  cdrom: true,
+                  is_unused: false,
+                },
+              ]
+            : []),
+        ],
         local_resources: [],
         'mapped-resources': [],
         'mapped-resource-info': {},

@@ -14,21 +14,32 @@ export function CopyTargetFields(props: {
   onChange: (next: { storage: string; format: string }) => void;
   /** Label of the option that is used when no storage is selected. */
   same: string;
+  /** Size of the disks in bytes, if it is known. */
+  size?: number | undefined;
 }) {
   const t = useT();
   const units = useFormat();
   const { storages } = useStorages(props.node, props.type === 'lxc' ? 'rootdir' : 'images');
   const chosen = storages.find((candidate) => candidate.storage === props.storage);
-  const formats: readonly string[] = diskFormats.filter(
-    (format) => chosen?.formats?.supported.includes(format) ?? format !== 'vmdk',
-  );
+  const formatsOn = (storage: string): readonly string[] => {
+    const supported = storages.find((candidate) => candidate.storage === storage)?.formats?.supported;
+    return diskFormats.filter((format) => supported?.includes(format) ?? format !== 'vmdk');
+  };
+  const formats = formatsOn(props.storage);
+  const { size = 0 } = props;
+  const free = chosen?.avail ?? size;
   return (
     <div className="ry-form-grid">
       <SelectField
         id="target-storage"
         label={t('clone.storage')}
         value={props.storage}
-        onChange={(storage) => props.onChange({ storage, format: props.format })}
+        onChange={(storage) =>
+          props.onChange({ storage, format: formatsOn(storage).includes(props.format) ? props.format : '' })
+        }
+        warning={
+          size > free ? t('check.lowSpace', { free: units.bytes(free), size: units.bytes(size) }) : undefined
+        }
         choices={[
           { value: '', label: props.same },
           ...storages.map((entry) => ({
@@ -41,7 +52,7 @@ export function CopyTargetFields(props: {
         <SelectField
           id="target-format"
           label={t('column.format')}
-          value={formats.includes(props.format) ? props.format : ''}
+          value={props.format}
           onChange={(format) => props.onChange({ storage: props.storage, format })}
           choices={[
             { value: '', label: t('clone.sameFormat') },

@@ -1,3 +1,4 @@
+import type { NodeStorage } from '../api/volumes.ts';
 import type { Translate } from '../i18n/index.ts';
 
 /** Supported formats for VM disks. */
@@ -17,6 +18,17 @@ export function newDiskFormats(
     { value: '', label: t('wizard.formatDefault', { format: formats?.default ?? 'qcow2' }) },
     ...offered.map((format) => ({ value: format, label: formatLabel(t, format) })),
   ];
+}
+
+/** Returns `format` if the storage supports it, otherwise '' for the default of the storage. */
+export function offeredFormat<F extends string>(
+  storages: readonly NodeStorage[],
+  storage: string,
+  format: F,
+): F | '' {
+  const supported: readonly string[] =
+    storages.find((entry) => entry.storage === storage)?.formats?.supported ?? [];
+  return supported.includes(format) ? format : '';
 }
 
 export const formatLabel = (t: Translate, format: string): string =>

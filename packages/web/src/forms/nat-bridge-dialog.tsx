@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { trackTask, waitForTaskSuccess } from '../api/run.ts';
 import { api } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
+import { rulesOf } from './core/rules.ts';
 import { TextField } from './fields.tsx';
 import { FormDialog } from './form-dialog.tsx';
 
@@ -22,6 +23,7 @@ export function NatBridgeDialog(props: {
     <FormDialog
       title={t('natBridge.title')}
       submit={t('natBridge.create')}
+      rules={rulesOf(nodeNatBridge)}
       ready={iface !== ''}
       failed=""
       onClose={props.onClose}

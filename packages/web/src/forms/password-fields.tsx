@@ -27,6 +27,7 @@ export function PasswordFields(props: { value: NewPassword; onChange: (value: Ne
     <>
       <TextField
         id="new-password"
+        name="password"
         type="password"
         label={t('access.newPassword')}
         help={t('access.passwordHelp')}

@@ -7,6 +7,7 @@ import { containerWizard } from './en/container-wizard.ts';
 import { devices } from './en/devices.ts';
 import { firewall } from './en/firewall.ts';
 import { guestProtection } from './en/guest-protection.ts';
+import { guestChecks } from './en/guest-checks.ts';
 import { hardware } from './en/hardware.ts';
 import { importing } from './en/import.ts';
 import { mappings } from './en/mappings.ts';
@@ -23,6 +24,7 @@ export const enGuests = {
   ...devices,
   ...firewall,
   ...guestProtection,
+  ...guestChecks,
   ...hardware,
   ...importing,
   ...mappings,

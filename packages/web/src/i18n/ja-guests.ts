@@ -7,6 +7,7 @@ import { containerWizard } from './ja/container-wizard.ts';
 import { devices } from './ja/devices.ts';
 import { firewall } from './ja/firewall.ts';
 import { guestProtection } from './ja/guest-protection.ts';
+import { guestChecks } from './ja/guest-checks.ts';
 import { hardware } from './ja/hardware.ts';
 import { importing } from './ja/import.ts';
 import { mappings } from './ja/mappings.ts';
@@ -23,6 +24,7 @@ export const jaGuests = {
   ...devices,
   ...firewall,
   ...guestProtection,
+  ...guestChecks,
   ...hardware,
   ...importing,
   ...mappings,

@@ -19,12 +19,12 @@ export function StorageField(props: {
   const t = useT();
   const format = useFormat();
   const { storages, loaded } = useStorages(props.node, props.content ?? 'images');
-  const first = storages[0]?.storage;
+  const first = storages[0]?.storage ?? '';
   const known = storages.some((entry) => entry.storage === props.value);
-  const { onChange } = props;
+  const { onChange, value } = props;
   useEffect(() => {
-    if (loaded && !known && first !== undefined) onChange(first);
-  }, [loaded, known, first, onChange]);
+    if (loaded && !known && value !== first) onChange(first);
+  }, [loaded, known, value, first, onChange]);
   return (
     <SelectField
       id={props.id}

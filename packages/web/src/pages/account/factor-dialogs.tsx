@@ -82,6 +82,7 @@ export function AddTotpDialog({ userid, onClose }: DialogProps) {
       </div>
       <TextField
         id="totp-code"
+        name="value"
         label={t('account.code')}
         help={t('account.codeHelp')}
         required

@@ -8,6 +8,7 @@ import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../components/tables/value-table.tsx';
+import { rulesOf } from '../../forms/core/rules.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -124,6 +125,7 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
     <FormDialog
       title={t('firewall.addNewGroup')}
       submit={t('action.save')}
+      rules={rulesOf(clusterFirewall.groups.create)}
       ready={group !== ''}
       onClose={onClose}
       onSubmit={async () => {

@@ -1,7 +1,7 @@
 import type { ImportMetadata } from '@ryokan/api/import-plan.ts';
 import { useStorages, volumeName } from '../../api/volumes.ts';
 import { BridgeField } from '../../forms/bridge-field.tsx';
-import { newDiskFormats } from '../../forms/disk-formats.ts';
+import { newDiskFormats, offeredFormat } from '../../forms/disk-formats.ts';
 import { CheckField, SelectField } from '../../forms/fields.tsx';
 import { nicModels } from '../../forms/nic-models.ts';
 import { StorageField } from '../../forms/wizard/storage-field.tsx';
@@ -63,7 +63,9 @@ function DiskFields(
             label={t('column.storage')}
             node={props.node}
             value={choice.storage}
-            onChange={(storage) => onChange({ storage })}
+            onChange={(storage) =>
+              onChange({ storage, format: offeredFormat(storages, storage, choice.format) })
+            }
             problem={props.problem(name)}
           />
           {name === 'tpmstate0' ? null : (

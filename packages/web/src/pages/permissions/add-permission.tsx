@@ -3,6 +3,7 @@ import { permissionWho, permissionWhy } from '@ryokan/api/methods/access/access-
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
+import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -26,6 +27,7 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
     <FormDialog
       title={t('access.addPermission')}
       submit={t('access.add')}
+      rules={rulesOf(aclUpdate)}
       ready={path.startsWith('/') && who.trim() !== ''}
       onClose={props.onClose}
       onSubmit={async () => {
@@ -35,6 +37,8 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
     >
       <TextField
         id="acl-path"
+        required={props.path === undefined}
+        check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
         label={t('access.path')}
         help={props.path === undefined ? t('access.pathHelp') : undefined}
         mono
@@ -106,6 +110,7 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
     return (
       <TextField
         id="acl-who"
+        name={[subject, 'access.userMissing', 'access.noGroup', 'access.tokenMissing']}
         label={label}
         placeholder={placeholder}
         value={value}
@@ -117,6 +122,14 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
   }
   const choices = [{ value: '', label: '–' }, ...known.map((name) => ({ value: name, label: name }))];
   return (
-    <SelectField id="acl-who" label={label} required value={value} onChange={onChange} choices={choices} />
+    <SelectField
+      name={subject}
+      id="acl-who"
+      label={label}
+      required
+      value={value}
+      onChange={onChange}
+      choices={choices}
+    />
   );
 }

@@ -6,6 +6,7 @@ import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { RowButton } from '../../components/tables/value-table.tsx';
+import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -32,6 +33,7 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
     <FormDialog
       title={t('rights.poolMembers', { pool })}
       submit={t('access.add')}
+      rules={rulesOf(poolUpdate)}
       ready={vms.trim() !== '' || storage.trim() !== ''}
       onClose={onClose}
       onSubmit={() =>
@@ -68,6 +70,7 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
       </Loaded>
       <TextField
         id="pool-vms"
+        name={['vms', 'guest.missing']}
         label={t('rights.poolVms')}
         placeholder="100,101"
         mono
@@ -76,6 +79,7 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
       />
       <TextField
         id="pool-storage"
+        name={['storage', 'storage.missing']}
         label={t('rights.poolStorages')}
         placeholder="local"
         mono

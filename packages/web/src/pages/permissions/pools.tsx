@@ -11,6 +11,7 @@ import { Empty } from '../../components/feedback/empty.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../components/tables/row-menu.tsx';
+import { rulesOf } from '../../forms/core/rules.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -114,6 +115,7 @@ function AddPool({ onClose }: { onClose: () => void }) {
     <FormDialog
       title={t('rights.poolAdd')}
       submit={t('access.add')}
+      rules={rulesOf(poolCreate)}
       ready={poolid.trim() !== ''}
       onClose={onClose}
       onSubmit={async () => {
@@ -124,6 +126,7 @@ function AddPool({ onClose }: { onClose: () => void }) {
     >
       <TextField
         id="pool-id"
+        name={['poolid', 'access.noParentPool']}
         label={t('rights.pool')}
         help={t('rights.poolHelp')}
         required

@@ -3,6 +3,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
+import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -32,6 +33,7 @@ export function RoleDialog(props: { role?: string; privs?: string; onClose: () =
       wide
       title={isNew ? t('access.addRole') : t('access.editRole', { role: name })}
       submit={isNew ? t('access.add') : t('action.save')}
+      rules={rulesOf(roleCreate)}
       ready={/^[A-Za-z0-9.\-_]+$/.test(name)}
       onClose={props.onClose}
       onSubmit={async () => {
@@ -40,7 +42,14 @@ export function RoleDialog(props: { role?: string; privs?: string; onClose: () =
       }}
     >
       {isNew ? (
-        <TextField id="role-id" label={t('access.role')} required value={name} onChange={setName} />
+        <TextField
+          id="role-id"
+          name="roleid"
+          label={t('access.role')}
+          required
+          value={name}
+          onChange={setName}
+        />
       ) : null}
       {areas.map((area) => (
         <fieldset key={area} className="ry-privilege-area">

@@ -5,6 +5,8 @@ import { invalidate } from '../../api/query.ts';
 import { api, useSession } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
+import { rulesOf } from '../../forms/core/rules.ts';
+import { useChoice } from '../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -13,7 +15,7 @@ import { useT } from '../../i18n/index.ts';
 export function AddTokenDialog({ users, onClose }: { users: readonly string[]; onClose: () => void }) {
   const t = useT();
   const session = useSession();
-  const [userid, setUserid] = useState(session?.username ?? users[0] ?? '');
+  const [userid, setUserid] = useChoice(users, session?.username);
   const [tokenid, setTokenid] = useState('');
   const [privsep, setPrivsep] = useState(true);
   const [days, setDays] = useState('0');
@@ -24,6 +26,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
     <FormDialog
       title={t('access.addToken')}
       submit={t('access.add')}
+      rules={rulesOf(tokenCreate)}
       ready={/^[A-Za-z][A-Za-z0-9.\-_]+$/.test(tokenid)}
       onClose={onClose}
       onSubmit={async () => {
@@ -48,6 +51,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
       />
       <TextField
         id="token-id"
+        name="tokenid"
         label={t('access.token')}
         required
         mono

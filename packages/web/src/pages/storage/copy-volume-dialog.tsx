@@ -57,6 +57,7 @@ export default function CopyVolumeDialog(props: {
       {nodes.length > 1 ? (
         <SelectField
           id="copy-node"
+          name="target_node"
           label={t('column.node')}
           value={target}
           onChange={setTarget}
@@ -78,6 +79,7 @@ export default function CopyVolumeDialog(props: {
       />
       <TextField
         id="copy-name"
+        name="target"
         label={t('upload.name')}
         mono
         required

@@ -78,6 +78,7 @@ export default function DownloadDialog(props: {
     >
       <TextField
         id="url"
+        check={() => (validUrl ? undefined : t('form.notUrl'))}
         label="URL"
         mono
         required
@@ -109,6 +110,7 @@ export default function DownloadDialog(props: {
       </div>
       <TextField
         id="download-name"
+        name="filename"
         label={t('upload.name')}
         mono
         required
@@ -130,6 +132,7 @@ export default function DownloadDialog(props: {
       {algorithm ? (
         <TextField
           id="download-sum"
+          name="checksum"
           label={algorithm.toUpperCase()}
           mono
           required

@@ -162,8 +162,8 @@ function diskText(disk: DiskDraft, ioThreadDefault: boolean): string {
 function nicText(nic: NicDraft): string {
   const options = [nic.mac.trim() ? `${nic.model}=${nic.mac.trim().toUpperCase()}` : nic.model];
   if (nic.bridge) options.push(`bridge=${nic.bridge}`);
-  if (nic.firewall) options.push('firewall=1');
-  if (nic.tag.trim()) options.push(`tag=${nic.tag.trim()}`);
+  if (nic.bridge && nic.firewall) options.push('firewall=1');
+  if (nic.bridge && nic.tag.trim()) options.push(`tag=${nic.tag.trim()}`);
   return options.join(',');
 }
 

@@ -4,7 +4,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { newDiskFormats } from '../../disk-formats.ts';
+import { newDiskFormats, offeredFormat } from '../../disk-formats.ts';
 import { CheckField, NumberField, SelectField } from '../../fields.tsx';
 import { StorageField } from '../storage-field.tsx';
 import { type DiskDraft, defaultDisk, diskKeys } from './draft.ts';
@@ -79,7 +79,7 @@ function DiskFields(props: {
           label={t('column.storage')}
           node={draft.node}
           value={disk.storage}
-          onChange={(next) => set({ storage: next })}
+          onChange={(next) => set({ storage: next, format: offeredFormat(storages, next, disk.format) })}
           problem={problem !== undefined && !isSizeProblem ? localized(problem) : undefined}
         />
         <NumberField
@@ -89,13 +89,8 @@ function DiskFields(props: {
           min={1}
           value={disk.size}
           onChange={(size) => set({ size })}
-          problem={
-            isSizeProblem
-              ? localized(problem)
-              : tooLarge
-                ? t('wizard.tooLarge', { free: format.bytes(storage?.avail ?? 0) })
-                : undefined
-          }
+          problem={isSizeProblem ? localized(problem) : undefined}
+          warning={tooLarge ? t('wizard.tooLarge', { free: format.bytes(storage?.avail ?? 0) }) : undefined}
         />
         <SelectField
           id={`${name}-format`}

@@ -9,6 +9,7 @@ import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api, useSession } from '../../../api/session.ts';
+import { rulesOf, schemaProblem } from '../../../forms/core/rules.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isValidNewPassword, noPassword, PasswordFields } from '../../../forms/password-fields.tsx';
@@ -29,6 +30,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
     <FormDialog
       title={t('access.addUser')}
       submit={t('access.add')}
+      rules={rulesOf(userCreate, 'userid')}
       ready={name.trim() !== '' && (!isPve || isValidNewPassword(password))}
       onClose={onClose}
       onSubmit={async () => {
@@ -41,7 +43,15 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
         await invalidate(userList, groupList);
       }}
     >
-      <TextField id="user-name" label={t('login.user')} required value={name} onChange={setName} />
+      <TextField
+        id="user-name"
+        name={['userid', 'access.userExists']}
+        check={(text) => schemaProblem(userCreate.params.properties.userid, `${text}@${realm}`)}
+        label={t('login.user')}
+        required
+        value={name}
+        onChange={setName}
+      />
       <SelectField
         id="user-realm"
         label={t('login.realm')}
@@ -54,7 +64,14 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
         }))}
       />
       {isPve ? <PasswordFields value={password} onChange={setPassword} /> : null}
-      <TextField id="user-groups" label={t('access.groups')} value={groups} onChange={setGroups} />
+      <TextField
+        id="user-groups"
+        name={['groups', 'access.noGroup']}
+        help={t('access.groupsHelp')}
+        label={t('access.groups')}
+        value={groups}
+        onChange={setGroups}
+      />
       <TextField id="user-comment" label={t('access.comment')} value={comment} onChange={setComment} />
     </FormDialog>
   );
@@ -83,6 +100,8 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
       {needsOwnPassword ? (
         <TextField
           id="own-password"
+          name="confirmation-password"
+          required
           type="password"
           label={t('access.ownPassword')}
           value={ownPassword}
@@ -102,6 +121,7 @@ export function AddGroupDialog({ onClose }: { onClose: () => void }) {
     <FormDialog
       title={t('access.addGroup')}
       submit={t('access.add')}
+      rules={rulesOf(groupCreate)}
       ready={groupid.trim() !== ''}
       onClose={onClose}
       onSubmit={async () => {
@@ -112,7 +132,14 @@ export function AddGroupDialog({ onClose }: { onClose: () => void }) {
         await invalidate(groupList);
       }}
     >
-      <TextField id="group-id" label={t('access.group')} required value={groupid} onChange={setGroupid} />
+      <TextField
+        id="group-id"
+        name="groupid"
+        label={t('access.group')}
+        required
+        value={groupid}
+        onChange={setGroupid}
+      />
       <TextField id="group-comment" label={t('access.comment')} value={comment} onChange={setComment} />
     </FormDialog>
   );

@@ -1,4 +1,5 @@
 /** Dialogs for editing users and groups and for managing another user's second factors. */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupList, groupUpdate, userList, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
@@ -7,6 +8,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
@@ -51,6 +53,7 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
   const field = (key: keyof typeof values, label: string, help?: string) => (
     <TextField
       id={`user-${key}`}
+      name={key === 'groups' ? [key, 'access.noGroup'] : key}
       label={label}
       help={help}
       value={values[key]}
@@ -61,6 +64,7 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
     <FormDialog
       title={t('access.editUser', { user: user.userid })}
       submit={t('action.save')}
+      rules={rulesOf(userUpdate, 'expire')}
       ready={expire !== undefined}
       onClose={onClose}
       onSubmit={async () => {
@@ -165,6 +169,7 @@ export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose
             />
             <TextField
               id="own-password"
+              required
               type="password"
               label={t('access.ownPassword')}
               value={password}

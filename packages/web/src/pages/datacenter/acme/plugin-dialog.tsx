@@ -9,6 +9,7 @@ import {
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -44,6 +45,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
     <FormDialog
       title={row ? t('certs.editOf', { name: row.plugin }) : t('certs.addPlugin')}
       submit={t(row ? 'action.save' : 'certs.addPlugin')}
+      rules={rulesOf(acmePluginCreate, 'data')}
       ready={id.trim() !== '' && provider !== '' && /^\d+$/.test(delay)}
       onClose={onClose}
       onSubmit={save}
@@ -53,6 +55,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       )}
       <SelectField
         id="plugin-provider"
+        name="api"
         label={t('certs.provider')}
         required
         problem={providers?.length === 0 ? t('certs.noProviders') : undefined}
@@ -86,6 +89,8 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       />
       <NumberField
         id="plugin-delay"
+        name="validation-delay"
+        required
         label={t('certs.delay')}
         help={t('certs.delayHelp')}
         min={0}

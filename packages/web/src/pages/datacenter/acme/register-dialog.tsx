@@ -10,6 +10,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -54,6 +55,7 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
     <FormDialog
       title={t('certs.register')}
       submit={t(meta ? 'certs.register' : 'certs.continue')}
+      rules={rulesOf(acmeAccountRegister)}
       ready={required.every((value) => value.trim() !== '') && (terms === undefined || accepted)}
       onClose={onClose}
       onSubmit={submit}
@@ -79,6 +81,7 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       {choice === otherDirectory ? (
         <TextField
           id="acme-url"
+          name="directory"
           label={t('certs.directory')}
           required
           mono
@@ -88,9 +91,18 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       ) : null}
       {needsBinding ? (
         <>
-          <TextField id="acme-kid" label={t('certs.eabKid')} required mono value={kid} onChange={setKid} />
+          <TextField
+            id="acme-kid"
+            name="eab-kid"
+            label={t('certs.eabKid')}
+            required
+            mono
+            value={kid}
+            onChange={setKid}
+          />
           <TextField
             id="acme-hmac-key"
+            name="eab-hmac-key"
             label={t('certs.eabKey')}
             type="password"
             required

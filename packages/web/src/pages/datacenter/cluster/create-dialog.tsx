@@ -30,6 +30,7 @@ export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
       <p>{t('cluster.createAbout')}</p>
       <TextField
         id="cluster-name"
+        name="clustername"
         label={t('cluster.name')}
         help={t('cluster.nameHelp')}
         problem={problem === undefined ? undefined : localized(problem)}

@@ -4,6 +4,7 @@ import { useNodeNames } from '../../../api/hooks.ts';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { RowButton } from '../../../components/tables/value-table.tsx';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -33,6 +34,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
     <FormDialog
       title={row ? t('mappings.edit', { name: row.id }) : t('mappings.add')}
       submit={row ? t('action.save') : t('access.add')}
+      rules={rulesOf(mappingKinds[kind].methods.create)}
       ready={id.trim() !== '' && allEntries.length > 0}
       onClose={onClose}
       onSubmit={save}

@@ -95,6 +95,13 @@ export function draftOf({
   );
 }
 
+/** Discards the input in fields that the selected protocol does not have. Their stored values are kept. */
+export function shownDraft(type: MetricServerType, draft: Draft, stored: Draft): Draft {
+  const { basic, advanced } = fieldsOf(type, draft);
+  const shown = ['server', 'port', 'disable', ...[...basic, ...advanced].map(([option]) => option)];
+  return { ...stored, ...Object.fromEntries(Object.entries(draft).filter(([key]) => shown.includes(key))) };
+}
+
 /** Returns the options that differ from `stored`, and those whose field was emptied. */
 export function changesOf(
   draft: Draft,

@@ -12,6 +12,7 @@ import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -23,6 +24,7 @@ import {
   isJsonOption,
   newDrafts,
   type OptionField,
+  shownDraft,
   typeNames,
 } from './draft.ts';
 
@@ -59,7 +61,7 @@ export function ServerDialog({
     />
   );
   const save = async () => {
-    const { values, removed } = changesOf(draft, stored);
+    const { values, removed } = changesOf(shownDraft(type, draft, stored), stored);
     const credential = type === 'influxdb' ? 'token' : 'otel-headers';
     if (removesCredentials && !(credential in values)) removed.push(credential);
     if (server) {
@@ -72,6 +74,7 @@ export function ServerDialog({
     <FormDialog
       title={server ? t('metrics.editTitle', { name: id }) : t('metrics.add')}
       submit={t(server ? 'action.save' : 'metrics.submit')}
+      rules={rulesOf(metricServerCreate, 'otel-headers', 'otel-resource-attributes')}
       ready={id !== '' && Boolean(draft.server) && Boolean(draft.port)}
       onClose={onClose}
       onSubmit={save}
@@ -134,7 +137,7 @@ function OptionInput(props: {
   const { field, required, hasCredentials, value, onChange } = props;
   const [id, label, placeholder = ''] = field;
   const schema: TSchema = metricServerOptions.properties[id];
-  const common = { id, label: t(label), required, value, onChange };
+  const common = { id, name: id, label: t(label), required, value, onChange };
   if (schema.type === 'boolean')
     return <CheckField {...common} value={value !== '0'} onChange={(isOn) => onChange(isOn ? '' : '0')} />;
   if (schema.type === 'integer')

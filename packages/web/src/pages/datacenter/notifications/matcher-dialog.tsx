@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { ChecksField } from '../../../forms/checks-field.tsx';
+import { schemaProblem } from '../../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -49,7 +50,14 @@ function Form(props: { stored: Options; onClose: () => void }) {
       onSubmit={save}
     >
       {isNew ? (
-        <TextField id="name" label={t('column.name')} required value={name} onChange={setName} />
+        <TextField
+          check={(text) => schemaProblem(matchers.create.params.properties.name, text)}
+          id="name"
+          label={t('column.name')}
+          required
+          value={name}
+          onChange={setName}
+        />
       ) : null}
       <fieldset className="ry-form-rows">
         <legend className="ry-small-heading">{t('notification.rules')}</legend>

@@ -4,6 +4,7 @@ import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notif
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -78,6 +79,12 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
     <FormDialog
       title={target ? t('notification.editTitle', { name }) : t('notification.add')}
       submit={t(target ? 'action.save' : 'notification.submit')}
+      rules={rulesOf(
+        isPreset(kind) ? presetCreate : targetMethods[kind].create,
+        'body',
+        'mailto',
+        'mailto-user',
+      )}
       ready={isComplete(kind, draft, !target)}
       wide={kind === 'webhook'}
       onClose={onClose}

@@ -13,6 +13,7 @@ interface Props {
 
 const bind = ({ draft, change }: Props, key: TextKey) => ({
   id: key,
+  name: key === 'url' ? [key, 'webhook-url'] : key,
   value: draft[key],
   onChange: (value: string) => change({ [key]: value }),
 });
@@ -66,6 +67,7 @@ function EmailFields(props: Props) {
       <div className="ry-form-grid">
         <TextField
           {...bind(props, 'mailto')}
+          required={props.draft['mailto-user'] === ''}
           label={t('notification.mailto')}
           help={t('notification.mailtoHelp')}
         />

@@ -10,6 +10,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -62,6 +63,7 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
       wide={preview !== undefined}
       title={t('realms.add')}
       submit={needsTest ? t('realms.test') : t('access.add')}
+      rules={rulesOf(accessRealmCreate)}
       ready={ready}
       onClose={onClose}
       onSubmit={needsTest ? test : add}
@@ -99,6 +101,7 @@ function Settings({ draft, onChange }: { draft: RealmDraft; onChange: (draft: Re
       />
       <TextField
         id="realm-name"
+        name="realm"
         label={t('login.realm')}
         help={t('realms.nameHelp')}
         required
@@ -129,6 +132,7 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
       wide
       title={t('realms.edit', { realm: before.realm })}
       submit={t('action.save')}
+      rules={rulesOf(accessRealmUpdate)}
       ready={isComplete(draft)}
       onClose={props.onClose}
       onSubmit={async () => {

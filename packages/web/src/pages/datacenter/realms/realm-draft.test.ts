@@ -63,3 +63,13 @@ describe('realm draft', () => {
     ]);
   });
 });
+
+it('does not submit input that belongs to the type that was selected before', () => {
+  const values = { ...newDraft('openid').values, 'client-id': 'ryokan', password: 'for LDAP', mode: 'ldaps' };
+  expect(createParams({ realm: 'sso', type: 'openid', values })).toEqual({
+    realm: 'sso',
+    type: 'openid',
+    'client-id': 'ryokan',
+    'query-userinfo': true,
+  });
+});

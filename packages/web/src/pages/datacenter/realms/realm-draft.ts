@@ -117,9 +117,12 @@ const textOf = (values: Values, field: RealmField): string => String(values[fiel
 
 type Settings = Readonly<Record<string, string | number | boolean>>;
 
-function settings({ values }: RealmDraft): Settings {
+/** Returns the values of the fields that the type has. The draft may still hold input for another type. */
+function settings({ type, values }: RealmDraft): Settings {
+  const shown = fieldGroups(type).flatMap((group) => group.fields);
   const given = Object.keys(values).flatMap((key): [RealmField, string | number | boolean][] => {
     const field = key as RealmField;
+    if (!shown.includes(field)) return [];
     if (isFlag(field)) return [[field, values[field] === true]];
     // Do not trim secrets, because a password may begin or end with spaces.
     const text = isSecret(field) ? String(values[field] ?? '') : textOf(values, field);

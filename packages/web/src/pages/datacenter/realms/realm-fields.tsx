@@ -77,6 +77,7 @@ function RealmFieldInput({ field, draft, onChange, existing }: FieldsProps & { f
   const text = typeof value === 'string' ? value : '';
   const common = {
     id,
+    name: field,
     label,
     help,
     value: text,

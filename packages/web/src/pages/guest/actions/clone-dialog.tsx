@@ -1,18 +1,23 @@
 import { Radio } from '@patternfly/react-core';
 import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
+import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
+import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { useState } from 'react';
 import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
-import { useNodeNames, useResources } from '../../../api/hooks.ts';
+import { useGuestConfig, useOnlineNodeNames, useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
+import { useStorages } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CopyTargetFields } from '../../../forms/copy-target.tsx';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import type { DiskFormat } from '../../../forms/disk-formats.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { volumesOf } from '../config/config-model.ts';
 import { startClone, useFeatureBlockingReason } from './copy-calls.ts';
 import { runAction } from './guest-run.ts';
 
@@ -31,7 +36,9 @@ export default function CloneDialog(props: {
   const { node, vmid } = guest;
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { rows } = useResources();
-  const nodes = useNodeNames();
+  const nodes = useOnlineNodeNames();
+  const config = useGuestConfig(guest).data;
+  const { storages } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
   const [typedId, setTypedId] = useState<string>();
   const [name, setName] = useState('');
   const copyBlockingReason = useFeatureBlockingReason(guest, 'copy', snapshot);
@@ -45,6 +52,10 @@ export default function CloneDialog(props: {
   const [start, setStart] = useState(false);
   const newid = typedId ?? (nextid === undefined ? '' : String(nextid));
   const taken = rows.some((row) => String(row.vmid) === newid);
+  const volumes = config ? volumesOf(config).filter(({ key }) => !key.startsWith('unused')) : [];
+  const used = full && storage ? [storage] : volumes.map(({ volid }) => volid.split(':')[0]);
+  const unshared =
+    target === node ? undefined : storages.find((entry) => used.includes(entry.storage) && !entry.shared);
   const ready = Number(newid) >= 100 && !taken && !(full && copyBlockingReason);
   return (
     <FormDialog
@@ -55,6 +66,7 @@ export default function CloneDialog(props: {
       }
       submit={t('clone.submit')}
       ready={ready}
+      rules={rulesOf(guest.type === 'lxc' ? lxcClone : qemuClone)}
       onClose={props.onClose}
       onSubmit={async () => {
         const upid = await startClone(guest, {
@@ -79,6 +91,7 @@ export default function CloneDialog(props: {
         />
         <TextField
           id="clone-name"
+          name={guest.type === 'lxc' ? 'hostname' : 'name'}
           label={t(guest.type === 'lxc' ? 'container.hostname' : 'column.name')}
           placeholder={`Copy-of-${kindOf(guest).short}-${guest.name ?? vmid}`}
           value={name}
@@ -90,6 +103,8 @@ export default function CloneDialog(props: {
             label={t('clone.target')}
             value={target}
             onChange={setTarget}
+            warning={unshared && t('check.cloneNotShared', { storage: unshared.storage })}
+            remedy={{ text: t('check.cloneHere', { node }), run: () => setTarget(node) }}
             choices={nodes.map((nodeName) => ({ value: nodeName, label: nodeName }))}
           />
         ) : null}
@@ -130,6 +145,7 @@ export default function CloneDialog(props: {
             setStorage(next.storage);
             setFormat(next.format);
           }}
+          size={guest.maxdisk}
           same={t('clone.sameStorage')}
         />
       ) : null}

@@ -20,6 +20,8 @@ export default function HibernateDialog({ guest, onClose }: { guest: Guest; onCl
   const { node, vmid } = guest;
   const { storages } = useStorages(node, 'images');
   const [storage, setStorage] = useState('');
+  const size = guest.maxmem ?? 0;
+  const free = storages.find((entry) => entry.storage === storage)?.avail ?? size;
   return (
     <FormDialog
       title={t('hibernate.title', { name: guestDisplayName(guest) })}
@@ -31,9 +33,15 @@ export default function HibernateDialog({ guest, onClose }: { guest: Guest; onCl
         trackTask(await api.call(qemuSuspend, { node, vmid, todisk: true, ...where }));
       }}
     >
-      <p>{t('hibernate.body', { size: format.bytes(guest.maxmem ?? 0) })}</p>
+      <p>{t('hibernate.body', { size: format.bytes(size) })}</p>
       <SelectField
         id="state-storage"
+        name="statestorage"
+        warning={
+          size > free
+            ? t('check.lowSpace', { free: format.bytes(free), size: format.bytes(size) })
+            : undefined
+        }
         label={t('hibernate.storage')}
         value={storage}
         onChange={setStorage}

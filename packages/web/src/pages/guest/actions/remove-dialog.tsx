@@ -74,7 +74,14 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
         value={unreferenced}
         onChange={setUnreferenced}
       />
-      <TextField id="confirm-vmid" label={t('remove.type', { vmid })} value={typed} onChange={setTyped} />
+      <TextField
+        id="confirm-vmid"
+        required
+        check={() => (confirmed ? undefined : t('form.mismatch'))}
+        label={t('remove.type', { vmid })}
+        value={typed}
+        onChange={setTyped}
+      />
     </ConfirmDialog>
   );
 }

@@ -1,10 +1,10 @@
+import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { volumesOf } from '../config/config-model.ts';
 import { currentName, type Snapshot } from '../snapshots/snapshot-tree.ts';
@@ -22,19 +22,26 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
   const list: readonly Snapshot[] = data ?? [];
   const snapshots = list.filter((snapshot) => snapshot.name !== currentName);
   const volumes = config.data ? volumesOf(config.data) : [];
+  const navigate = useNavigate();
+  const hasSnapshots = {
+    state: 'error',
+    text: `${t('template.snapshots')}: ${snapshots.map((snapshot) => snapshot.name).join(', ')}`,
+    remedy: {
+      text: t('check.openSnapshots'),
+      run: () => {
+        onClose();
+        navigate(`/${guest.type}/${vmid}/snapshots`);
+      },
+    },
+  } as const;
   return (
     <ConfirmDialog
       title={t('template.title', { name: guestDisplayName(guest) })}
       confirm={t('template.submit')}
-      disabled={snapshots.length > 0}
+      checks={snapshots.length > 0 ? [hasSnapshots] : []}
       onClose={onClose}
       run={() => api.call(copyCalls(guest).template, { node, vmid })}
     >
-      {snapshots.length > 0 ? (
-        <Alert isInline variant="danger" title={t('template.snapshots')}>
-          {snapshots.map((snapshot) => snapshot.name).join(', ')}
-        </Alert>
-      ) : null}
       <p>{t('template.body')}</p>
       <ul className="ry-id-list">
         {volumes.map((volume) => (

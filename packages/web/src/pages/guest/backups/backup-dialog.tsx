@@ -1,11 +1,13 @@
 import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { useState } from 'react';
+import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
+import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -19,15 +21,18 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
   const format = useFormat();
   const { guest, state, onClose } = props;
   const { node, vmid } = guest;
+  const navigate = useNavigate();
   const { storages, loaded } = useStorages(node, 'backup');
   const [chosen, setStorage] = useState<string>();
-  const [mode, setMode] = useState<BackupMode>('snapshot');
   const [notes, setNotes] = useState('{{guestname}}');
   const [keep, setKeep] = useState(false);
   const [prunes, setPrunes] = useState(true);
   const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));
   const storage = chosen ?? preferred?.storage ?? '';
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
+  const [mode, setMode] = useShownState<BackupMode>(isRunning, 'snapshot');
+  const hasNoStorage = loaded && storages.length === 0;
+  const openStorages = { text: t('check.openStorages'), run: () => navigate('/datacenter/storage') };
   return (
     <FormDialog
       title={t('backup.title', { name: guestDisplayName(guest) })}
@@ -47,8 +52,9 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
     >
       <SelectField
         id="storage"
+        remedy={hasNoStorage && hasAreaPrivilege('storage', 'Datastore.Allocate') ? openStorages : undefined}
         label={t('column.storage')}
-        problem={loaded && storage === '' ? t('backup.noStorage') : undefined}
+        problem={hasNoStorage ? t('backup.noStorage') : undefined}
         value={storage}
         onChange={setStorage}
         choices={storages.map((candidate) => ({

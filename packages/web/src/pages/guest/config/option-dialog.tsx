@@ -60,6 +60,7 @@ function FlagForm(props: FormProps & { preset: boolean }) {
     <Dialog {...props} change={on === before ? undefined : { [props.row.key]: on ? '1' : '0' }}>
       <CheckField
         id="flag"
+        name={props.row.key}
         label={t(props.row.label)}
         value={on}
         onChange={setOn}
@@ -76,6 +77,7 @@ function TextForm(props: FormProps & { mono: boolean }) {
     <Dialog {...props} change={changeOf({ [props.row.key]: props.value }, { [props.row.key]: text })}>
       <TextField
         id="text"
+        name={props.row.key}
         label={t(props.row.label)}
         help={props.row.help ? t(props.row.help) : undefined}
         mono={props.mono}
@@ -94,6 +96,7 @@ function ChoiceForm(props: FormProps & { choices: readonly OptionChoice[]; prese
     <Dialog {...props} change={changeOf({ [props.row.key]: before }, { [props.row.key]: chosen })}>
       <SelectField
         id="choice"
+        name={props.row.key}
         label={t(props.row.label)}
         value={chosen}
         onChange={setChosen}
@@ -118,6 +121,7 @@ function NumberForm(props: FormProps & { option: { min: number; max: number; pre
     <Dialog {...props} change={changeOf({ [row.key]: props.value }, { [row.key]: text })}>
       <NumberField
         id="number"
+        name={props.row.key}
         label={t(row.label)}
         help={row.help ? t(row.help) : undefined}
         min={option.min}

@@ -71,6 +71,8 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
                   />
                   <NumberField
                     id="size"
+                    required
+                    check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
                     label={t('column.size')}
                     unit="GiB"
                     min={0}
@@ -108,8 +110,9 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
 const bindSource = (text: string) => (isAbsolute(text.trim()) ? text.trim() : undefined);
 const newVolume = (storage: string, size: string) =>
   storage && Number(size) > 0 ? `${storage}:${size.trim()}` : undefined;
-const withoutVolumeOptions = ({ quota: _, acl: __, backup: ___, mountoptions: ____, ...rest }: FieldValues) =>
-  rest;
+const volumeOptions = ['quota', 'acl', 'backup', 'mountoptions', 'keepattrs'];
+const withoutVolumeOptions = (options: FieldValues): FieldValues =>
+  Object.fromEntries(Object.entries(options).filter(([name]) => !volumeOptions.includes(name)));
 const absoluteProblem = (text: string, problem: string) =>
   text === '' || isAbsolute(text.trim()) ? undefined : problem;
 

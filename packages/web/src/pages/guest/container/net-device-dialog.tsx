@@ -4,6 +4,7 @@ import { type LxcNet, lxcConfigFields, lxcNetFields } from '@ryokan/api/schema/l
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useEffect, useState } from 'react';
 import { BridgeField, useBridges } from '../../../forms/bridge-field.tsx';
+import { schemaProblem } from '../../../forms/core/rules.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -104,6 +105,8 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
         <div className="ry-form-rows">
           <TextField
             id="mac"
+            name="hwaddr"
+            check={(mac) => schemaProblem(lxcNetFields.properties.hwaddr, mac)}
             label={t('column.mac')}
             mono
             placeholder={t('hardware.macAuto')}
@@ -130,6 +133,7 @@ function AddressFields(props: {
   const t = useT();
   const { id, label, gateway, onChange } = props;
   const mode = addressMode(props.address);
+  const [addressKey, gatewayKey] = id === 'ip6' ? (['ip6', 'gw6'] as const) : (['ip', 'gw'] as const);
   const labels: Readonly<Record<AddressMode, string>> = {
     none: t('container.noAddress'),
     dhcp: id === 'ip6' ? 'DHCPv6' : 'DHCP',
@@ -151,6 +155,7 @@ function AddressFields(props: {
         <>
           <TextField
             id={id}
+            check={(text) => schemaProblem(lxcNetFields.properties[addressKey], text)}
             label={t('container.address')}
             placeholder={props.placeholder}
             required
@@ -160,6 +165,8 @@ function AddressFields(props: {
           />
           <TextField
             id={`${id}-gateway`}
+            name={gatewayKey}
+            check={(text) => schemaProblem(lxcNetFields.properties[gatewayKey], text)}
             label={t('container.gateway')}
             mono
             value={gateway ?? ''}

@@ -6,6 +6,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -117,12 +118,14 @@ function AliasDialog({
     <FormDialog
       title={alias ? alias.name : t('firewall.addAlias')}
       submit={t('action.save')}
+      rules={rulesOf(target.calls.aliases.create)}
       ready={name !== '' && cidr !== ''}
       onClose={onClose}
       onSubmit={save}
     >
       <TextField
         id="name"
+        name={['name', 'rename']}
         label={t('column.name')}
         required
         mono

@@ -6,6 +6,7 @@ import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -67,6 +68,7 @@ export default function RuleDialog(props: Props) {
     <FormDialog
       title={title}
       submit={t('action.save')}
+      rules={rulesOf(target.calls.rules.create)}
       ready={draft.action !== ''}
       onClose={onClose}
       onSubmit={() => save(target, draft, rule)}
@@ -97,6 +99,7 @@ export default function RuleDialog(props: Props) {
             choices={[
               { value: 'in', label: t('firewall.in') },
               { value: 'out', label: t('firewall.out') },
+              ...(rule?.type === 'forward' ? plain(['forward']) : []),
             ]}
           />
           <SelectField

@@ -6,6 +6,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -145,6 +146,7 @@ function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () =>
     <FormDialog
       title={t('firewall.addSet')}
       submit={t('action.save')}
+      rules={rulesOf(target.calls.ipset.create)}
       ready={name !== ''}
       onClose={onClose}
       onSubmit={() =>
@@ -188,6 +190,7 @@ function MemberDialog({
     <FormDialog
       title={t('firewall.setTitle', { name: set })}
       submit={t('action.save')}
+      rules={rulesOf(target.calls.ipset.add)}
       ready={cidr !== ''}
       onClose={onClose}
       onSubmit={() =>

@@ -33,7 +33,13 @@ export function AcmeSettingsDialog(props: {
   const domains = rows.flatMap(({ domain, plugin, alias = '' }) =>
     domain.trim() === ''
       ? []
-      : [{ domain: domain.trim(), plugin, ...(alias.trim() ? { alias: alias.trim() } : {}) }],
+      : [
+          {
+            domain: domain.trim(),
+            plugin,
+            ...(plugin !== standalonePlugin && alias.trim() ? { alias: alias.trim() } : {}),
+          },
+        ],
   );
   const hasTooMany = domainsWithPlugin(domains).length > acmeDomainKeys.length;
   const change = (at: number, values: Partial<AcmeDomain>) =>

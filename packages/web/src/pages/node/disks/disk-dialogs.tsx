@@ -57,6 +57,8 @@ export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what
       </Alert>
       <TextField
         id="disk-confirm"
+        required
+        check={(text) => (text === confirmationTextOf(disk) ? undefined : t('form.mismatch'))}
         label={t('disks.confirm', { name: confirmationTextOf(disk) })}
         mono
         value={typed}
@@ -126,6 +128,7 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
       />
       <TextField
         id="disk-storage"
+        name="name"
         label={t('column.name')}
         required
         mono
@@ -167,6 +170,8 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
       </Alert>
       <TextField
         id="disk-confirm"
+        required
+        check={(text) => (text === confirmationTextOf(disk) ? undefined : t('form.mismatch'))}
         label={t('disks.confirm', { name: confirmationTextOf(disk) })}
         mono
         value={typed}

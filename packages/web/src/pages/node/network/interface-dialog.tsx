@@ -2,6 +2,7 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -75,7 +76,8 @@ export function InterfaceDialog(props: {
   const others = interfaces.map((other) => other.iface).filter((name) => name !== iface);
   const text = (key: TextKey) => ({
     id: key,
-    value: values[key],
+    name: key,
+    value: isAutomatic(key) ? '' : values[key],
     onChange: (value: string) => setValues((before) => ({ ...before, [key]: value })),
   });
   const isAutomatic = (key: TextKey) =>
@@ -107,6 +109,7 @@ export function InterfaceDialog(props: {
         entry ? t('hostNetwork.editTitle', { iface }) : t('hostNetwork.addTitle', { type: typeText(type) })
       }
       submit={t('action.save')}
+      rules={rulesOf(nodeNetworkCreate)}
       ready={iface !== ''}
       onClose={props.onClose}
       onSubmit={save}

@@ -1,4 +1,5 @@
 /** Dialogs that edit the time, name resolution and wake-on-LAN settings of a node. */
+
 import type { Method, ResultOf } from '@ryokan/api/method.ts';
 import { nodeDns, nodeDnsSet, nodeHosts, nodeHostsSet } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeConfigGet, nodeConfigSet, wakeOnLanFields } from '@ryokan/api/methods/node/node-options.ts';
@@ -8,6 +9,7 @@ import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/pro
 import { type ReactNode, useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -22,6 +24,8 @@ function SettingsDialog(props: {
   title: string;
   ready?: boolean;
   wide?: boolean;
+  /** The method that `save` calls. */
+  method: Method;
   save: () => Promise<unknown>;
   /** The query that shows these settings. */
   shownBy: { readonly id: string };
@@ -34,6 +38,7 @@ function SettingsDialog(props: {
       title={t('system.edit', { title: props.title })}
       submit={t('action.save')}
       ready={props.ready ?? true}
+      rules={rulesOf(props.method)}
       wide={props.wide ?? false}
       onClose={props.onClose}
       onSubmit={() => props.save().finally(() => invalidate(props.shownBy))}
@@ -50,6 +55,7 @@ export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof no
     <SettingsDialog
       title={t('system.timeZone')}
       ready={timezone.trim() !== ''}
+      method={nodeTimeZoneSet}
       save={() => api.call(nodeTimeZoneSet, { node, timezone: timezone.trim() })}
       shownBy={nodeTime}
       onClose={onClose}
@@ -74,6 +80,7 @@ export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof no
   return (
     <SettingsDialog
       title={t('system.timeSync')}
+      method={nodeTimeSyncSet}
       save={() => api.call(nodeTimeSyncSet, { node, enable, 'ntp-servers': servers })}
       shownBy={nodeTimeSync}
       onClose={onClose}
@@ -81,6 +88,7 @@ export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof no
       <CheckField id="system-sync" label={t('system.syncEnable')} value={enable} onChange={setEnable} />
       <TextField
         id="system-servers"
+        name="ntp-servers"
         label={t('system.timeServers')}
         help={t('system.timeServersHelp')}
         value={servers}
@@ -109,6 +117,7 @@ export function DnsDialog({ node, present, onClose }: DialogProps<typeof nodeDns
     <SettingsDialog
       title={t('tab.dns')}
       ready={search !== undefined}
+      method={nodeDnsSet}
       save={() => api.call(nodeDnsSet, { node, search: search ?? '', ...servers })}
       shownBy={nodeDns}
       onClose={onClose}
@@ -142,12 +151,14 @@ export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeH
     <SettingsDialog
       wide
       title={t('system.hosts')}
+      method={nodeHostsSet}
       save={() => api.call(nodeHostsSet, { node, ...hosts })}
       shownBy={nodeHosts}
       onClose={onClose}
     >
       <AreaField
         id="system-hosts"
+        name="data"
         label="/etc/hosts"
         value={hosts.data}
         onChange={(data) => setHosts({ ...hosts, data })}
@@ -183,6 +194,7 @@ export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof n
     <SettingsDialog
       title={t('system.wakeOnLan')}
       ready={mac !== undefined || Object.keys(sender).length === 0}
+      method={nodeConfigSet}
       save={() => api.call(nodeConfigSet, { node, ...change })}
       shownBy={nodeConfigGet}
       onClose={onClose}
@@ -192,6 +204,7 @@ export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof n
           key={key}
           id={`system-${key}`}
           label={t(label)}
+          required={key === 'mac' && Object.keys(sender).length > 0}
           help={t(help)}
           value={values[key] ?? ''}
           onChange={(value) => setValues({ ...values, [key]: value })}

@@ -64,6 +64,7 @@ function TextForm(props: CloudInitFormProps) {
     <Dialog {...props} change={changeForRow(props, text)}>
       <TextField
         id="text"
+        name={props.row.key}
         label={props.title}
         help={props.row.help ? t(props.row.help) : undefined}
         value={text}
@@ -84,11 +85,12 @@ function PasswordForm(props: CloudInitFormProps) {
     <Dialog {...props} change={change}>
       <TextField
         id="text"
+        name={key}
         type="password"
         label={t('cloudinit.password')}
         help={props.value ? t('cloudinit.passwordKeep') : t('cloudinit.passwordHelp')}
         disabled={remove}
-        value={text}
+        value={remove ? '' : text}
         onChange={setText}
       />
       {props.value ? (
@@ -118,6 +120,7 @@ function KeysForm(props: CloudInitFormProps) {
     >
       <AreaField
         id="keys"
+        name={props.row.key}
         label={t('cloudinit.keys')}
         help={t('cloudinit.keysHelp')}
         problem={bad === undefined ? undefined : t('cloudinit.keysBad', { line: bad.slice(0, 40) })}
@@ -201,6 +204,7 @@ function AddressForm(props: CloudInitFormProps) {
                 <TextField
                   key={key}
                   id={key}
+                  required={key.startsWith('ip')}
                   label={t(label)}
                   mono
                   placeholder={example}

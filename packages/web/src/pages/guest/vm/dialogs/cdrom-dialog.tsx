@@ -23,7 +23,6 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
   const key = row?.id ?? freeKey(bus, new Set(entries.keys()));
   const file = medium === 'image' ? iso : medium;
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
-  const known = sorted.some((volume) => volume.volid === iso);
   return (
     <ConfigDialog
       title={row ? t('cdrom.changeTitle', { key: row.id }) : t('cdrom.add')}
@@ -47,7 +46,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
               <SelectField
                 id="iso"
                 label={t('wizard.iso')}
-                value={known ? iso : ''}
+                value={iso}
                 onChange={setIso}
                 help={loaded && sorted.length === 0 ? t('wizard.noIso') : undefined}
                 choices={[

@@ -1,12 +1,14 @@
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
 import { useState } from 'react';
 import { useStorages } from '../../../../api/volumes.ts';
+import { useChoice } from '../../../../forms/core/shown-state.ts';
 import { newDiskFormats } from '../../../../forms/disk-formats.ts';
 import { NumberField, SelectField } from '../../../../forms/fields.tsx';
 import { useIoThreadDefault } from '../../../../forms/io-thread-default.ts';
 import type { FieldValues } from '../../../../forms/schema-field.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
+import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readDrive, valueAfterRestart } from '../../config/config-model.ts';
 import { changeDrive, driveString } from '../../config/device-change.ts';
@@ -22,12 +24,15 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const [bus, setBus] = useState<DiskBus>('scsi');
   const [storage, setStorage] = useState('');
   const [size, setSize] = useState('32');
-  const [format, setFormat] = useState('');
+  const units = useFormat();
   const iothread = useIoThreadDefault(target.node);
   const [edited, setOptions] = useState<FieldValues>();
   const options = edited ?? { discard: 'on', ssd: true, ...(iothread ? { iothread } : {}) };
   const { storages } = useStorages(target.node, 'images');
   const chosen = storages.find((candidate) => candidate.storage === storage);
+  const formats = newDiskFormats(t, chosen?.formats);
+  const [format, setFormat] = useChoice(formats.map(({ value }) => value));
+  const free = chosen?.avail ?? Number.POSITIVE_INFINITY;
   const key = freeKey(bus, new Set(entries.keys()));
   const file = volume ?? (storage && Number(size) > 0 ? `${storage}:${size.trim()}` : undefined);
   const drive = { ...options, ...(format && !volume ? { format } : {}) } as Partial<QemuDrive>;
@@ -53,6 +58,12 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
             />
             <NumberField
               id="size"
+              check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
+              warning={
+                Number(size) * 1024 ** 3 > free
+                  ? t('wizard.tooLarge', { free: units.bytes(free) })
+                  : undefined
+              }
               label={t('column.size')}
               unit="GiB"
               required
@@ -65,7 +76,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
               label={t('column.format')}
               value={format}
               onChange={setFormat}
-              choices={newDiskFormats(t, chosen?.formats)}
+              choices={formats}
             />
           </>
         )}

@@ -34,7 +34,7 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
       change={changeOf(before, {
         memory,
         balloon: ballooning ? balloon : '0',
-        shares: text(advanced.shares),
+        shares: ballooning ? text(advanced.shares) : (before.shares ?? ''),
         hugepages: text(advanced.hugepages),
         keephugepages: text(advanced.keephugepages),
       })}

@@ -6,6 +6,7 @@ import type { DiskFormat } from '../../../../forms/disk-formats.ts';
 import { CheckField, NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
+import { parseSize } from '../../../../util/format.ts';
 import { startMove } from '../../actions/copy-calls.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
@@ -45,6 +46,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         node={target.node}
         storage={storage}
         format={format}
+        size={parseSize(volumeOf(row)?.size ?? '')}
         same={t('disk.sameStorage', { storage: currentStorage })}
         onChange={(next) => {
           setStorage(next.storage);

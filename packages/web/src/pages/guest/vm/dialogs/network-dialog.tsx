@@ -2,6 +2,7 @@ import { ExpandableSection } from '@patternfly/react-core';
 import { type NetModel, type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { useEffect, useState } from 'react';
 import { BridgeField, useBridges } from '../../../../forms/bridge-field.tsx';
+import { schemaProblem } from '../../../../forms/core/rules.ts';
 import { SelectField, TextField } from '../../../../forms/fields.tsx';
 import { nicModels } from '../../../../forms/nic-models.ts';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
@@ -49,7 +50,9 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
         id="bridge"
         node={target.node}
         value={net.bridge ?? ''}
-        onChange={(bridge) => set({ bridge: bridge || undefined })}
+        onChange={(bridge) =>
+          set(bridge ? { bridge } : { bridge: undefined, tag: undefined, trunks: undefined })
+        }
       />
       <div className="ry-form-grid">
         <SelectField
@@ -61,6 +64,8 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
         />
         <TextField
           id="mac"
+          name="macaddr"
+          check={(mac) => schemaProblem(qemuNetFields.properties.macaddr, mac)}
           label={t('column.mac')}
           mono
           placeholder={t('hardware.macAuto')}

@@ -56,6 +56,8 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
       <div className="ry-form-grid">
         <SelectField
           id="target-guest"
+          name="target-vmid"
+          required
           label={t('disk.reassignTo')}
           problem={guests.length === 0 ? t('disk.reassignNobody') : undefined}
           value={chosen}

@@ -2,6 +2,7 @@ import { useState } from 'react';
 import { kindOf } from '../../../../api/guest-kinds.ts';
 import { trackTask } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
+import { useStorages } from '../../../../api/volumes.ts';
 import { NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -16,6 +17,9 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
   const [grow, setGrow] = useState('');
   const format = useFormat();
   const size = parseSize(volumeOf(row)?.size ?? '');
+  const { storages } = useStorages(target.node, target.type === 'lxc' ? 'rootdir' : 'images');
+  const storage = storages.find((entry) => volumeOf(row)?.volid.startsWith(`${entry.storage}:`));
+  const free = storage?.avail ?? Number.POSITIVE_INFINITY;
   return (
     <FormDialog
       title={t('disk.growTitle', { key: row.id })}
@@ -30,6 +34,11 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
     >
       <NumberField
         id="grow"
+        name="size"
+        check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
+        warning={
+          Number(grow) * 1024 ** 3 > free ? t('wizard.tooLarge', { free: format.bytes(free) }) : undefined
+        }
         label={t('hardware.growBy')}
         help={t('hardware.growHelp', { size: size === undefined ? '?' : format.bytes(size) })}
         unit="GiB"

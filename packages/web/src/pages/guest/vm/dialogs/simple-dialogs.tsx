@@ -115,6 +115,7 @@ export function PortDialog(props: DeviceDialogProps & { family: keyof typeof por
     >
       <TextField
         id="port"
+        name={key ?? family}
         label={key ?? t(title)}
         help={t(help)}
         problem={key ? undefined : t('hardware.busFull')}

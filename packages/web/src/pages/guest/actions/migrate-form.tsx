@@ -1,0 +1,200 @@
+import { type TextsByProperty, textIn } from '@ryokan/api/text.ts';
+import { useNavigate } from 'react-router';
+import { guestNameOf } from '../../../api/guest-names.ts';
+import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
+import { type Guest, guestDisplayName } from '../../../api/rows.ts';
+import { useStorages } from '../../../api/volumes.ts';
+import { describeError } from '../../../components/feedback/error-notice.tsx';
+import { useChoice } from '../../../forms/core/shown-state.ts';
+import { SelectField } from '../../../forms/fields.tsx';
+import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
+import { type Translate, useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
+
+/** An empty storage ID keeps each disk on the storage with the same name. */
+export const sameStorage = '';
+
+interface MigrationPreconditions {
+  readonly nodes: readonly string[];
+  readonly excluded: Readonly<Record<string, BlockingReasons>>;
+  /** HA resources that migrate together with this guest. */
+  readonly dependentHaResources: readonly string[];
+  readonly disks: readonly { readonly volid: string; readonly size?: number | undefined }[];
+  /** Host devices or directories that block the migration. */
+  readonly localResources: readonly string[];
+  readonly help: string;
+}
+
+interface BlockingReasons {
+  readonly 'ha-reason'?: string;
+  readonly texts?: TextsByProperty;
+  readonly unavailable_storages?: readonly string[];
+  readonly unavailable_bridges?: readonly string[];
+  readonly missing_cpu_flags?: readonly string[];
+  readonly 'unavailable-resources'?: readonly string[];
+  readonly 'blocking-ha-resources'?: readonly { readonly sid: string }[];
+}
+
+interface Props {
+  readonly guest: Guest;
+  readonly content: 'images' | 'rootdir';
+  /** The query that `found` comes from. */
+  readonly query: { readonly error: Error | null; readonly refetch: () => unknown };
+  readonly found: MigrationPreconditions | undefined;
+  /** Findings that apply to one type of guest only. */
+  readonly checks?: readonly Check[];
+  readonly checking?: boolean;
+  readonly submit: string;
+  readonly move: (target: string, storage: string) => Promise<string>;
+  readonly onClose: () => void;
+}
+
+/** The part of the migration dialog that VMs and containers share. */
+export function MigrateForm(props: Props) {
+  const { guest, content, query, found } = props;
+  const t = useT();
+  const format = useFormat();
+  const offline = useOfflineNodeNames();
+  const { nodes: allowed = [], disks = [], excluded = {} } = found ?? {};
+  // A node that does not respond reports no obstacles, so the API lists it as allowed.
+  const nodes = allowed.filter((node) => !offline.includes(node));
+  const [target, setTarget] = useChoice(nodes);
+  const { storages, loaded } = useStorages(target, content);
+  const names = disks.length > 0 ? storages.map((entry) => entry.storage) : [];
+  const [storage, setStorage] = useChoice([sameStorage, ...names]);
+  const checks = [...useChecks(props, nodes), ...(props.checks ?? [])];
+  const host = useResources().rows.find((row) => row.type === 'node' && row.node === target);
+  const freeMemory = (host?.maxmem ?? Number.POSITIVE_INFINITY) - (host?.mem ?? 0);
+  const memory = guest.status === 'running' ? (guest.maxmem ?? 0) : 0;
+  const sources =
+    storage === sameStorage && loaded ? disks.map(({ volid }) => volid.split(':')[0] ?? '') : [];
+  const absent = sources.find((name) => !names.includes(name));
+  const size = disks.reduce((sum, disk) => sum + (disk.size ?? 0), 0);
+  const free = storages.find((entry) => entry.storage === storage)?.avail ?? size;
+  const [other] = names;
+  const reasons = [
+    ...allowed.filter((node) => offline.includes(node)).map((node) => t('check.nodeOffline', { node })),
+    ...Object.entries(excluded).map(([node, blockingReasons]) => reasonOf(node, blockingReasons, t)),
+  ];
+  return (
+    <FormDialog
+      title={t('migrate.title', { name: guestDisplayName(guest) })}
+      submit={props.submit}
+      ready={target !== ''}
+      checks={checks}
+      checking={(!found && !query.error) || props.checking}
+      onClose={props.onClose}
+      onSubmit={() => props.move(target, storage)}
+    >
+      <SelectField
+        id="target"
+        label={t('clone.target')}
+        value={target}
+        onChange={setTarget}
+        choices={nodes.map((node) => ({ value: node, label: node }))}
+        help={found && [found.help, ...reasons].map((line) => <div key={line}>{line}</div>)}
+        warning={
+          memory > freeMemory
+            ? t('check.lowMemory', {
+                node: target,
+                free: format.bytes(freeMemory),
+                size: format.bytes(memory),
+              })
+            : undefined
+        }
+      />
+      {disks.length > 0 ? (
+        <SelectField
+          id="target-storage"
+          name={['targetstorage', 'target-storage']}
+          label={t('clone.storage')}
+          value={storage}
+          onChange={setStorage}
+          choices={[
+            { value: sameStorage, label: t('migrate.keepStorage') },
+            ...storages.map((entry) => ({
+              value: entry.storage,
+              label: t('wizard.storageFree', {
+                storage: entry.storage,
+                free: format.bytes(entry.avail ?? 0),
+              }),
+            })),
+          ]}
+          help={
+            <>
+              {t('migrate.localDisks')}
+              {disks.map((disk) => (
+                <div key={disk.volid}>
+                  {disk.volid} {disk.size === undefined ? null : `(${format.bytes(disk.size)})`}
+                </div>
+              ))}
+            </>
+          }
+          warning={
+            // The list is empty for a user who may not see the storages.
+            absent !== undefined && other !== undefined
+              ? t('check.storageNotOnNode', { storage: absent, node: target })
+              : size > free
+                ? t('check.lowSpace', { free: format.bytes(free), size: format.bytes(size) })
+                : undefined
+          }
+          remedy={
+            absent !== undefined && other !== undefined
+              ? { text: t('check.useStorage', { storage: other }), run: () => setStorage(other) }
+              : undefined
+          }
+        />
+      ) : null}
+    </FormDialog>
+  );
+}
+
+function useChecks({ guest, query, found, onClose }: Props, nodes: readonly string[]): Check[] {
+  const t = useT();
+  const navigate = useNavigate();
+  if (query.error) {
+    const remedy = { text: t('action.retry'), run: query.refetch };
+    return [{ state: 'error', text: describeError(query.error, t).text, remedy }];
+  }
+  if (!found) return [];
+  const checks: Check[] = [];
+  if (nodes.length === 0) checks.push({ state: 'error', text: t('migrate.noNode') });
+  if (found.localResources.length > 0) {
+    const isVm = guest.type === 'qemu';
+    const run = () => {
+      onClose();
+      navigate(`/${guest.type}/${guest.vmid}/${isVm ? 'hardware' : 'resources'}`);
+    };
+    checks.push({
+      state: 'error',
+      text: t('migrate.localResources', { keys: found.localResources.join(', ') }),
+      remedy: { text: t(isVm ? 'check.openHardware' : 'check.openResources'), run },
+    });
+  }
+  if (found.dependentHaResources.length > 0)
+    checks.push({
+      state: 'info',
+      text: t('migrate.companions', { guests: namesOf(found.dependentHaResources) }),
+    });
+  return checks;
+}
+
+const namesOf = (sids: readonly string[]) => sids.map((sid) => guestNameOf(sid)).join(', ');
+
+function reasonOf(node: string, blockingReasons: BlockingReasons, t: Translate): string {
+  const {
+    unavailable_storages: storages,
+    unavailable_bridges: bridges,
+    missing_cpu_flags: flags,
+    'unavailable-resources': devices,
+  } = blockingReasons;
+  const blocking = blockingReasons['blocking-ha-resources'] ?? [];
+  const haReason = textIn(blockingReasons, 'ha-reason');
+  if (haReason) return `${node}: ${localized(haReason)}`;
+  if (storages) return t('migrate.missingStorages', { node, storages: storages.join(', ') });
+  if (bridges) return t('migrate.missingBridges', { node, bridges: bridges.join(', ') });
+  if (devices) return t('migrate.missingDevices', { node, devices: devices.join(', ') });
+  if (flags) return t('migrate.missingCpuFlags', { node, flags: flags.join(', ') });
+  return t('migrate.blocked', { node, guests: namesOf(blocking.map(({ sid }) => sid)) });
+}
