@@ -106,7 +106,10 @@ export function FormDialog(props: FormDialogProps) {
     setBusy(undefined);
   };
   const submit = () => {
-    if (isIdle && state.check() && !isBlocked) void call(props.submit, props.onSubmit);
+    if (!isIdle || !state.check()) return;
+    if (isBlocked)
+      document.getElementById(form)?.querySelector('.ry-checks')?.scrollIntoView({ block: 'nearest' });
+    else void call(props.submit, props.onSubmit);
   };
   const applyRemedy = ({ text, run, submits }: Remedy) => {
     if (submits && !state.check()) return;

@@ -9,7 +9,7 @@ import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuConfigSet, qemuConfigSetAsync, qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { calendarEventProblem, nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { startObstacles } from '@ryokan/api/schema/start-obstacles.ts';
+import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
 import { isBridge } from '../../network/bridge.ts';

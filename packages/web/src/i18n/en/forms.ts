@@ -9,6 +9,7 @@ export const forms = {
   'form.notOffered': '{{value}} (not available)',
   'form.notUrl': 'Enter a URL that starts with http:// or https://.',
   'form.positive': 'Enter a number greater than 0.',
+  'form.userName': 'Enter a short name without spaces, colons or slashes, for example hanako.',
   'guest.byId': 'Guest {{vmid}}',
   'haRequest.failed': '{{name}}: HA failed to carry out the request',
   'haRequest.hamigrate': '{{name}} is now on {{node}}',

@@ -9,6 +9,7 @@ export const forms = {
   'form.notOffered': '{{value}} (利用不可)',
   'form.notUrl': 'http:// または https:// で始まる URL を入力してください。',
   'form.positive': '0 より大きい数値を入力してください。',
+  'form.userName': '空白、コロン、スラッシュを含まない短い名前を入力してください (例: hanako)。',
   'guest.byId': 'ゲスト {{vmid}}',
   'haRequest.failed': '{{name}}: HA が要求を実行できませんでした',
   'haRequest.hamigrate': '{{name}} を {{node}} に移動しました',

@@ -46,7 +46,9 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       <TextField
         id="user-name"
         name={['userid', 'access.userExists']}
-        check={(text) => schemaProblem(userCreate.params.properties.userid, `${text}@${realm}`)}
+        check={(text) =>
+          schemaProblem(userCreate.params.properties.userid, `${text}@${realm}`) && t('form.userName')
+        }
         label={t('login.user')}
         required
         value={name}

@@ -1,4 +1,4 @@
-import { startObstacles } from '@ryokan/api/schema/start-obstacles.ts';
+import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { type ReactNode, useState } from 'react';
 import { kindOf } from '../../../api/guest-kinds.ts';
 import { useGuestConfig, useResources } from '../../../api/hooks.ts';

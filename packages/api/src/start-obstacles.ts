@@ -2,7 +2,7 @@
  * Finds guest settings that can be saved but keep the guest from starting. They are not rejected, because
  * tools change a config in several steps, and the guest may be meant for another node.
  */
-import { msg, type Text } from '../text.ts';
+import { msg, type Text } from './text.ts';
 
 /** What is known about the guest's node. Nothing is reported about a fact that is missing. */
 export interface NodeCapacity {
