@@ -2,6 +2,7 @@ import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/b
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';
+import { guestDisplayName } from '../../../api/rows.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
@@ -26,13 +27,12 @@ export function GuestBackups() {
       </div>
     );
   if (!data) return <Loading />;
-  const label = ({ vmid, name }: BackupState) => (name === undefined ? String(vmid) : `${vmid} (${name})`);
   const columns: Column<BackupState>[] = [
     {
       key: 'guest',
       title: t('coverage.guest'),
       sort: (row) => row.vmid,
-      render: (row) => <Link to={`/${row.type}/${row.vmid}/backups`}>{label(row)}</Link>,
+      render: (row) => <Link to={`/${row.type}/${row.vmid}/backups`}>{guestDisplayName(row)}</Link>,
     },
     {
       key: 'backup',
