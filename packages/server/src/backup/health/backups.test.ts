@@ -67,6 +67,15 @@ test.each([
   expect(await after(100)).toEqual([expected]);
 });
 
+test.each([
+  ['node pve2; vmid 100', true],
+  ['node pve1; vmid 100', false],
+  ['node pve2; all 1', false],
+])('warns of a named guest that has left the node of a job with %s: %s', async (option, warns) => {
+  const { after } = await setUp(`schedule daily; ${option}`);
+  expect((await after(1)).includes('warning backups-no-job-on-node')).toBe(warns);
+});
+
 test('does not count a job whose schedule has no next run', async () => {
   const { store, after } = await setUp('schedule 2027-01-04; all 1');
   for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);

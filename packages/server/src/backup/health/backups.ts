@@ -50,6 +50,7 @@ export const backupsCheck = (
     const tracked = covered.filter(({ own }) => own.some((job) => !sectionValue(job, 'dumpdir')));
     const untracked = covered.filter((entry) => entry.own.length > 0 && !tracked.includes(entry));
     const uncovered = covered.filter(({ guest, own }) => own.length === 0 && !guest.template);
+    const strayed = uncovered.filter(({ hasLeftJobNode }) => hasLeftJobNode);
     const vmids = (list: typeof covered) => list.map(({ guest }) => guest.vmid);
     const listed = [
       ...vmids(tracked),
@@ -69,6 +70,7 @@ export const backupsCheck = (
       ...noDiskFindings(vmids(tracked).filter((vmid) => excludesAllDisks(store, vmid))),
       ...sameDiskFindings(states),
       ...uncoveredFindings(vmids(uncovered), tracked.length + untracked.length > 0),
+      ...otherNodeFindings(vmids(strayed)),
       ...untrackedFindings(vmids(untracked)),
     ];
   },
@@ -81,9 +83,18 @@ function withJobs(store: ConfigStore, guests: readonly CheckedGuest[], nowMs: nu
     .filter((job) => isEnabled(job) && sectionValue(job, 'test-only') !== '1')
     .filter((job) => nextRun(job, nowMs) !== undefined)
     .map((job) => ({ job, selects: selectionOf(selectionIn(job)) }));
+  const onAnyNode = selections
+    .map(({ job }) => selectionIn(job))
+    .filter(({ node, vmid }) => node && vmid)
+    .map((selection) => selectionOf({ ...selection, node: undefined }));
   return guests.map((guest) => {
     const candidate = { ...guest, pool: poolOf(users, guest.vmid) };
-    return { guest, own: selections.filter(({ selects }) => selects(candidate)).map(({ job }) => job) };
+    const own = selections.filter(({ selects }) => selects(candidate)).map(({ job }) => job);
+    return {
+      guest,
+      own,
+      hasLeftJobNode: own.length === 0 && onAnyNode.some((selects) => selects(candidate)),
+    };
   });
 }
 
@@ -231,6 +242,16 @@ function uncoveredFindings(vmids: readonly number[], hasCoveredGuests: boolean):
   const advice = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter > Backups.`;
   const severity = hasCoveredGuests ? 'info' : 'warning';
   return [finding('backups-no-job', severity, text, { guests: vmids, remedy: advice })];
+}
+
+/** A guest that a job names is not left out on purpose. A migration or a failover has ended its backups. */
+function otherNodeFindings(vmids: readonly number[]): Finding[] {
+  if (vmids.length === 0) return [];
+  const text = msg(
+    'health.otherNode',
+  )`Some guests are not backed up, because the job that names them is limited to another node.`;
+  const advice = msg('health.otherNodeRemedy')`Let the job run on all nodes, or migrate the guests back.`;
+  return [finding('backups-no-job-on-node', 'warning', text, { guests: vmids, remedy: advice })];
 }
 
 function untrackedFindings(vmids: readonly number[]): Finding[] {

@@ -31,6 +31,9 @@ export const health = {
   'health.lastGoodBackup': '最後に成功したバックアップ: {0}。',
   'health.backupFailed': 'ゲスト {0} の最後のバックアップは失敗しました。',
   'health.backupFailedOn': 'ゲスト {0} のストレージ「{1}」への最後のバックアップは失敗しました。',
+  'health.otherNode':
+    '対象に指定しているジョブが別のノードに限定されているため、バックアップされないゲストがあります。',
+  'health.otherNodeRemedy': 'ジョブをすべてのノードで実行するか、ゲストを元のノードに戻してください。',
   'health.withError': '{0}エラー: {1}',
   'health.backupNone': 'ゲスト {0} はバックアップジョブの対象ですが、バックアップがまだありません。',
   'health.backupNoneRemedy': 'ジョブを今すぐ実行するか、次回の実行を待ってください。',
