@@ -26,6 +26,13 @@ test('points out unknown nodes only', () => {
   expect(notesOf(storageCreate, { nodes: 'pve1,pve2' })).toBeUndefined();
 });
 
+test('keeps the result of the call', () => {
+  expect(withNotes(services, storageCreate, { nodes: 'pve9' }, { storage: 'typo' })).toMatchObject({
+    data: { storage: 'typo' },
+    extra: { notes: [expect.stringContaining("'pve9'")] },
+  });
+});
+
 test('points out a backup job that never runs or misses its guests', () => {
   expect(notesOf(backupJobCreate, { schedule: '2020-01-01 03:00', vmid: '100,999', node: 'pve2' })).toEqual([
     expect.stringContaining('never runs'),

@@ -15,7 +15,7 @@ import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/gues
 import { isBridge } from '../../network/bridge.ts';
 import { isOvsBridge } from '../../network/open-vswitch.ts';
 import type { Services } from '../../node/services.ts';
-import { Reply } from '../handler-table.ts';
+import { PictureReply, Reply, SerializedReply } from '../handler-table.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -27,7 +27,7 @@ const guestTypes: ReadonlyMap<string, GuestType> = new Map([
 /** Adds the notes on a successful call to its result. */
 export function withNotes(services: Services, method: Method, params: Params, result: unknown): unknown {
   if (method.verb !== 'POST' && method.verb !== 'PUT') return result;
-  if (result !== null && !(result instanceof Reply)) return result;
+  if (result instanceof SerializedReply || result instanceof PictureReply) return result;
   let notes: Text[] = [];
   try {
     notes = [
@@ -40,7 +40,7 @@ export function withNotes(services: Services, method: Method, params: Params, re
     services.log.warn({ err: error, method: method.id }, 'failed to check the saved settings');
   }
   if (notes.length === 0) return result;
-  const { data, extra, headers } = result ?? new Reply(null);
+  const { data, extra, headers } = result instanceof Reply ? result : new Reply(result);
   const added = withTexts({ notes });
   return new Reply(
     data,
