@@ -153,6 +153,10 @@ test('a test-only job checks the newest backups, and the page shows guests that 
     { timeout: 120, every: 500, what: 'the end of the job' },
   );
   expect(status).toMatch(/^WARNINGS/);
+  await page
+    .getByRole('row')
+    .getByRole('button', { name: /^Warnings/ })
+    .waitFor();
   await page.getByRole('button', { name: 'Guests', exact: true }).click();
   await page.getByText('Never tested').waitFor();
   await screenshot(page, 'backup/6-guests');

@@ -1,4 +1,4 @@
-/** English strings for the Protection card, the results of backup jobs and boot tests, and their dialogs. */
+/** English strings for the protection of a guest, the results of backup jobs and boot tests, and their dialogs. */
 export const guestProtection = {
   'backup.nodeOffline': 'The node of the guest is offline.',
   'backup.notOnTarget': '{{node}} does not have the storage {{storages}}. Choose another one.',
@@ -26,6 +26,9 @@ export const guestProtection = {
   'backupJob.runs': 'Show runs',
   'backupJob.runsTitle': 'Recent runs',
   'backupJob.started': 'Backup job started',
+  'backupJob.succeeded': 'Backup job finished',
+  'backupJob.failed': 'Backup job failed',
+  'replication.addTitle': 'Replicate {{name}}',
   'bootTest.booted': 'Booted in',
   'bootTest.noScreenshot': 'No screenshot is available. Only that of the last test of a VM is kept.',
   'bootTest.reason': 'Reason',

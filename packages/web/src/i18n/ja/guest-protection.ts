@@ -1,4 +1,4 @@
-/** Japanese strings for the Protection card, the results of backup jobs and boot tests, and their dialogs. */
+/** Japanese strings for the protection of a guest, the results of backup jobs and boot tests, and their dialogs. */
 export const guestProtection = {
   'backup.nodeOffline': 'ゲストのノードがオフラインです。',
   'backup.notOnTarget':
@@ -24,6 +24,9 @@ export const guestProtection = {
   'backupJob.pickGuest': 'ゲストを 1 台以上選択してください。',
   'backupJob.runs': '実行履歴を表示',
   'backupJob.runsTitle': '最近の実行',
+  'backupJob.succeeded': 'バックアップジョブが完了しました',
+  'backupJob.failed': 'バックアップジョブに失敗しました',
+  'replication.addTitle': '{{name}} のレプリケーション',
   'backupJob.started': 'バックアップジョブを開始しました',
   'bootTest.booted': '起動までの時間',
   'bootTest.noScreenshot':

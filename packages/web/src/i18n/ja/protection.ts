@@ -18,6 +18,6 @@ export const protection = {
   'schedule.everyHours_other': '{{count}} 時間ごと',
   'schedule.everyMinutes_other': '{{count}} 分ごと',
   'schedule.monthly': '毎月 {{days}} 日 {{times}}',
-  'schedule.weekly': '毎週 {{days}} {{times}}',
+  'schedule.weekly': '毎週{{days}} {{times}}',
   'schedule.range': '{{first}}〜{{last}}',
 } as const;

@@ -13,14 +13,14 @@ import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { guestDisplayName, isGuest } from '../../../api/rows.ts';
-import { run, trackTask } from '../../../api/run.ts';
+import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
-import { toast } from '../../../components/feedback/toasts.tsx';
+import { toast, toastError } from '../../../components/feedback/toasts.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
@@ -50,9 +50,14 @@ export default function BackupJobs() {
   const runsOf = (job: BackupJob) => results.data?.filter(({ id }) => id === job.id) ?? [];
   const start = async (job: BackupJob) => {
     const upids = await run(t('backupJob.runFailed'), () => api.call(backupJobStart, { id: job.id }));
-    if (upids?.length === 1) trackTask(upids[0]);
-    else if (upids) toast({ variant: 'info', title: t('backupJob.started') });
     await invalidate(backupJobRuns);
+    if (!upids) return;
+    toast({ variant: 'info', title: t('backupJob.started') });
+    // One result is announced for the run, when the last node has finished.
+    const ends = await Promise.allSettled(upids.map((upid) => waitForTaskSuccess(upid)));
+    const failure = ends.find((end) => end.status === 'rejected');
+    if (failure) toastError(t('backupJob.failed'), failure.reason);
+    else toast({ variant: 'success', title: t('backupJob.succeeded') });
   };
   if (error && !data)
     return (

@@ -46,8 +46,8 @@ export function FailoverStatus(props: { row: HaRow; guest: Guest | undefined; on
       {verdict === 'failed' ? <Failure row={row} /> : null}
       {verdict === 'underWay' ? <p>{t('failover.underWay', { node: row.node })}</p> : null}
       {reason === undefined ? null : (
-        <p>
-          {localized(reason)}{' '}
+        <>
+          <p>{localized(reason)}</p>
           {isDueTo('ha.localDisk', 'VM.Replicate') ? (
             <Button variant="link" isInline onClick={props.onReplicate}>
               {t('failover.replicate')}
@@ -55,7 +55,7 @@ export function FailoverStatus(props: { row: HaRow; guest: Guest | undefined; on
           ) : guest && isDueTo('ha.localDisc', 'VM.Config.CDROM') ? (
             <Link to={`${pathOf(guest)}/hardware`}>{t('failover.openHardware')}</Link>
           ) : null}
-        </p>
+        </>
       )}
       {blocker === undefined || verdict === 'failed' ? null : (
         <p>{t('failover.maintenance', { node: row.node, reason: localized(blocker) })}</p>

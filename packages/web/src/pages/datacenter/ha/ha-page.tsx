@@ -140,7 +140,7 @@ function Resources(props: {
         {
           key: 'name',
           title: t('column.name'),
-          width: 'min(18rem, max(20vw, 7.5rem))',
+          width: 'min(16rem, max(15vw, 7.5rem))',
           sort: (row) => labelOf(row, guests),
           render: (row) => {
             const guest = guests.get(row.sid ?? '');
@@ -150,7 +150,7 @@ function Resources(props: {
         {
           key: 'node',
           title: t('column.node'),
-          width: 'min(8rem, 10vw)',
+          width: 'min(7rem, 10vw)',
           wide: true,
           sort: ({ node }) => node,
           render: ({ node }) => node,

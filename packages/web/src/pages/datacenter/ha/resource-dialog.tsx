@@ -49,14 +49,15 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
     states.find((candidate) => candidate === row?.request_state) ?? 'started',
   );
   const sid = row?.sid ?? chosen;
-  const edited = rows.filter(isGuest).find((guest) => sidOf(guest) === sid);
+  const subject = rows.filter(isGuest).find((guest) => sidOf(guest) === sid);
+  const name = subject ? guestDisplayName(subject) : sid;
   const { data: advice = [], isLoading } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
   // The dialog warns that the cluster has only one network link, so submitting the dialog counts as accepting
   // that risk.
   const acceptsSingleLink = advice.some((entry) => entry.texts?.advice?.id === 'ha.adviceOneLink');
   return (
     <FormDialog
-      title={row ? t('ha.edit', { name: edited ? guestDisplayName(edited) : sid }) : t('ha.add')}
+      title={row ? t('ha.edit', { name }) : vmid === undefined ? t('ha.add') : t('ha.addTitle', { name })}
       submit={row ? t('action.save') : t('access.add')}
       ready={sid !== ''}
       checking={isLoading}
@@ -76,12 +77,11 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
         await invalidate(haStatus);
       }}
     >
-      {row ? null : (
+      {row || vmid !== undefined ? null : (
         <SelectField
           id="ha-guest"
           name="sid"
           required
-          disabled={vmid !== undefined}
           label={t('ha.guest')}
           help={t('ha.guestHelp')}
           value={sid}

@@ -1,14 +1,25 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { replicationList } from '@ryokan/api/methods/migration/replication.ts';
 import { textIn } from '@ryokan/api/text.ts';
+import type { ReactNode } from 'react';
 import { Badge } from '../../../components/badge.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 
 export type ReplicationJob = ResultOf<typeof replicationList>[number];
 
-/** The state of a replication job, with the reason if it fails or is overdue. */
-export function JobState({ job }: { job: ReplicationJob }) {
+/** The state of a replication job, followed by `children` and by the reason if it fails or is overdue. */
+export function JobState({ job, children }: { job: ReplicationJob; children?: ReactNode }) {
+  const error = job.remove_job || job.disable || job.pid !== undefined ? undefined : textIn(job, 'error');
+  return (
+    <div>
+      <StateBadge job={job} /> {children}
+      {error === undefined ? null : <div className="ry-subtle">{localized(error)}</div>}
+    </div>
+  );
+}
+
+function StateBadge({ job }: { job: ReplicationJob }) {
   const t = useT();
   if (job.remove_job) return <Badge tone="warn">{t('replication.removing')}</Badge>;
   if (job.disable) return <Badge tone="quiet">{t('backupJob.disabled')}</Badge>;
@@ -18,20 +29,15 @@ export function JobState({ job }: { job: ReplicationJob }) {
         {t('replication.running')}
       </Badge>
     );
-  const error = textIn(job, 'error');
-  if (error === undefined)
+  if (job.error === undefined)
     return job.last_sync ? (
       <Badge tone="good">{t('replication.ok')}</Badge>
     ) : (
       <Badge tone="info">{t('replication.waiting')}</Badge>
     );
-  const reason = localized(error);
   return (
-    <span title={reason}>
-      <Badge tone="bad">
-        {job.fail_count ? t('replication.failed', { count: job.fail_count }) : t('replication.overdue')}
-      </Badge>{' '}
-      {reason}
-    </span>
+    <Badge tone="bad">
+      {job.fail_count ? t('replication.failed', { count: job.fail_count }) : t('replication.overdue')}
+    </Badge>
   );
 }

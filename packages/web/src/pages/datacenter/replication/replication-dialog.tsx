@@ -57,10 +57,14 @@ export default function ReplicationDialog(props: {
     }
     await invalidate(replicationList);
   };
+  const addTitle =
+    guest && vmid !== undefined
+      ? t('replication.addTitle', { name: guestDisplayName(guest) })
+      : t('replication.add');
   const noTarget = t(others.length === 0 ? 'protection.needsCluster' : 'replication.noTarget');
   return (
     <FormDialog
-      title={job ? t('replication.edit', { id: job.id }) : t('replication.add')}
+      title={job ? t('replication.edit', { id: job.id }) : addTitle}
       submit={job ? t('action.save') : t('access.add')}
       ready={isSchedule(schedule) && (job !== undefined || (guest !== undefined && target !== ''))}
       checking={isLoading}
@@ -69,18 +73,19 @@ export default function ReplicationDialog(props: {
     >
       {job ? null : (
         <>
-          <SelectField
-            id="replication-guest"
-            name="id"
-            label={t('replication.guest')}
-            disabled={vmid !== undefined}
-            value={chosen}
-            onChange={setChosen}
-            choices={guests.map((candidate) => ({
-              value: String(candidate.vmid),
-              label: guestDisplayName(candidate),
-            }))}
-          />
+          {vmid === undefined ? (
+            <SelectField
+              id="replication-guest"
+              name="id"
+              label={t('replication.guest')}
+              value={chosen}
+              onChange={setChosen}
+              choices={guests.map((candidate) => ({
+                value: String(candidate.vmid),
+                label: guestDisplayName(candidate),
+              }))}
+            />
+          ) : null}
           <SelectField
             id="replication-target"
             label={t('clone.target')}

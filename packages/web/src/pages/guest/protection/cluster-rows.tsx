@@ -46,12 +46,11 @@ export function ReplicaRow({ guest, open, isCluster }: RowProps & { isCluster: b
         ])}
       >
         {jobs.map((job) => (
-          <p key={job.id}>
-            <JobState job={job} />{' '}
+          <JobState key={job.id} job={job}>
             <Note>
               {job.last_sync ? <Time at={job.last_sync} /> : t('replication.never')} · {job.target}
             </Note>
-          </p>
+          </JobState>
         ))}
       </ProtectionRow>
     );
