@@ -51,28 +51,28 @@ export default function Replication() {
     {
       key: 'target',
       title: t('clone.target'),
-      width: 'min(9rem, 18vw)',
+      width: 'min(8rem, 18vw)',
       sort: (job) => job.target,
       render: (job) => job.target,
     },
     {
       key: 'schedule',
       title: t('schedule.title'),
-      width: 'min(11rem, 13vw)',
+      width: 'min(9.5rem, 13vw)',
       wide: true,
       render: (job) => <span title={job.schedule}>{inWords(job.schedule)}</span>,
     },
     {
       key: 'age',
       title: t('replication.lastSync'),
-      width: 'min(12rem, 21vw)',
+      width: 'min(10rem, 21vw)',
       sort: (job) => job.last_sync,
       render: (job) => (job.last_sync ? <Time at={job.last_sync} /> : t('replication.never')),
     },
     {
       key: 'state',
       title: t('column.status'),
-      width: 'min(19rem, 28vw)',
+      width: 'min(17rem, 28vw)',
       render: (job) => <JobState job={job} />,
     },
   ];
