@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parsePage } from '../manual/pages.ts';
-import { brokenLinks, translationGaps, unlistedPages } from './manual.ts';
+import { brokenLinks, translationGaps, unknownLabels, unlistedPages } from './manual.ts';
 
 const pagesOf = (files: Record<string, string>) =>
   Object.entries(files).map(([name, text]) => parsePage(`docs/guide/${name}`, text));
@@ -44,4 +44,12 @@ it('reports links to a missing file, a missing heading and the wrong language', 
 it('reports a page that the index does not list', () => {
   const pages = pagesOf({ 'index.md': '[A](a.md)', 'a.md': english, 'b.md': english });
   expect(unlistedPages(pages)).toEqual(['docs/guide/index.md: add a link to docs/guide/b.md']);
+});
+
+it('reports a step of a menu path that the Web UI does not have', () => {
+  const pages = pagesOf({ 'a.md': '*Node →\nDisks*, *Return to …*', 'a.ja.md': '「ノード → ディスク」' });
+  expect(unknownLabels(pages, { en: "a: 'Node', b: 'Disk'", ja: "a: 'ノード'" })).toEqual([
+    "docs/guide/a.md: the Web UI has no label 'Disks'",
+    "docs/guide/a.ja.md: the Web UI has no label 'ディスク'",
+  ]);
 });

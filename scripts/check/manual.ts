@@ -1,10 +1,11 @@
 /**
- * Checks the README and docs/guide: links resolve, the index lists every page, and each Japanese page has the same
- * sections, commands, links, table rows and list items as its English page. The pages are compared with each other,
- * so there is no stored state to update or to merge.
+ * Checks the README and docs/guide: links resolve, the index lists every page, quoted labels exist in the Web UI, and
+ * each Japanese page has the same sections, commands, links, table rows and list items as its English page. The two
+ * languages are compared with each other, so there is no stored state to update or to merge.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import type { Token } from 'marked';
+import { filesBelow } from '../build/build.ts';
 import { inProject } from '../checkout.ts';
 import {
   allTokens,
@@ -14,6 +15,7 @@ import {
   japanesePath,
   linksIn,
   type Page,
+  plainText,
   readGuideAndReadme,
   resolveLink,
 } from '../manual/pages.ts';
@@ -23,6 +25,7 @@ export async function checkManual(): Promise<string | undefined> {
   const problems = [
     ...brokenLinks(pages, (path) => existsSync(inProject(path))),
     ...unlistedPages(pages),
+    ...unknownLabels(pages, { en: dictionarySource('en'), ja: dictionarySource('ja') }),
     ...translationGaps(pages),
   ];
   return problems.length === 0 ? undefined : problems.join('\n');
@@ -57,6 +60,31 @@ export function unlistedPages(pages: readonly Page[]): string[] {
     .filter(({ path }) => path.startsWith(guideFolder) && !isJapanese(path))
     .filter(({ path }) => path !== index && !listed.includes(path))
     .map(({ path }) => `${index}: add a link to ${path}`);
+}
+
+const dictionarySource = (language: string): string =>
+  filesBelow(inProject('packages/web/src/i18n', language))
+    .map((path) => readFileSync(path, 'utf8'))
+    .join('\n');
+
+/**
+ * Reports labels that are not strings in the source of the Web UI's dictionaries. Labels are in italics in English and
+ * in corner brackets in Japanese. Arrows separate the steps of a menu path, and an ellipsis marks a variable label.
+ */
+export function unknownLabels(pages: readonly Page[], sources: { en: string; ja: string }): string[] {
+  return pages.flatMap(({ path, tokens }) => {
+    const source = sources[isJapanese(path) ? 'ja' : 'en'];
+    const quoted = isJapanese(path)
+      ? (plainText(tokens).match(/(?<=「)[^」]+/g) ?? [])
+      : allTokens(tokens).flatMap((token) => (token.type === 'em' ? [plainText([token])] : []));
+    return quoted
+      .flatMap((text) => text.split(/\s→\s/))
+      .map((label) => label.replace(/\s+/g, ' '))
+      .filter(
+        (label) => !label.includes('…') && !source.includes(`'${label}'`) && !source.includes(`"${label}"`),
+      )
+      .map((label) => `${path}: the Web UI has no label '${label}'`);
+  });
 }
 
 export function translationGaps(pages: readonly Page[]): string[] {

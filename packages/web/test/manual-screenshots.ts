@@ -4,6 +4,7 @@
  *
  * Usage: node manual-screenshots.js DIST OUTPUT
  */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMockServer } from '../dev/mock-server.ts';
 import { launchBrowser } from './browser.ts';
@@ -23,12 +24,14 @@ const browser = await launchBrowser();
 try {
   for (const language of ['en', 'ja']) {
     const context = await browser.newContext({
-      viewport: { width: 1280, height: 640 },
+      viewport: { width: 1440, height: 640 },
       locale: language,
       timezoneId: 'UTC',
       colorScheme: 'light',
+      reducedMotion: 'reduce',
     });
     const page = await context.newPage();
+    const devTools = await context.newCDPSession(page);
     await page.goto(`${server.url}/login`);
     await page.fill('#user', 'root');
     await page.fill('#password', 'x');
@@ -41,8 +44,10 @@ try {
       await page.waitForFunction(() => !document.querySelector('.ry-skeleton'));
       // Charts are drawn after their code has loaded.
       await page.waitForTimeout(1000);
-      const file = join(output, `${name}${language === 'ja' ? '.ja' : ''}.png`);
-      await page.screenshot({ path: file, animations: 'disabled' });
+      const file = join(output, `${name}${language === 'ja' ? '.ja' : ''}.webp`);
+      // Playwright cannot write WebP, which is less than half the size of PNG.
+      const { data } = await devTools.send('Page.captureScreenshot', { format: 'webp', quality: 75 });
+      writeFileSync(file, data, 'base64');
       console.log(`wrote ${file}`);
     }
     await context.close();

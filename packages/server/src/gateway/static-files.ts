@@ -37,6 +37,7 @@ const types: Readonly<Record<string, string>> = {
   '.css': 'text/css;charset=UTF-8',
   '.svg': 'image/svg+xml',
   '.png': 'image/png',
+  '.webp': 'image/webp',
   '.ico': 'image/x-icon',
   '.json': 'application/json;charset=UTF-8',
   '.woff2': 'font/woff2',
