@@ -139,7 +139,7 @@ test('a test-only job checks the newest backups, and the page shows guests that 
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Storage', { exact: true }).selectOption('store');
   await dialog.getByLabel('Boot test after the backup').selectOption('all');
-  await dialog.getByLabel('Only test').check();
+  await dialog.getByLabel('Test only').check();
   await screenshot(page, 'backup/5-job');
   await pressInDialog(page, 'Add');
   await page.getByRole('button', { name: /^Actions for/ }).click();

@@ -17,12 +17,12 @@ export const backups = {
   'backup.noStorage': 'No storage accepts backups. Add the content type Backup to a storage.',
   'backup.none': 'No backups',
   'backup.noneBody':
-    'A backup contains the configuration and all disks. Keep it on another storage than the guest, so that it survives the loss of a disk.',
+    'A backup contains the configuration and all disks. Keep it on a different storage from the guest, so that it survives the loss of a disk.',
   'backup.notes': 'Notes',
   'backup.notesHelp': 'Available variables: {{variables}}',
   'backup.now': 'Back up now',
   'backup.protect': 'Protect',
-  'backup.protectHelp': 'A protected backup is not removed, neither manually nor by retention settings.',
+  'backup.protectHelp': 'A protected backup cannot be removed manually or by retention settings.',
   'backup.protected': 'Protected',
   'backup.prune': 'Remove older backups',
   'backup.pruneHelp':
@@ -145,7 +145,7 @@ export const backups = {
   'backupJob.testAll': 'All guests',
   'backupJob.testOff': 'None',
   'backupJob.testRandom': 'One guest at random',
-  'backupJob.testOnly': 'Only test',
+  'backupJob.testOnly': 'Test only',
   'backupJob.testOnlyHelp': 'The job makes no backups. It tests the newest ones on the storage.',
   'backupJob.testHelp': 'A temporary guest boots from the backup. VMs require the guest agent.',
   'retention.calendar': 'Days of the last year with a backup',

@@ -59,7 +59,7 @@ export const cluster = {
   'cluster.quorum': 'Quorum',
   'cluster.recover': 'Recover guests',
   'cluster.recoverAbout':
-    'The guests on shared storages move to the selected node. If they still run on the old node, both copies write to the same disks and destroy them. Guests with local disks stay; restore them from a backup.',
+    'Guests that are on shared storages or replicated move to the selected node. If they still run on the old node, both copies write to the same disks and destroy them. Other guests stay; restore them from a backup.',
   'cluster.recoverAddressReused': 'The address of {{node}} belongs to another machine now',
   'cluster.recoverConfirm': 'I have made sure that {{node}} is powered off',
   'cluster.recoverOnline': 'The node is online. Migrate its guests instead.',
@@ -121,11 +121,11 @@ export const cluster = {
   'ha.outcome.recovered': 'Starts on another node',
   'ha.outcome.waiting': 'Waits for a suitable node',
   'ha.removeAbout': 'The guest keeps running. If its node fails, it no longer starts on another one.',
-  'ha.removeTitle': 'End high availability of {{name}}?',
+  'ha.removeTitle': 'Remove {{name}} from HA?',
   'ha.requested': 'Requested state',
   'ha.resources': 'Highly available guests',
   'ha.seconds': 'Seconds',
   'ha.target': 'Target node',
-  'ha.whatIf': 'If this node fails',
+  'ha.whatIf': 'Simulate failure',
   'ha.whatIfTitle': 'If {{node}} fails now',
 } as const;

@@ -18,7 +18,7 @@ export const haRules = {
   'haRules.editRule': 'Edit rule {{rule}}',
   'haRules.failed': 'Failed to change high availability',
   'haRules.guest': 'Guest',
-  'haRules.imbalance': 'Imbalance between the nodes: {{percent}}',
+  'haRules.imbalance': 'Imbalance between the nodes: {{percent}}.',
   'haRules.imbalanceAfter': 'Imbalance afterwards',
   'haRules.isDisarmed': 'High availability is disarmed: guests of a failed node are not recovered.',
   'haRules.kindNodes': 'Run on certain nodes',

@@ -12,7 +12,7 @@ export const hostNetwork = {
   'hostNetwork.applying': 'Applying the new configuration',
   'hostNetwork.auto6': 'IPv6 address from the router (SLAAC)',
   'hostNetwork.autostart': 'Start automatically',
-  'hostNetwork.bondPorts': 'Ports of the bond',
+  'hostNetwork.bondPorts': 'Bond ports',
   'hostNetwork.bridgePorts': 'Bridge ports',
   'hostNetwork.comment': 'Comment',
   'hostNetwork.currentProblems': 'Problems in the current network configuration',

@@ -12,15 +12,17 @@ export const storages = {
   'storageHelp.iscsidirect':
     'Disks of an iSCSI target that QEMU uses directly, without drivers on the nodes. For VMs only.',
   'storageHelp.lvm':
-    'A volume group. Disks get their full size at once; no snapshots. Can be shared on a SAN.',
+    'A volume group. Disks get their full size at once; snapshots require volume chains. Can be shared on a SAN.',
   'storageHelp.lvmthin': 'A thin pool in a volume group of this node. Fast snapshots and clones.',
-  'storageHelp.nfs': 'A directory on a NAS or server, shared by all nodes. Allows live migration.',
+  'storageHelp.nfs':
+    'A directory on a NAS or server, shared by all nodes. Guests migrate without copying their disks.',
   'storageHelp.ofAll': 'Shared by all nodes',
   'storageHelp.ofBackups': 'For backups only',
   'storageHelp.ofNode': 'On the node',
-  'storageHelp.rbd': 'Replicated disks in a Ceph cluster, shared by all nodes. Allows live migration.',
+  'storageHelp.rbd':
+    'Replicated disks in a Ceph cluster, shared by all nodes. Guests migrate without copying their disks.',
   'storageHelp.zfspool':
-    'A ZFS pool or dataset of this node: checksums, compression, snapshots, replication.',
+    'A ZFS pool or dataset of this node: checksums, compression, snapshots and redundancy.',
   'storageOption.advanced': 'Advanced',
   'storageOption.base': 'iSCSI disk',
   'storageOption.baseHelp':

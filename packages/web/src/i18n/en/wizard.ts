@@ -64,7 +64,7 @@ export const wizard = {
   'wizard.storageFree': '{{storage}} ({{free}} free)',
   'wizard.system': 'System',
   'wizard.tagsHelp': 'Semicolon-separated.',
-  'wizard.tooLarge': 'Only {{free}} available. The storage can run full as the guest writes data.',
+  'wizard.tooLarge': 'Only {{free}} available. The storage may fill up as the guest writes data.',
   'wizard.vgaNone': 'None',
   'wizard.vgaSerial': 'Serial console',
   'wizard.vgaStd': 'Standard VGA',

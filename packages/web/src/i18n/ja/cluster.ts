@@ -61,7 +61,7 @@ export const cluster = {
   'cluster.quorum': 'クォーラム',
   'cluster.recover': 'ゲストを復旧',
   'cluster.recoverAbout':
-    '共有ストレージ上のゲストを、選択したノードに移します。元のノードでまだ実行中の場合、同じディスクに両方から書き込まれ、データが壊れます。ローカルディスクを持つゲストは移せません。バックアップからリストアしてください。',
+    '共有ストレージ上のゲストとレプリケーションされたゲストを、選択したノードに移します。元のノードでまだ実行中の場合、同じディスクに両方から書き込まれ、データが壊れます。それ以外のゲストは移せません。バックアップからリストアしてください。',
   'cluster.recoverAddressReused': '{{node}} のアドレスは、現在は別のマシンが使用しています',
   'cluster.recoverConfirm': '{{node}} の電源が切れていることを確認しました',
   'cluster.recoverOnline': 'ノードはオンラインです。代わりに、ゲストをマイグレーションしてください。',
@@ -125,11 +125,11 @@ export const cluster = {
   'ha.outcome.recovered': '別のノードで起動',
   'ha.outcome.waiting': '適切なノードを待機',
   'ha.removeAbout': 'ゲストの実行は続きます。ノードに障害が起きても、別のノードでは起動しなくなります。',
-  'ha.removeTitle': '{{name}} の高可用性 (HA) を終了しますか?',
+  'ha.removeTitle': '{{name}} を HA の対象から外しますか?',
   'ha.requested': '要求された状態',
   'ha.resources': '高可用性 (HA) のゲスト',
   'ha.seconds': '秒',
   'ha.target': 'ターゲットノード',
-  'ha.whatIf': 'このノードの障害時',
+  'ha.whatIf': '障害をシミュレーション',
   'ha.whatIfTitle': '{{node}} に今障害が起きた場合',
 } as const;

@@ -17,7 +17,7 @@ export const haRules = {
   'haRules.editRule': 'ルール {{rule}} を編集',
   'haRules.failed': '高可用性 (HA) の設定を変更できませんでした',
   'haRules.guest': 'ゲスト',
-  'haRules.imbalance': 'ノード間の負荷の偏り: {{percent}}',
+  'haRules.imbalance': 'ノード間の負荷の偏り: {{percent}}。',
   'haRules.imbalanceAfter': '実行後の偏り',
   'haRules.isDisarmed': '高可用性 (HA) は無効です。障害が発生したノードのゲストは復旧されません。',
   'haRules.kindNodes': '指定したノードで実行',
