@@ -2,7 +2,7 @@
  * Renders the manual as the static HTML that a node serves at /manual/. The pages have no inline scripts or styles,
  * because the gateway's content security policy forbids them.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import { Marked, type Token } from 'marked';
 import { inProject } from '../checkout.ts';
@@ -48,7 +48,9 @@ export function renderManual(
     files.set(servedName(page.path), pageHtml(page, pages));
     for (const href of linksIn(page.tokens)) {
       const path = resolveLink(page.path, href)?.path;
-      if (path && isAttachment(path)) files.set(servedName(path), readFileSync(inProject(path)));
+      // A new screenshot can only be taken after a build. `./ryokan check` reports missing files.
+      if (path && isAttachment(path) && existsSync(inProject(path)))
+        files.set(servedName(path), readFileSync(inProject(path)));
     }
   }
   const css = styleSheets.map((path) => readFileSync(inProject(path), 'utf8')).join('\n');

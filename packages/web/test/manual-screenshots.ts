@@ -15,7 +15,6 @@ const shots = {
   network: '/node/pve1/network',
   guest: '/qemu/100/summary',
   backups: '/datacenter/backups',
-  ha: '/datacenter/ha',
 };
 
 const [dist = '', output = ''] = process.argv.slice(2);

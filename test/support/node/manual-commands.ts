@@ -12,6 +12,7 @@ const program = /^(sudo |\.\/ryokan |(ryokan|qm|qmrestore|pct|vzdump|pve[a-z]+) 
 export function manualCommands(): ReadonlyMap<string, readonly string[]> {
   const pages = new Map<string, string[]>();
   for (const name of readdirSync(folder).sort()) {
+    if (!name.endsWith('.md')) continue;
     const page = name.replace(/(\.ja)?\.md$/, '');
     const known = pages.get(page) ?? [];
     for (const command of commandsIn(readFileSync(join(folder, name), 'utf8')))
