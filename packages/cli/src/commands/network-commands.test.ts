@@ -69,7 +69,7 @@ A change is on trial for another 40 s: waiting
   192.0.2.1 does not respond
 `);
   expect(show({ diff: [], problems: [], trial: { phase: 'kept', log: ['a', 'b', 'c'] } })).toBe(
-    'No pending changes.\nLast change: b; c\n',
+    'No pending changes.\nLast change: c\n',
   );
   expect(show({ reason: { text: 'read-only' }, diff: [], problems: [] })).toBe('read-only\n');
 });

@@ -21,7 +21,9 @@ export const networkStatus: Presenter = (data) => {
 
 function trialLines(trial: unknown): string[] {
   if (!isRecord(trial)) return [];
-  const last = listOf(trial.log).slice(-2).map(cellText).join('; ');
+  // The line before the last gives the reason for a revert. For a kept change, it is an outdated prompt.
+  const count = trial.phase === 'kept' ? 1 : 2;
+  const last = listOf(trial.log).slice(-count).map(cellText).join('; ');
   if (/^(kept|reverted|failed)$/.test(cellText(trial.phase))) return [`Last change: ${last}\n`];
   const unreachable = listOf(trial.checks)
     .filter(isRecord)

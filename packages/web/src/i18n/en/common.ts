@@ -45,7 +45,8 @@ export const common = {
   'crash.advice': 'If the server was just updated, reload the page.',
   'crash.reload': 'Reload page',
   'crash.title': 'Something went wrong',
-  'error.forbidden': 'You do not have permission to do this. Ask an administrator to grant it.',
+  'error.forbidden':
+    'You do not have permission to do this. Ask an administrator; some actions require root@pam.',
   'error.locked': 'Another operation is in progress. Wait until its task has finished, then try again.',
   'error.notImplemented': 'This server does not support this function yet.',
   'error.unauthenticated': 'Your session has expired. Log in again.',

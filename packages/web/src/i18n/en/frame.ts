@@ -186,7 +186,7 @@ export const frame = {
   'task.vzmigrate': 'CT {{id}} – Migrate',
   'task.vzarrive': 'CT {{id}} – Incoming migration',
   'task.replicate': '{{id}} – Replicate',
-  'task.replicaarrive': '{{id}} – Receive copy',
+  'task.replicaarrive': 'Replication job {{id}} – Receive copy',
   'task.vzdump': 'Back up {{id}}',
   'task.vzrescan': 'Rescan container volumes',
   'task.vzfstrim': 'CT {{id}} – Trim',

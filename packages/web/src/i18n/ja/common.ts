@@ -43,7 +43,8 @@ export const common = {
   'crash.advice': 'サーバが更新された直後の場合は、ページを再読み込みしてください。',
   'crash.reload': 'ページを再読み込み',
   'crash.title': '問題が発生しました',
-  'error.forbidden': 'この操作を行う権限がありません。管理者に権限の付与を依頼してください。',
+  'error.forbidden':
+    'この操作を行う権限がありません。管理者に問い合わせてください。root@pam だけが実行できる操作もあります。',
   'error.locked': '別の操作が実行中です。タスクの完了を待ってから再試行してください。',
   'error.notImplemented': 'このサーバは、まだこの機能に対応していません。',
   'error.unauthenticated': 'セッションの有効期限が切れました。もう一度ログインしてください。',

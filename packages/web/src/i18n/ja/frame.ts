@@ -185,7 +185,7 @@ export const frame = {
   'task.vzmigrate': 'コンテナ {{id}} – マイグレーション',
   'task.vzarrive': 'コンテナ {{id}} – マイグレーションの受け入れ',
   'task.replicate': '{{id}} – レプリケーション',
-  'task.replicaarrive': '{{id}} – コピーを受信',
+  'task.replicaarrive': 'レプリケーションジョブ {{id}} – コピーを受信',
   'task.vzdump': '{{id}} をバックアップ',
   'task.vzrescan': 'コンテナのボリュームの再スキャン',
   'task.vzfstrim': 'CT {{id}} – TRIM',

@@ -258,7 +258,7 @@ function Preview({ node, storage, retention }: { node: string; storage: string; 
   const previewParams = { node, storage, 'prune-backups': retention || 'keep-all=1' };
   const { data } = useCall(prunePreview, previewParams, { enabled: node !== '' && storage !== '' });
   if (!retention) return <p className="ry-subtle">{t('backupJob.keepsStorage')}</p>;
-  if (!data) return null;
+  if (!data?.length) return null;
   const removed = data.filter(({ mark }) => mark === 'remove').length;
   return <p className="ry-subtle">{t('backupJob.preview', { removed, all: data.length })}</p>;
 }
