@@ -28,7 +28,6 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^vzdump (copy|restore-disk|restore-config|boot-test) /, 'names a backup or storage of the reader'],
   [/ (san|tank)(:|$)/, 'needs a storage of the reader'],
   [/\/disks\/(lvmthin|zfs)\b/, 'needs empty disks'],
-  [/targets\/office\/test/, 'needs a mail server of the reader'],
   [/remote-migrate/, 'needs another cluster: test/integration/migration/remote.test.ts'],
   [/test-watchdog/, 'restarts the machine'],
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
