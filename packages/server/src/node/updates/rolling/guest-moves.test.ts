@@ -32,12 +32,17 @@ async function drainedNode(...outcomes: Outcome[]) {
     return 'UPID:b:00000001:00000001:00000001:hamigrate:100:root@pam:';
   };
   const nothing = async () => {};
+  const warnings: string[] = [];
   const context = {
     client: new ClusterClient({ transport, user: 'root@pam', retrySeconds: 0, pause: nothing }),
     store,
     save: nothing,
     catchUp: nothing,
-    task: { log: nothing, signal: new AbortController().signal },
+    task: {
+      log: nothing,
+      warn: (text: unknown) => warnings.push(String(text)),
+      signal: new AbortController().signal,
+    },
   } as unknown as RunContext;
   const progress: NodeProgress = {
     node: 'a',
@@ -46,7 +51,7 @@ async function drainedNode(...outcomes: Outcome[]) {
     maintenance: true,
     guests: [{ vmid: 100, type: 'lxc', action: 'restart', ha: 1 }],
   };
-  return { store, returnGuests: () => bringBack(context, progress) };
+  return { store, warnings, returnGuests: () => bringBack(context, progress) };
 }
 
 it('fails if HA cannot bring a guest back, and requests the move again when repeated', async () => {
@@ -66,4 +71,12 @@ it('leaves a guest that the user has stopped on the other node', async () => {
   await returnGuests();
   await returnGuests();
   expect(guestOwner(store, 100)?.node).toBe('b');
+});
+
+it('warns of a guest without HA that has stopped while it was away', async () => {
+  const { store, warnings, returnGuests } = await drainedNode({ node: 'a', state: 'stopped' });
+  await update(store, haPaths.resources, () => null);
+  await update(store, claimPath(100), () => 'lxc a');
+  await returnGuests();
+  expect(warnings).toEqual(['Guest 100 was running before the update, and is now stopped']);
 });

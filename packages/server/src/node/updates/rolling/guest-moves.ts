@@ -130,6 +130,26 @@ export async function bringBack(context: RunContext, progress: NodeProgress): Pr
     await forGuest(move.vmid, migrate(context, move, node));
   await waitForHa(context, moved, node, 'return');
   for (const { vmid } of moved) await forGuest(vmid, assertHaReturned(context, vmid, node));
+  await warnOfStoppedGuests(
+    context,
+    node,
+    moved.filter(({ vmid }) => !haGuests.has(vmid)),
+  );
+}
+
+/** The guest may have crashed while it was away, or a user may have stopped it on purpose. */
+async function warnOfStoppedGuests(
+  { client, store, task }: RunContext,
+  node: string,
+  moves: readonly GuestMove[],
+): Promise<void> {
+  if (moves.length === 0) return;
+  const running = new Set((await runningGuests(client, node)).map(({ vmid }) => vmid));
+  for (const { vmid } of moves)
+    if (guestOwner(store, vmid)?.node === node && !running.has(vmid))
+      task.warn(
+        msg('updates.returnedStopped')`Guest ${vmid} was running before the update, and is now stopped`,
+      );
 }
 
 /** Returns undefined if HA does not manage the guest, or keeps it stopped. */
