@@ -1,6 +1,7 @@
 /** Health checks for pending security updates, required reboots and unfinished updates. */
+import { join } from 'node:path';
 import { msg, textIn } from '@ryokan/api/text.ts';
-import { readDirOrEmpty } from '../../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import type { Services } from '../services.ts';
 import { readOnlyReason } from './apt.ts';
@@ -67,12 +68,30 @@ export function* packageFindings({
     });
 }
 
-function* listFindings(refreshError: string | undefined): Generator<Finding> {
-  if (
-    refreshError === undefined &&
-    readDirOrEmpty('/var/lib/apt/lists').some((name) => name.includes('_Packages'))
-  )
+export function* listFindings(
+  refreshError: string | undefined,
+  folder = '/var/lib/apt/lists',
+): Generator<Finding> {
+  const lists = readDirOrEmpty(folder);
+  if (refreshError === undefined && lists.some((name) => name.includes('_Packages'))) {
+    const isSecurityRelease = (name: string) =>
+      name.endsWith('Release') &&
+      /^(?:Label|Suite|Codename): .*-security\b/im.test(readTextIfPresent(join(folder, name)) ?? '');
+    if (!lists.some(isSecurityRelease))
+      yield finding(
+        'security-repository',
+        'unknown',
+        msg(
+          'updates.noSecurityRepository',
+        )`No security repository is enabled, so security updates go unnoticed`,
+        {
+          remedy: msg(
+            'updates.securityRepositoryRemedy',
+          )`Add Debian Security on the node's Repositories page, and run 'pvenode updates refresh'`,
+        },
+      );
     return;
+  }
   yield finding(
     'package-lists',
     'unknown',
