@@ -1,5 +1,4 @@
 import { useEffect } from 'react';
-import { useStorages } from '../../api/volumes.ts';
 import { useT } from '../../i18n/index.ts';
 import { useFirstBridge } from './bridge-default.ts';
 import { containerModel, useContainer } from './container/container-model.ts';
@@ -10,6 +9,7 @@ import { GeneralStep } from './container/step-general.tsx';
 import { NetworkStep } from './container/step-network.tsx';
 import { CpuStep, DnsStep, MemoryStep } from './container/step-resources.tsx';
 import { TemplateStep, useOnlyTemplate } from './container/step-template.tsx';
+import { useWizardStorages } from './storage-field.tsx';
 import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
 
 const steps: readonly WizardStepDefinition<ContainerStep>[] = [
@@ -50,7 +50,7 @@ function Defaults() {
   const { draft, change } = wizard;
   useFirstBridge(wizard);
   useOnlyTemplate();
-  const { storages } = useStorages(draft.node, 'rootdir');
+  const { storages } = useWizardStorages(draft.node, 'rootdir');
   const first = storages[0]?.storage;
   const { rootfs } = draft;
   useEffect(() => {

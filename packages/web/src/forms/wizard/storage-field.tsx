@@ -1,9 +1,17 @@
 import { useEffect } from 'react';
+import { useNodeNames } from '../../api/hooks.ts';
 import { type ContentType, useStorages } from '../../api/volumes.ts';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { SelectField } from '../fields.tsx';
+import { sharedFirst } from './storage-order.ts';
 import { useWizard } from './vm/vm-model.ts';
+
+/** Returns the storages of a node with the default first, which is a shared one in a cluster. */
+export function useWizardStorages(node: string, content: ContentType): ReturnType<typeof useStorages> {
+  const { storages, loaded } = useStorages(node, content);
+  return { storages: useNodeNames().length > 1 ? sharedFirst(storages) : storages, loaded };
+}
 
 /** Selects a storage for the given content type and shows its free space. Defaults to the first storage. */
 export function StorageField(props: {
@@ -18,7 +26,7 @@ export function StorageField(props: {
 }) {
   const t = useT();
   const format = useFormat();
-  const { storages, loaded } = useStorages(props.node, props.content ?? 'images');
+  const { storages, loaded } = useWizardStorages(props.node, props.content ?? 'images');
   const first = storages[0]?.storage ?? '';
   const known = storages.some((entry) => entry.storage === props.value);
   const { onChange, value } = props;
@@ -49,7 +57,7 @@ export function StorageField(props: {
 /** Assigns the node's first storage to disks that have none, even if the user never opens the disks step. */
 export function useFirstStorage(): void {
   const { draft, change } = useWizard();
-  const { storages } = useStorages(draft.node, 'images');
+  const { storages } = useWizardStorages(draft.node, 'images');
   const first = storages[0]?.storage;
   const { disks, efiStorage } = draft;
   const needsDefault = efiStorage === '' || disks.some((disk) => disk.storage === '');

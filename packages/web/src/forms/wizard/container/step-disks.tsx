@@ -1,10 +1,9 @@
 import { Button, ExpandableSection } from '@patternfly/react-core';
 import { useSession } from '../../../api/session.ts';
-import { useStorages } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';
-import { StorageField } from '../storage-field.tsx';
+import { StorageField, useWizardStorages } from '../storage-field.tsx';
 import { problemText } from '../wizard-state.ts';
 import { useContainer } from './container-model.ts';
 import { emptyMount, type MountDraft, mountOptions, type VolumeDraft } from './draft.ts';
@@ -147,7 +146,7 @@ function VolumeFields({ name, volume, onChange }: VolumeProps) {
   const t = useT();
   const format = useFormat();
   const { draft, problems } = useContainer();
-  const { storages } = useStorages(draft.node, 'rootdir');
+  const { storages } = useWizardStorages(draft.node, 'rootdir');
   const free = storages.find((candidate) => candidate.storage === volume.storage)?.avail;
   const tooLarge = free !== undefined && Number(volume.size) * GiB > free;
   return (

@@ -1,12 +1,11 @@
 import { Button } from '@patternfly/react-core';
-import { useStorages } from '../../../api/volumes.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { newDiskFormats, offeredFormat } from '../../disk-formats.ts';
 import { CheckField, NumberField, SelectField } from '../../fields.tsx';
-import { StorageField } from '../storage-field.tsx';
+import { StorageField, useWizardStorages } from '../storage-field.tsx';
 import { type DiskDraft, defaultDisk, diskKeys } from './draft.ts';
 import { useWizard } from './vm-model.ts';
 
@@ -51,7 +50,7 @@ function DiskFields(props: {
   const t = useT();
   const format = useFormat();
   const { draft, problems } = useWizard();
-  const { storages } = useStorages(draft.node, 'images');
+  const { storages } = useWizardStorages(draft.node, 'images');
   const { name, disk } = props;
   const set = (part: Partial<DiskDraft>) => props.onChange({ ...disk, ...part });
   const storage = storages.find((candidate) => candidate.storage === disk.storage);

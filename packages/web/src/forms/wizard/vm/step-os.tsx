@@ -1,9 +1,10 @@
 import { Button, Radio } from '@patternfly/react-core';
 import { lazy, Suspense, useEffect, useState } from 'react';
-import { useStorages, useVolumes, type Volume, volumeName } from '../../../api/volumes.ts';
+import { useVolumes, type Volume, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { SelectField } from '../../fields.tsx';
+import { useWizardStorages } from '../storage-field.tsx';
 import { problemText } from '../wizard-state.ts';
 import { type OsType, withIso, withOsType } from './draft.ts';
 import { useWizard } from './vm-model.ts';
@@ -34,7 +35,7 @@ export function OsStep() {
   const format = useFormat();
   const { draft, change, problems } = useWizard();
   const { volumes, loaded, refetch } = useVolumes(draft.node, 'iso');
-  const { storages } = useStorages(draft.node, 'iso');
+  const { storages } = useWizardStorages(draft.node, 'iso');
   const [uploading, setUploading] = useState(false);
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
   const known = sorted.some((volume) => volume.volid === draft.iso);
