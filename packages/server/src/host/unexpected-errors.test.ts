@@ -82,7 +82,8 @@ test('keepServing survives exceptions in timers, sockets and promises', () => {
     setTimeout(() => void Promise.reject(new Error('promise')), 20);
     const server = createServer((socket) => socket.on('data', () => { throw new Error('socket'); }));
     server.listen(0, '127.0.0.1', () => connect(server.address().port, '127.0.0.1').write('x'));
-    setTimeout(() => { console.log(unexpectedErrors().count); process.exit(0); }, 200);`;
+    setInterval(() => { if (unexpectedErrors().count < 3) return; console.log(unexpectedErrors().count); process.exit(0); }, 20);
+    setTimeout(() => process.exit(1), 30_000);`;
   const { status, lines } = runScript(script);
   expect(status).toBe(0);
   expect(lines.at(-1)).toBe('3');

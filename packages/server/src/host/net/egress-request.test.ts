@@ -10,11 +10,13 @@ import { egressRequest } from './egress-request.ts';
 
 let received: { url: string | undefined; headers: IncomingHttpHeaders; body: string }[] = [];
 const server = createServer(async (request, response) => {
+  // This request can arrive after its test has ended, so it is not recorded.
+  if (request.url === '/silent') return;
   const body = Buffer.concat(await request.toArray()).toString();
   received.push({ url: request.url, headers: request.headers, body });
   if (request.url === '/moved') response.writeHead(302, { location: '/' }).end();
   else if (request.url === '/endless') response.write('x'.repeat(100_000));
-  else if (request.url !== '/silent') response.end('ok');
+  else response.end('ok');
 }).on('connect', ({ url, headers }, socket) => {
   received.push({ url, headers, body: '' });
   socket.end('HTTP/1.1 407 Proxy Authentication Required\r\n\r\n');
