@@ -4,7 +4,7 @@
  */
 import { msg, type Text } from './text.ts';
 
-/** What is known about the guest's node. Nothing is reported about a fact that is missing. */
+/** Resources of the guest's node. Checks that need a missing value are skipped. */
 export interface NodeCapacity {
   readonly cpus?: number | undefined;
   readonly memoryMib?: number | undefined;

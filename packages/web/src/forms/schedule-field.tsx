@@ -30,7 +30,7 @@ export function ScheduleField(props: {
   );
 }
 
-/** Shows the schedule in words and its next runs. Both are in the node's time zone, not in that of the browser. */
+/** Shows a human-readable schedule and its next runs, in the node's time zone instead of the browser's. */
 function NextRuns({ schedule }: { schedule: string }) {
   const t = useT();
   const { language } = usePreferences();

@@ -1,4 +1,4 @@
-/** Describes a job schedule in words, such as "Mon–Fri at 22:00 (Asia/Tokyo)". */
+/** Formats a job schedule as human-readable text, such as "Mon–Fri at 22:00 (Asia/Tokyo)". */
 import {
   type CalendarEvent,
   calendarEventProblem,

@@ -4,7 +4,7 @@ import { useT } from '../i18n/index.ts';
 import { usePreferences } from './preferences.ts';
 import { scheduleInWords } from './schedule-words.ts';
 
-/** Returns a function that describes a schedule in words, with the time zone of the node. */
+/** Returns a function that formats a schedule as human-readable text, with the node's time zone. */
 export function useScheduleWords(): (schedule: string | undefined) => string {
   const t = useT();
   const { language } = usePreferences();

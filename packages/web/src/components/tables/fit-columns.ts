@@ -10,7 +10,7 @@ interface ColumnSize {
 /** Width in pixels that the columns without a width of their own need together. */
 const minSharedWidth = 150;
 
-/** Of a width such as `min(9rem, 30vw)`, the first value counts. The second applies only on phones. */
+/** Uses the first value of a width such as `min(9rem, 30vw)`, because the second applies only on phones. */
 function pixels(width: string | undefined, tableWidth: number): number {
   const [, number = 0, unit] = /([\d.]+)(px|rem|%)/.exec(width ?? '') ?? [];
   return Number(number) * (unit === '%' ? tableWidth / 100 : unit === 'rem' ? 16 : 1);

@@ -15,7 +15,7 @@ export const overview = {
   'checklist.networkAbout': 'Guests need a bridge to reach the network.',
   'checklist.networkAction': 'Set up a bridge',
   'checklist.notification': 'Notification test',
-  'checklist.notificationAbout': 'Make sure that you hear of failures.',
+  'checklist.notificationAbout': 'Make sure that you are notified of failures.',
   'checklist.notificationAction': 'Test a target',
   'checklist.progress': '{{done}} of {{total}} done',
   'checklist.show': 'Show first steps',

@@ -37,7 +37,7 @@ export const textOf = (value: unknown): string =>
 export const presetOf = ({ schema }: OptionField): string =>
   textOf(schema.default ?? (schema.type === 'boolean' ? false : undefined));
 
-/** A text with members that the form does not know is edited as it is, so that saving loses nothing. */
+/** A value with unknown members is edited as a raw string, so that saving loses nothing. */
 export function readOption(key: OptionKey, text: string): OptionForm {
   const option = options[key];
   const schema: TSchema = clusterOptionsSet.params.properties[key];

@@ -115,7 +115,7 @@ export function changesOf(
 }
 
 /**
- * Takes back the input of the fields that the form has hidden since, so that it submits only what it shows.
+ * Reverts changes to fields that are now hidden, so that the form submits only what it shows.
  * Options without a value are removed.
  */
 export function withoutHiddenChanges(type: string, before: StorageDraft, after: StorageDraft): StorageDraft {
