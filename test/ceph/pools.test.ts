@@ -170,6 +170,8 @@ describe('an erasure-coded pool', { timeout: 180_000 }, () => {
     expect(await lab.api.get('/storage/vms')).toMatchObject({ username: 'ryokan-rbd-vms+ec-data' });
     await lab.api.call('PUT', '/storage/vms', { delete: 'data-pool' });
     const { username } = await lab.api.get<{ username: string }>('/storage/vms');
+    // The node writes the new key to the storage's folder at the next use.
+    await waitUntilActive('vms');
     await expect(asStorage('vms', username, 'rados', '--pool', 'ec-data', 'ls')).resolves.toBeDefined();
   });
 
