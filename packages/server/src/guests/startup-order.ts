@@ -5,6 +5,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { cephWaiter } from './ceph-wait.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner, guestPrefix, parseGuestPath, salvageGuest } from './core/guest-store.ts';
@@ -93,11 +94,14 @@ export async function startInOrder(
     task,
     (properties) => options.force || properties.onboot === '1',
   );
+  const waitForCeph = cephWaiter(services, task, options.hasShutdownBegun);
   for (const [done, guest] of wanted.entries()) {
+    const { label, lifecycle } = guestDrivers[guest.type];
+    if (!lifecycle.isRunning(services.paths, guest.vmid) && !haGuests(services.store).has(guest.vmid))
+      await waitForCeph(guest.vmid);
     task.signal.throwIfAborted();
     if (options.hasShutdownBegun?.())
       return task.warn(msg('guest.bulkStartEnded')`The node is shutting down, so no more guests are started`);
-    const { label, lifecycle } = guestDrivers[guest.type];
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
     if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
     // A frozen guest would run without the guard, and HA would refuse to stop it.

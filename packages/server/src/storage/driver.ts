@@ -320,6 +320,11 @@ export interface StorageDriver {
    */
   seize?(name: string): Promise<void>;
   /**
+   * Returns false while reads from the backend block although `status` responds, as with Ceph before its OSDs
+   * have started. Absent if `status` already shows that.
+   */
+  isServingData?(): Promise<boolean>;
+  /**
    * Returns the local path of a volume. Requires `capabilities.localPath`. Does no I/O, so the volume need
    * not exist.
    */

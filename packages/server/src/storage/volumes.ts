@@ -72,6 +72,7 @@ class CheckedDriver implements StorageDriver {
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly leftovers?: () => Promise<Leftover[]>;
   readonly removeLeftover?: (name: string) => Promise<void>;
@@ -104,6 +105,7 @@ class CheckedDriver implements StorageDriver {
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
     if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
+    if (driver.isServingData) this.isServingData = driver.isServingData.bind(driver);
     if (driver.seize) this.seize = (name) => driver.seize?.(name) ?? Promise.resolve();
   }
 

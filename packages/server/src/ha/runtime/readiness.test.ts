@@ -42,3 +42,24 @@ it('reports a missing host disk of a started VM, but not of a stopped one', asyn
   while (paths().length === 0) await new Promise((resolve) => setImmediate(resolve));
   expect(paths()).toEqual(['path:/dev/ryokan-100']);
 });
+
+it('reports a storage that is active but does not serve data yet', async () => {
+  vi.spyOn(members, 'readMembers').mockReturnValue({ nodes: {} } as never);
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [
+      { path: 'ha/resources.cfg', text: 'ct: 200\n' },
+      { path: 'vmlist/200', text: 'lxc pve1\n' },
+      { path: 'nodes/pve1/lxc/200.conf', text: 'rootfs: ceph:vm-200-disk-0\n' },
+    ],
+  );
+  const storage = {
+    config: () => ({ properties: {} }),
+    summary: async () => ({ active: true }),
+    driver: async () => ({ isServingData: async () => false }),
+  };
+  const services = { store, storage, paths: dataPaths('/nonexistent'), settings: { node: 'pve1' } };
+  const probe = new ReadinessProbe(services as never);
+  await expect.poll(() => probe.current(undefined).unavailable, { timeout: 4000 }).toEqual(['ceph']);
+});

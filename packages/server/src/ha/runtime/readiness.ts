@@ -10,6 +10,7 @@ import { type Guest, loadGuest } from '../../guests/guest.ts';
 import type { StartCheck } from '../../migration/preflight.ts';
 import { isBridge } from '../../network/bridge.ts';
 import { isOvsBridge } from '../../network/open-vswitch.ts';
+import { isReadyForGuests } from '../../storage/activation/readiness.ts';
 import { isForNode, isOn } from '../../storage/storage-config.ts';
 import { devicePathsOf, snippetsOf, storagesOf, withPendingChanges } from '../preflight.ts';
 import type { NodeReadiness } from '../status.ts';
@@ -88,7 +89,7 @@ export class ReadinessProbe {
     const probesFor = (guest: Guest) => [
       ...storagesOf(guest)
         .filter(isEnabled)
-        .map((name) => [name, async () => (await storage.summary(name)).active] as const),
+        .map((name) => [name, () => isReadyForGuests(storage, name)] as const),
       ...snippetsOf(guest).map((volid) => [volid, () => storage.info(volid).then(() => true)] as const),
       ...devicePathsOf(guest).map((path) => [path, () => access(path).then(() => true)] as const),
     ];

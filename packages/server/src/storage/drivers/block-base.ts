@@ -80,6 +80,8 @@ export interface FlatBackend {
   release?(vmid: number): Promise<void>;
   /** See `StorageDriver.seize`. */
   seize?(file: string): Promise<void>;
+  /** See `StorageDriver.isServingData`. */
+  isServingData?(): Promise<boolean>;
   /** Present if `capabilities.localPath` is true. */
   path?(file: string): string;
   source(file: string): QemuBlockSource;
@@ -131,6 +133,7 @@ class FlatDriver implements StorageDriver {
   readonly prepare?: (name: string) => Promise<void>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly streams?: BackendStreams;
@@ -151,6 +154,7 @@ class FlatDriver implements StorageDriver {
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
+    if (backend.isServingData) this.isServingData = backend.isServingData.bind(backend);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
     if (backend.snapshots?.followRename)
       this.finishRename = async (name, to) =>

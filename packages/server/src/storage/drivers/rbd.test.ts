@@ -153,3 +153,12 @@ it('keeps the snapshots of an image that another client has open', async () => {
   await expect.soft(driver.remove(disk)).rejects.toThrow(/in use/);
   expect(await calls()).not.toContain('snap rm');
 });
+
+it.each([
+  ['succeeds', true, 'exit 0'],
+  ['is refused', true, 'exit 1'],
+  ['is killed, as at its timeout', false, 'kill -KILL $$'],
+])('if a read from the pool %s, isServingData returns %s', async (_outcome, expected, script) => {
+  await writeFile(join(root, 'listing'), script);
+  expect(await (await driverOf('one')).isServingData?.()).toBe(expected);
+});

@@ -154,6 +154,11 @@ class CephPool implements FlatBackend {
     return { total: used + available, used, available, active: true };
   }
 
+  /** The monitors alone respond to `ceph df`, but the names of the images are stored on the OSDs. */
+  isServingData(): Promise<boolean> {
+    return this.client.respondsTo(['ls', this.poolName]);
+  }
+
   /** Reports no used space, because `rbd du` of a pool reads the object map of every image and snapshot. */
   async list(): Promise<FlatVolume[]> {
     return (await this.client.listImages<ImageRow>(['ls', '--long', '--format', 'json', this.poolName]))

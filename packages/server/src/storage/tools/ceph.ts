@@ -12,6 +12,11 @@ import { imageInUseError } from '../errors.ts';
 
 /** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
 const commandTimeoutMs = 20_000;
+/** Shorter than a command's timeout, so that HA knows of an outage before it repeats a failed start. */
+const probeTimeoutMs = 10_000;
+
+const isTimeout = (error: unknown): boolean =>
+  error instanceof ExecError && /ended by SIGKILL/.test(error.message);
 
 /** A Ceph key starts with its type, as a 16-bit little-endian number. Type 1 is `aes`, which all clients support. */
 const aesKeyType = 1;
@@ -66,7 +71,7 @@ export class CephClient {
         'state',
         msg(
           'storage.noCeph',
-        )`storage '${this.storage}': this node has no /etc/ceph/ceph.conf. Specify 'monhost'.`,
+        )`storage '${this.storage}': this node has no /etc/ceph/ceph.conf. For the cluster's own Ceph, run 'pveceph install' on this node. For an external one, specify 'monhost'.`,
       );
     }
     const path = join(this.folder, 'keyring');
@@ -100,22 +105,33 @@ export class CephClient {
     return JSON.parse(stdout) as Row[];
   }
 
+  /** Returns false if `rbd` times out. Any other failure counts as a response. */
+  respondsTo(args: readonly string[]): Promise<boolean> {
+    return runTool('rbd', [...this.access, ...args], { timeout: probeTimeoutMs }).then(
+      () => true,
+      (error: unknown) => !isTimeout(error),
+    );
+  }
+
+  private get access(): string[] {
+    return ['--conf', this.configurationPath, '--id', this.user];
+  }
+
   private async execute(
     program: 'ceph' | 'rbd',
     args: readonly string[],
     okCodes: number[],
   ): Promise<RunResult> {
-    const access = ['--conf', this.configurationPath, '--id', this.user];
     const limit = /^(?:rm|snap|trash rm) /.test(args.join(' ')) ? {} : { timeout: commandTimeoutMs };
     try {
-      return await runTool(program, [...access, ...args], { ...limit, okCodes });
+      return await runTool(program, [...this.access, ...args], { ...limit, okCodes });
     } catch (error) {
       throw error instanceof ExecError ? this.translateError(error) : error;
     }
   }
 
   private translateError(error: ExecError): unknown {
-    if (/ended by SIGKILL/.test(error.message)) {
+    if (isTimeout(error)) {
       return new RyokanError(
         'state',
         msg('storage.cephSilent')`storage '${this.storage}' is offline: the Ceph cluster does not respond`,

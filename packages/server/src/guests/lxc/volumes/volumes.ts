@@ -86,7 +86,7 @@ async function makeVolume(
       'unsupported',
       msg(
         'lxc.storageNotMountable',
-      )`${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage.`,
+      )`${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage. A Ceph storage needs the option 'krbd' for containers.`,
     );
   }
   // Round up to whole MiB to keep the size in the config readable.

@@ -82,6 +82,7 @@ export const guest = {
   'guest.notRestored': '{0} 以前の状態にも戻せませんでした: {1} ゲストを再起動すると元に戻ります。',
   'guest.notShutDown': '{0} {1} をシャットダウンできませんでした: {2}',
   'guest.bulkStartEnded': 'ノードがシャットダウン中のため、残りのゲストは起動しません',
+  'guest.waitsForCeph': 'Ceph のストレージ「{0}」が使用可能になるのを待っています',
   'guest.notStartedInBulk': '{0} {1} を起動できませんでした: {2}',
   'guest.ofOption': '{0}: {1}',
   'guest.olderVolume':

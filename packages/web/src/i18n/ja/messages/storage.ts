@@ -105,7 +105,7 @@ export const storage = {
   'storage.noBtrfsTools':
     'btrfs コマンドがインストールされていません。ノードで apt install btrfs-progs を実行してください。',
   'storage.noCeph':
-    'ストレージ「{0}」: このノードに /etc/ceph/ceph.conf がありません。monhost を指定してください。',
+    'ストレージ「{0}」: このノードに /etc/ceph/ceph.conf がありません。クラスタ自身の Ceph の場合は、このノードで pveceph install を実行してください。外部の Ceph の場合は monhost を指定してください。',
   'storage.nfsInUserSpace':
     'このノードのカーネルは NFS をマウントできないため、ストレージ「{0}」では {1} を使用できません。',
   'storage.noCephPool': 'Ceph クラスタにプール「{0}」がありません。',

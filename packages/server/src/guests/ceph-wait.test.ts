@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { dataPaths } from '../host/paths.ts';
+import { registerGuest } from './core/guest-store.ts';
+import { startInOrder } from './startup-order.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Returns the minutes at which a local VM and two VMs on Ceph are started. Each failed probe takes 5 minutes. */
+async function startMinutes({ readyAt = Infinity, shutdownAt = Infinity }): Promise<number[]> {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-guest-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const store = new MemoryStore();
+  for (const [index, name] of ['local', 'fast', 'slow'].entries()) {
+    const vmid = 100 + index;
+    await registerGuest(store, 'qemu', 'a', vmid, `onboot: 1\nscsi0: ${name}:vm-${vmid}-disk-0\n`, 'test');
+  }
+  let minute = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => minute * 60_000);
+  const isServingData = async () => {
+    if (minute >= readyAt) return true;
+    minute += 5;
+    return false;
+  };
+  const storage = {
+    configs: () => ['fast', 'slow'].map((name) => ({ storage: name, type: 'rbd', properties: {} })),
+    summary: async () => ({ active: true }),
+    driver: async () => ({ isServingData }),
+  };
+  const starts: number[] = [];
+  const locks = { with: async () => starts.push(minute), holder: () => undefined };
+  const ignore = () => {};
+  await startInOrder(
+    { store, storage, locks, paths: dataPaths(folder), settings: { node: 'a' } } as never,
+    { only: undefined, force: false, hasShutdownBegun: () => minute >= shutdownAt },
+    {
+      signal: new AbortController().signal,
+      log: ignore,
+      warn: ignore,
+      progress: ignore,
+      keep: ignore,
+    } as never,
+  );
+  return starts;
+}
+
+it('starts the guests on Ceph once it serves data', async () => {
+  expect(await startMinutes({ readyAt: 3 })).toEqual([0, 5, 5]);
+});
+
+it('waits for Ceph for ten minutes in total', async () => {
+  expect(await startMinutes({})).toEqual([0, 10, 10]);
+});
+
+it('starts no guest if a shutdown begins during the wait for Ceph', async () => {
+  expect(await startMinutes({ shutdownAt: 2 })).toEqual([0]);
+});

@@ -1,0 +1,59 @@
+/** Delays the start of guests until Ceph serves their disks. After a power failure, that can take minutes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { quorumLoss } from '../cluster/quorum.ts';
+import { isReadyForGuests } from '../storage/activation/readiness.ts';
+import { isOn } from '../storage/storage-config.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { attachedVolumesIn } from './core/owned-volumes.ts';
+import { loadGuest } from './guest.ts';
+
+/** The limit applies to all guests of a task together, because the later ones may not need Ceph. */
+const maxWaitMs = 10 * 60_000;
+const pollMs = 1000;
+
+/** Returns a function that waits for the RBD storages of one guest. It also resolves when it gives up. */
+export function cephWaiter(
+  services: GuestServices,
+  task: Pick<TaskContext, 'signal' | 'log'>,
+  isCancelled?: () => boolean,
+): (vmid: number) => Promise<void> {
+  const checked = new Set<string>();
+  let remainingMs = maxWaitMs;
+  return async (vmid) => {
+    const deadline = performance.now() + remainingMs;
+    // Without quorum, a guest on a shared storage is refused anyway.
+    const mayWait = () => performance.now() < deadline && !quorumLoss(services.paths) && !isCancelled?.();
+    for (const storage of rbdStoragesOf(services, vmid).filter((name) => !checked.has(name))) {
+      checked.add(storage);
+      const isReady = () => isReadyForGuests(services.storage, storage).catch(() => false);
+      for (let attempt = 1; mayWait() && !(await isReady()); attempt++) {
+        if (attempt === 1)
+          task.log(msg('guest.waitsForCeph')`waiting until Ceph serves the storage '${storage}'`);
+        await sleep(pollMs, undefined, { signal: task.signal });
+      }
+    }
+    remainingMs = deadline - performance.now();
+  };
+}
+
+function rbdStoragesOf(services: GuestServices, vmid: number): string[] {
+  try {
+    const { config, driver } = loadGuest(services, vmid);
+    const used = attachedVolumesIn(config.properties, driver.config).map(
+      ({ volid }) => parseVolumeId(volid).storage,
+    );
+    return services.storage
+      .configs()
+      .filter(
+        ({ storage, type, properties }) =>
+          type === 'rbd' && used.includes(storage) && !isOn(properties.disable),
+      )
+      .map(({ storage }) => storage);
+  } catch {
+    // The start reads the same config and reports the error.
+    return [];
+  }
+}
