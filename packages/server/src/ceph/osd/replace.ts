@@ -90,9 +90,21 @@ async function addNewOsd(
   await waitUntilUp([id], task);
 }
 
+/** Ceph also releases the old OSD if the new one has failed and the other OSDs have taken the data. */
+async function assertNewOsdInUse(oldId: number, newUuid: string, signal: AbortSignal): Promise<void> {
+  const osd = findByUuid(await readOsdMap(inTask(signal)), newUuid);
+  if (osd?.up && osd.in) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'ceph.osdSuccessorUnused',
+    )`The new OSD is down or out, so osd.${oldId} was not destroyed. Start the new OSD and mark it in, or destroy it. Then repeat the replacement`,
+  );
+}
+
 async function removeOldOsd(
   services: CephServices,
-  { id, record }: ReplacementPlan,
+  { id, record, removesOldFirst }: ReplacementPlan,
   task: TaskContext,
 ): Promise<void> {
   const { signal } = task;
@@ -115,6 +127,7 @@ async function removeOldOsd(
   await withDiskLock(services, signal, async () => {
     const mayErase = await withCephLock(services, signal, async (assertHeld) => {
       if (!(await isPresent())) return record.isOldEmpty;
+      if (!removesOldFirst) await assertNewOsdInUse(id, record.newUuid, signal);
       await assertSafe(services, { action: 'destroy', daemons: [osdDaemon(id)], override: false }, task);
       await saveReplacement(services.store, id, { ...record, isOldEmpty: true }, task.user);
       await stopOsdForGood(id, task);

@@ -1,13 +1,16 @@
 /** Starts, stops and restarts the Ceph daemons of this node on a user's request. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { storageTimeoutFactor } from '../../util/timeout-factor.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
 import { requireCeph } from '../config/local-files.ts';
 import { daemonTypes } from '../daemons/daemon.ts';
 import {
   type CephDaemon,
   daemonName,
+  daemonState,
   localDaemons,
   restartDaemon,
   startDaemon,
@@ -23,6 +26,8 @@ export type ControlTask = CephTask & Pick<TaskContext, 'upid'>;
 export const defaultTimeoutSeconds = 600;
 /** Ceph notices a stop within its heartbeat grace of 20 s, and reports statistics every 5 s. */
 const noticeMs = 30_000;
+const joinTimeoutMs = 60_000 * storageTimeoutFactor;
+const joinPollMs = 1000;
 
 /** Returns the local daemons that `service` names: `ceph.target`, a type such as `osd`, or one such as `osd.3`. */
 export function selectDaemons(services: CephServices, service = 'ceph.target'): CephDaemon[] {
@@ -63,11 +68,34 @@ async function forEachDaemon(
     );
 }
 
-export const startServices = (daemons: readonly CephDaemon[], task: CephTask): Promise<void> =>
-  forEachDaemon(daemons, task, (daemon) => {
+/** Starts all daemons before it waits for any, because they depend on each other to join. */
+export async function startServices(daemons: readonly CephDaemon[], task: CephTask): Promise<void> {
+  await forEachDaemon(daemons, task, (daemon) => {
     task.log(msg('ceph.startingDaemon')`Starting ${daemonName(daemon)}`);
     return startDaemon(daemon, task.signal);
   });
+  const deadline = performance.now() + joinTimeoutMs;
+  await forEachDaemon(daemons, task, (daemon) => confirmStart(daemon, deadline, task));
+}
+
+/**
+ * systemd reports success as soon as the process exists, even if its disk is unreadable. A daemon that runs but has
+ * not joined causes only a warning, because it may be waiting for the monitors of other nodes.
+ */
+async function confirmStart(daemon: CephDaemon, deadline: number, task: CephTask): Promise<void> {
+  const name = daemonName(daemon);
+  for (;;) {
+    await sleep(joinPollMs, undefined, { signal: task.signal });
+    const obstacle = await returnObstacle([daemon]);
+    if (obstacle === undefined) return;
+    if (!(await daemonState(daemon)).running)
+      throw new RyokanError(
+        'failed',
+        msg('ceph.exitedAfterStart')`${name} exited after its start. See /var/log/ceph/ceph-${name}.log`,
+      );
+    if (performance.now() > deadline) return task.warn(obstacle);
+  }
+}
 
 /** Takes the Ceph lock. Ceph is only asked about the daemons that run. */
 export async function stopServices(

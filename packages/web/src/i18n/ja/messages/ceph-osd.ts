@@ -36,6 +36,8 @@ export const cephOsd = {
     'ノード「{0}」のディスクは消去していません。ノードが復帰したら、そのノードでも osd.{1} を破棄してください',
   'ceph.osdReplaceOldFirst':
     '新しい OSD には osd.{0} のデータベースまたはログの領域が必要なため、先にデータをほかの OSD に移動します。移動先がない場合は、このタスクを停止し、別の db_dev または wal_dev を指定してやり直してください',
+  'ceph.osdSuccessorUnused':
+    '新しい OSD が down または out のため、osd.{0} は削除していません。新しい OSD を起動して in にするか、削除してから、交換をやり直してください',
   'ceph.osdReplaced': 'osd.{0} の交換が完了しました',
   'ceph.osdReplacementCancelled':
     'osd.{0} が in に戻されたため、交換を中止しました。すでに作成した新しい OSD は残ります',

@@ -17,6 +17,7 @@ export const cephSafety = {
   'ceph.unsafeToDestroy': '{0} を安全に削除できません: {1}',
   'ceph.unsafeToStop': '{0} を安全に停止できません: {1}',
   'ceph.withHeld': '{0} (停止中として扱うデーモン: {1})',
+  'ceph.exitedAfterStart': '{0} は起動後に終了しました。/var/log/ceph/ceph-{1}.log を確認してください',
   'ceph.badService': 'ceph.target、osd などの種類、または osd.3 などのデーモン名を指定してください',
   'ceph.controlFailed': '{0} の操作に失敗しました。タスクログを確認してください',
   'ceph.daemonNotRunning': '{0} は動作していません',
