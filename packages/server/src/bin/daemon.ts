@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { startNode } from '../daemon/start.ts';
 import { createLogger } from '../host/log.ts';
-import { collectAfterStart, unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
+import { compactHeapWhenIdle, unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { takeReadyNotifier } from '../host/process/service-manager.ts';
 import { keepServing } from '../host/unexpected-errors.ts';
 
@@ -26,7 +26,7 @@ const stopNode = await startNode(values.data).catch((error: unknown) => {
   process.exit(1);
 });
 
-collectAfterStart();
+compactHeapWhenIdle();
 
 let stopping = false;
 for (const signal of ['SIGTERM', 'SIGINT'] as const) {

@@ -4,6 +4,9 @@
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { runGatewayServer } from '../gateway/server.ts';
+import { compactHeapWhenIdle } from '../host/process/heap-tuning.ts';
+
+compactHeapWhenIdle();
 
 await runGatewayServer().catch((error: unknown) => {
   process.stderr.write(`the gateway cannot start: ${messageOf(error)}\n`);

@@ -10,7 +10,7 @@ import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from '..
 import type { Logger } from '../host/log.ts';
 import { type NodeSettings, nodeAddress } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { mallocTrimEnv } from '../host/process/heap-tuning.ts';
+import { gatewayFlags, mallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { gatewayUser, requireUser } from '../host/process/users.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { GatewayFiles } from './gateway-files.ts';
@@ -84,7 +84,7 @@ const dropPrivilegesArgs = ({ uid, gid }: { readonly uid: number; readonly gid: 
 function launch(options: GatewayOptions): Promise<ChildProcess> {
   const { settings, paths } = options;
   const user = requireUser(gatewayUser);
-  const program = [process.execPath, '--max-semi-space-size=8', options.files.program];
+  const program = [process.execPath, ...gatewayFlags, options.files.program];
   const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...program], {
     stdio: ['pipe', 'pipe', 'inherit'],
     cwd: '/',

@@ -6,7 +6,7 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { warmUpVmStart } from '../guests/qemu/lifecycle/warm-up.ts';
-import { collectAfterStart } from '../host/process/heap-tuning.ts';
+import { compactHeapWhenIdle } from '../host/process/heap-tuning.ts';
 import { processStat } from '../host/process/procfs.ts';
 import { type Job, jsonLines, type ToDaemon, type ToWorker } from '../tasks/messages.ts';
 import { runTask } from '../tasks/run-task.ts';
@@ -61,7 +61,7 @@ class TaskWorker {
         this.core.services.log.warn({ err: error }, 'the rehearsal of a start failed'),
       );
     }
-    collectAfterStart(() => !this.job);
+    compactHeapWhenIdle(() => !this.job);
   }
 
   private send(message: ToDaemon): void {

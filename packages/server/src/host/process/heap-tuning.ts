@@ -1,4 +1,5 @@
 /** Reduces the memory footprint of idle Node.js processes. */
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * After Node.js loads a script of several megabytes, glibc stops returning freed memory to the system. That
@@ -23,13 +24,45 @@ export function unsetMallocTrimEnv(): void {
  */
 export const daemonFlags = ['--max-semi-space-size=4', '--expose-gc'];
 export const workerFlags = ['--max-semi-space-size=2', '--expose-gc'];
+export const gatewayFlags = ['--max-semi-space-size=8', '--expose-gc'];
+
+const firstCheckMs = 1000;
+const checkIntervalMs = 5000;
+/** A collection blocks the process for about 2 ms per MB of heap, so a large heap has to grow by more. */
+const minGrowth = { bytes: 2e6, share: 0.08 };
+/** Share of the time that the event loop of an idle process works. */
+const maxIdleUtilization = 0.1;
+/** Limits the collections to this share of one core. */
+const maxCpuShare = 0.002;
+
+const heapBytes = (): number => getHeapStatistics().total_physical_size;
 
 /**
- * Runs a garbage collection one second after startup if `isIdle` returns true. V8 would otherwise retain
- * startup garbage for as long as the process is idle.
+ * Compacts the heap after startup, and whenever the process is idle again after work that has grown the heap. V8
+ * retains that garbage for minutes, and moves the remaining objects only if their pages are almost empty.
  */
-export function collectAfterStart(isIdle = () => true): void {
-  setTimeout(() => {
-    if (isIdle()) globalThis.gc?.();
-  }, 1000).unref();
+export function compactHeapWhenIdle(isIdle = () => true): void {
+  let [limitBytes, notBeforeMs] = [0, 0];
+  let lastCheck = performance.eventLoopUtilization();
+  const check = () => {
+    const isQuiet = isIdle() && performance.eventLoopUtilization(lastCheck).utilization < maxIdleUtilization;
+    if (isQuiet && performance.now() >= notBeforeMs && heapBytes() > limitBytes) {
+      const before = process.cpuUsage();
+      compactHeap();
+      notBeforeMs = performance.now() + process.cpuUsage(before).user / 1000 / maxCpuShare;
+      limitBytes = Number.POSITIVE_INFINITY;
+    }
+    const bytes = heapBytes();
+    limitBytes = Math.min(limitBytes, bytes + Math.max(minGrowth.bytes, bytes * minGrowth.share));
+    lastCheck = performance.eventLoopUtilization();
+    setTimeout(check, checkIntervalMs).unref();
+  };
+  setTimeout(check, firstCheckMs).unref();
+}
+
+function compactHeap(): void {
+  // As a permanent flag, this would lengthen the collections of a busy process too.
+  setFlagsFromString('--compact-on-every-full-gc');
+  globalThis.gc?.();
+  setFlagsFromString('--no-compact-on-every-full-gc');
 }

@@ -1,0 +1,53 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { compactHeapWhenIdle } from './heap-tuning.ts';
+
+const state = vi.hoisted(() => ({ heapMB: 0, utilization: 0, collections: 0 }));
+vi.mock('node:v8', () => ({
+  getHeapStatistics: () => ({ total_physical_size: state.heapMB * 1e6 }),
+  setFlagsFromString: () => {},
+}));
+
+beforeEach(() => {
+  Object.assign(state, { heapMB: 40, utilization: 0, collections: 0 });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'Date'] });
+  vi.stubGlobal('performance', { now: Date.now, eventLoopUtilization: () => state });
+  vi.stubGlobal('gc', () => Object.assign(state, { heapMB: 30, collections: state.collections + 1 }));
+  vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 100_000, system: 0 });
+});
+afterEach(() => {
+  vi.useRealTimers();
+  vi.unstubAllGlobals();
+  vi.restoreAllMocks();
+});
+
+function collectionsAfter(seconds: number) {
+  vi.advanceTimersByTime(seconds * 1000);
+  return state.collections;
+}
+
+test('collects after startup, and again only when the heap has grown', () => {
+  compactHeapWhenIdle();
+  expect(collectionsAfter(1)).toBe(1);
+  state.heapMB = 31;
+  expect(collectionsAfter(600)).toBe(1);
+  state.heapMB = 35;
+  expect(collectionsAfter(5)).toBe(2);
+});
+
+test('waits until the event loop is quiet and the process has no task', () => {
+  let hasTask = true;
+  compactHeapWhenIdle(() => !hasTask);
+  expect(collectionsAfter(60)).toBe(0);
+  [hasTask, state.utilization] = [false, 0.5];
+  expect(collectionsAfter(60)).toBe(0);
+  state.utilization = 0;
+  expect(collectionsAfter(5)).toBe(1);
+});
+
+test('pauses for 50 s after a collection that took 100 ms', () => {
+  compactHeapWhenIdle();
+  expect(collectionsAfter(1)).toBe(1);
+  state.heapMB = 60;
+  expect(collectionsAfter(45)).toBe(1);
+  expect(collectionsAfter(10)).toBe(2);
+});
