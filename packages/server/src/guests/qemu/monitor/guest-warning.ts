@@ -116,7 +116,7 @@ export function crashText(time: Date, lastOutput: string): Text {
   const at = `${time.toISOString().slice(0, 19)}Z`;
   const advice = msg(
     'qemu.afterCrash',
-  )`The guest can be started again. Check the kernel log of the node: it may have run out of memory`;
+  )`The guest can be started again. Check the kernel log of the node: it may have run out of memory. A node that loses quorum also stops its HA guests`;
   return lastOutput
     ? msg(
         'qemu.crashedSaying',
