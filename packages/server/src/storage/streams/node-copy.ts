@@ -1,6 +1,6 @@
 /** Copies volumes to other nodes of the cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
@@ -63,8 +63,9 @@ export async function copyToNode(
     ended.catch(() => {});
     await offer
       .send((sink) => sendVolume(services, { volid: source, format }, sink, { ...task, signal }), signal)
-      // Prefer the error of the remote task, which is more specific.
+      // A failure on one side breaks the stream for the other, so either error can be the cause.
       .catch(async (error: unknown) => {
+        if (!signal.aborted) task.log(textOf(error));
         if (!task.signal.aborted) await ended;
         throw error;
       });

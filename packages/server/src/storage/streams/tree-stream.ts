@@ -1,9 +1,29 @@
-/** Receives the files of a subvolume as a tar stream. */
+/** Sends and receives the files of a subvolume as a tar stream. */
 import { type RunOptions, run } from '../../host/process/exec.ts';
 import { allAttributeOptions } from '../../host/tar-attributes.ts';
-import { streamTruncatedError } from './format.ts';
+import { type ByteSink, streamTruncatedError } from './format.ts';
 
-export const treeOptions = ['--numeric-owner', ...allAttributeOptions];
+const treeOptions = ['--numeric-owner', ...allAttributeOptions];
+/** The end-of-archive marker of two blocks, and the padding to a full record of 20. */
+const maxTrailerBytes = 22 * 512;
+
+/**
+ * Writes the files of `folder` to `sink`. tar completes its archive even after a read error, so the end is held back
+ * until tar has succeeded. Otherwise, the receiver would keep a copy that lacks files.
+ */
+export async function archiveTree(folder: string, sink: ByteSink, signal: AbortSignal): Promise<void> {
+  let held: Buffer = Buffer.alloc(0);
+  const onData = async (chunk: Buffer) => {
+    const bytes = Buffer.concat([held, chunk]);
+    held = bytes.subarray(-maxTrailerBytes);
+    if (bytes.length > held.length) await sink(bytes.subarray(0, -held.length));
+  };
+  await run('tar', ['--create', ...treeOptions, '--sparse', `--directory=${folder}`, '.'], {
+    onData,
+    signal,
+  });
+  await sink(held);
+}
 
 /** Extracts the stream into `folder`. The files are durable once the promise resolves. */
 export async function extractTree(

@@ -12,7 +12,6 @@ import { type FileContent, fileContents, parseVolumeId } from '@ryokan/api/schem
 import { msg } from '@ryokan/api/text.ts';
 import { syncFolder } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { run } from '../../host/process/exec.ts';
 import { pausableInput } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -34,7 +33,7 @@ import {
   streamTruncatedError,
 } from './format.ts';
 import { receiveDisk, sendDisk } from './image-stream.ts';
-import { extractTree, treeOptions } from './tree-stream.ts';
+import { archiveTree, extractTree } from './tree-stream.ts';
 
 export interface StreamServices {
   readonly storage: StorageManager;
@@ -142,8 +141,7 @@ async function sendTree(
       ? await storage.path(volid)
       : String((await storage.imageSource(volid, snapshot)).source.filename);
   await sink(sizeHeader(size));
-  const args = ['--create', ...treeOptions, '--sparse', `--directory=${folder}`, '.'];
-  await run('tar', args, { onData: sink, signal });
+  await archiveTree(folder, sink, signal);
 }
 
 export interface NewVolumeRequest extends Pick<ReceiveRequest, 'vmid' | 'name' | 'base'> {
