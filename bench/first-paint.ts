@@ -22,6 +22,7 @@ const rounds = 5;
 const guests = 1000;
 /** Maximum gzip-compressed size of the Web UI files in an initial load, in bytes. */
 const maxGzipBytes = 400_000;
+const maxTreeMs = 350;
 const browserPath = '/usr/bin/chromium';
 const browserFlags = [
   ...['--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
@@ -116,6 +117,7 @@ function figures(
     const bytes = Math.max(...loads.map((pageLoad) => pageLoad.files));
     return { name: '  as Chromium received them', unit: 'kB', ours: single(bytes / 1000) };
   };
+  const tree = paint('  until the tree shows guests', frame, (pageLoad) => pageLoad.shown);
   const apiBytes = Math.max(...frame.map((pageLoad) => pageLoad.data));
   return [
     paint('first paint of the login / of a plain text file', login, (pageLoad) => pageLoad.painted),
@@ -126,7 +128,10 @@ function figures(
       frame,
       (pageLoad) => pageLoad.painted,
     ),
-    paint('  until the tree shows guests', frame, (pageLoad) => pageLoad.shown),
+    {
+      ...tree,
+      target: { text: `at most ${maxTreeMs} ms on top`, met: tree.ours.median - raw.median <= maxTreeMs },
+    },
     size(gzip.frame),
     received(frame),
     { name: '  answers of the API for it', unit: 'kB', ours: single(apiBytes / 1000) },

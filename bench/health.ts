@@ -35,7 +35,7 @@ export async function health({ note }: BenchContext): Promise<Measured[]> {
         unit,
         ours: spread(ours[key]),
         raw: spread(raw[key]),
-        comparison: key === 'megabytes' ? asDifference(most, unit) : `+${most.toFixed(2)} %`,
+        comparison: asDifference(most, unit, key === 'megabytes' ? 0 : 2),
         target: { text: `at most ${limits[key]} ${unit} on top on any node`, met: most <= limits[key] },
       };
     };

@@ -36,18 +36,19 @@ const minConnectionsForTarget = 8;
  * few thousand requests.
  */
 const warmUpMs = 3000;
-/** Target request rate, as a fraction of Fastify's. */
-const minRateRatio = 0.5;
 
 interface Route {
   readonly name: string;
   readonly path: string;
+  /** Target request rate, as a fraction of Fastify's. */
+  readonly minRateRatio: number;
 }
 
-const version: Route = { name: 'GET /version', path: '/api2/json/version' };
+const version: Route = { name: 'GET /version', path: '/api2/json/version', minRateRatio: 0.5 };
 const resources = (guests: string): Route => ({
   name: `GET /cluster/resources, ${guests} guests`,
   path: '/api2/json/cluster/resources',
+  minRateRatio: 0.85,
 });
 
 export async function http(context: BenchContext): Promise<Measured[]> {
@@ -136,10 +137,10 @@ async function compare(servers: ServersUnderTest, route: Route, connections: num
     await measure(fastifyPort, [fastify.pid], raw, duration);
   }
   const name = `${route.name}, ${connections} connection${connections > 1 ? 's' : ''}`;
-  return figuresOf(name, ours, raw, connections >= minConnectionsForTarget);
+  return figuresOf(name, ours, raw, connections >= minConnectionsForTarget ? route.minRateRatio : 0);
 }
 
-function figuresOf(name: string, ours: Tally, raw: Tally, hasTarget: boolean): Measured[] {
+function figuresOf(name: string, ours: Tally, raw: Tally, minRateRatio: number): Measured[] {
   const ratio = pairwise(ours.rates, raw.rates, (a, b) => a / b);
   const target = { text: `at least ${minRateRatio} of Fastify`, met: ratio >= minRateRatio };
   const latency = (q: number): Measured => {
@@ -158,7 +159,7 @@ function figuresOf(name: string, ours: Tally, raw: Tally, hasTarget: boolean): M
       ours: spread(ours.rates),
       raw: spread(raw.rates),
       comparison: asRatio(ratio),
-      ...(hasTarget ? { target } : {}),
+      ...(minRateRatio > 0 ? { target } : {}),
     },
     latency(0.5),
     latency(0.99),

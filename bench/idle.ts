@@ -8,6 +8,7 @@ import { cpuSeconds, memoryOf, nodeProcesses } from './lib/processes.ts';
 /** Idle time before memory is measured, in seconds. */
 const idleSeconds = 15;
 const memoryLimits: Readonly<Record<number, number>> = { 0: 200, 1000: 260 };
+const maxProportionalMB = 95;
 
 const runningGuests = 10;
 /**
@@ -51,7 +52,17 @@ async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext)
         ours: single(megabytes(resident)),
         target: { text: `at most ${limit} MB`, met: megabytes(resident) <= limit },
       },
-      { name: '  shared pages counted once', unit: 'MB', ours: single(megabytes(proportional)) },
+      {
+        name: '  shared pages counted once',
+        unit: 'MB',
+        ours: single(megabytes(proportional)),
+        ...(guests === 0 && {
+          target: {
+            text: `at most ${maxProportionalMB} MB`,
+            met: megabytes(proportional) <= maxProportionalMB,
+          },
+        }),
+      },
     );
   }
   return figures;

@@ -1,7 +1,7 @@
 /**
  * Entry point of `./ryokan bench`. Measures the project's performance targets, each against the raw tool in
- * the same run. Prints a table and writes test-output/bench.json. The exit code is 1 only if a benchmark
- * fails to run, not if it misses a target.
+ * the same run. Prints a table after each benchmark and writes test-output/bench.json. The exit code is 1
+ * only if a benchmark fails to run, not if it misses a target.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import { access } from './access.ts';
 import { backup } from './backup.ts';
 import { clone } from './clone.ts';
 import { cluster } from './cluster.ts';
+import { commands } from './commands.ts';
 import { failover } from './failover.ts';
 import { fastifyRole } from './fastify-server.ts';
 import { firstPaint } from './first-paint.ts';
@@ -46,6 +47,7 @@ const benches: Readonly<Record<string, Bench>> = {
   storage,
   http,
   access,
+  commands,
   idle,
   'start-up': startUp,
   'first-paint': firstPaint,
@@ -73,27 +75,39 @@ async function main(args: string[]): Promise<number> {
   const figures: Figure[] = [];
   const absent: MissingResult[] = [];
   const startedAt = performance.now();
-  for (const name of names) {
-    note(name);
-    try {
-      const measured = await benches[name]?.({ note: (line) => note(`${name}: ${line}`) });
-      for (const figure of measured ?? []) figures.push({ bench: name, ...figure });
-    } catch (error) {
-      const failed = !(error instanceof CannotMeasure);
-      absent.push({ bench: name, failed, reason: error instanceof Error ? error.message : String(error) });
-      if (failed) note(`${name} failed: ${error instanceof Error ? error.stack : String(error)}`);
-    }
-  }
-  const seconds = (performance.now() - startedAt) / 1000;
-  print(`\n${machineText(machine)}\nmedian (lowest–highest); took ${seconds.toFixed(0)} s\n`);
-  for (const line of tableOf(figures)) print(line);
-  for (const { bench, reason, failed } of absent)
-    print(`${bench}: ${failed ? 'failed' : 'not measured'}: ${reason}`);
   const folder = join(projectRoot, 'test-output');
   await mkdir(folder, { recursive: true });
-  const result = { time: new Date().toISOString(), seconds, machine, figures, absent };
-  await writeFile(join(folder, 'bench.json'), `${JSON.stringify(result, null, 2)}\n`);
+  print(`${machineText(machine)}\nmedian (lowest–highest)`);
+  for (const name of names) {
+    const section = await runBench(name);
+    print('');
+    if (Array.isArray(section)) {
+      figures.push(...section);
+      for (const line of tableOf(section)) print(line);
+    } else {
+      absent.push(section);
+      print(`${name}: ${section.failed ? 'failed' : 'not measured'}: ${section.reason}`);
+    }
+    // An interrupted run keeps the sections that it has finished.
+    const seconds = (performance.now() - startedAt) / 1000;
+    const result = { time: new Date().toISOString(), seconds, machine, figures, absent };
+    await writeFile(join(folder, 'bench.json'), `${JSON.stringify(result, null, 2)}\n`);
+  }
   return absent.some((entry) => entry.failed) ? 1 : 0;
+}
+
+async function runBench(name: string): Promise<Figure[] | MissingResult> {
+  note(name);
+  const startedAt = performance.now();
+  try {
+    const measured = await benches[name]?.({ note: (line) => note(`${name}: ${line}`) });
+    note(`${name}: took ${((performance.now() - startedAt) / 1000).toFixed(0)} s`);
+    return (measured ?? []).map((figure) => ({ bench: name, ...figure }));
+  } catch (error) {
+    const failed = !(error instanceof CannotMeasure);
+    if (failed) note(`${name} failed: ${error instanceof Error ? error.stack : String(error)}`);
+    return { bench: name, failed, reason: error instanceof Error ? error.message : String(error) };
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
  * Benchmarks traffic between two containers on one bridge with the firewall enabled. The baseline is two
  * namespaces on a manually created bridge. Also measures the cost of 1,000 rules compared with 10.
  *
- * Everything runs in a separate network namespace. The three setups alternate in 250 ms turns, so other load
+ * Everything runs in a separate network namespace. The three setups alternate in short turns, so other load
  * on the machine affects them equally.
  */
 import { spawn } from 'node:child_process';
@@ -13,11 +13,11 @@ import { writeBusyboxTemplate } from '../test/support/images/busybox-template.ts
 import { createNamespace, type NetworkNamespace } from '../test/support/network/network-namespace.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
-import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { asRatio, type BenchContext, type Measured, pairwise, quantile, spread } from './lib/figure.ts';
 
-const rounds = 40;
+const rounds = 120;
 /** Duration of one turn, in ms. */
-const turnMs = 250;
+const turnMs = 50;
 const port = 7000;
 const [fewRules, manyRules] = [10, 1000];
 const minRatio = 0.9;
@@ -97,8 +97,11 @@ interface Pair {
  * of its output.
  */
 function start(prefix: readonly string[], ...args: string[]) {
-  const [program = '', ...rest] = [...prefix, process.execPath, '-e', traffic, ...args];
-  const child = spawn(program, rest, { stdio: ['pipe', 'pipe', 'pipe'] });
+  // The scheduler's choice of cores, and whether glibc happens to return the receive buffers to the kernel, would
+  // change the rate more than any firewall does. On one core, the rate is the inverse of the CPU cost.
+  const env = { ...process.env, MALLOC_TRIM_THRESHOLD_: String(2 ** 30) };
+  const command = ['--cpu-list', '0', ...prefix, process.execPath, '-e', traffic, ...args];
+  const child = spawn('taskset', command, { env, stdio: ['pipe', 'pipe', 'pipe'] });
   let errors = '';
   child.stderr.on('data', (data: Buffer) => {
     errors += data.toString();
@@ -145,7 +148,7 @@ export async function network({ note }: BenchContext): Promise<Measured[]> {
     }
     const samples = Object.fromEntries(kindNames.map((kind) => [kind, clients.map((): number[] => [])]));
     for (let round = 0; round < rounds; round++) {
-      if (round % 10 === 0) note(`round ${round + 1} of ${rounds}`);
+      if (round % 30 === 0) note(`round ${round + 1} of ${rounds}`);
       for (const kind of kindNames)
         for (const [at, client] of clients.entries())
           samples[kind]?.[at]?.push(Number(await client.ask(kind)) * kinds[kind].scale);
@@ -177,10 +180,17 @@ function figures(kind: Kind, [raw = [], few = [], many = []]: readonly (readonly
       name: `${name}: ${fewRules} rules / ${manyRules} rules`,
       unit,
       ours: spread(many),
-      comparison: asRatio(cost),
+      comparison: `${asRatio(cost)} (95 %: ${medianInterval(few.map((rate, at) => rate / (many[at] ?? 0)))})`,
       target: { text: `at most ×${maxRuleCostRatio}`, met: cost <= maxRuleCostRatio },
     },
   ];
+}
+
+/** Formats the 95 % confidence interval of the median. Its rank has a standard deviation of √n / 2. */
+function medianInterval(values: readonly number[]): string {
+  const sorted = [...values].sort((a, b) => a - b);
+  const margin = 1.96 / (2 * Math.sqrt(sorted.length));
+  return [0.5 - margin, 0.5 + margin].map((q) => quantile(sorted, q).toFixed(2)).join('–');
 }
 
 async function containers(

@@ -79,5 +79,5 @@ export function pairwise(
 }
 
 export const asRatio = (value: number): string => `×${value.toFixed(2)}`;
-export const asDifference = (value: number, unit: string): string =>
-  `${value < 0 ? '−' : '+'}${Math.abs(value).toFixed(0)} ${unit}`;
+export const asDifference = (value: number, unit: string, decimals = 0): string =>
+  `${value < 0 ? '−' : '+'}${Math.abs(value).toFixed(decimals)} ${unit}`;
