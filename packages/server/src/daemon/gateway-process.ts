@@ -10,7 +10,7 @@ import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from '..
 import type { Logger } from '../host/log.ts';
 import { type NodeSettings, nodeAddress } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { gatewayFlags, mallocTrimEnv } from '../host/process/heap-tuning.ts';
+import { gatewayFlags } from '../host/process/heap-tuning.ts';
 import { gatewayUser, requireUser } from '../host/process/users.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { GatewayFiles } from './gateway-files.ts';
@@ -88,7 +88,8 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
   const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...program], {
     stdio: ['pipe', 'pipe', 'inherit'],
     cwd: '/',
-    env: { ...mallocTrimEnv, NODE_ENV: 'production', LANG: 'C.UTF-8' },
+    // With `mallocTrimEnv`, the TLS buffer of every large response would be mapped and zeroed again.
+    env: { NODE_ENV: 'production', LANG: 'C.UTF-8' },
   });
   const input: GatewaySettings = {
     node: settings.node,
