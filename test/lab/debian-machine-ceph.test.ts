@@ -11,7 +11,7 @@ import { waitFor } from '../support/node/wait.ts';
 let machine: DebianMachine;
 const node = '/nodes/machine13';
 const osd = `${node}/ceph/osd`;
-const timeoutSeconds = 1800;
+const timeoutSeconds = 3600;
 const timeout = 2 * timeoutSeconds * 1000;
 
 beforeAll(async () => {
@@ -31,7 +31,7 @@ const shell = (script: string) => machine.run(`set -e\n${script}`, timeoutSecond
 const get = async <T>(request: string): Promise<T> =>
   JSON.parse(await shell(`pvesh get ${request} --output-format json`));
 const eventually = <T>(what: string, check: () => Promise<T>) =>
-  waitFor(() => check().catch(() => undefined), { timeout: timeoutSeconds, every: 10_000, what });
+  waitFor(() => check().catch(() => undefined), { timeout: timeoutSeconds, every: 30_000, what });
 
 interface DiskRow {
   readonly devpath: string;
@@ -59,10 +59,14 @@ const settings = [
 test(
   'sets up a monitor and a manager as systemd units',
   async () => {
-    // One call of `ceph` takes longer on an emulated CPU than a node normally waits.
+    // One call of `ceph` takes longer on an emulated CPU than a node normally waits, and periodic calls would
+    // take most of that CPU. Each context switch empties QEMU's caches, so the time slices are long.
     await shell(`systemctl is-system-running --wait || true
+systemctl mask --now --no-reload etcd ceph-crash
+echo 'w /sys/kernel/debug/sched/base_slice_ns - - - - 30000000' >/etc/tmpfiles.d/slice.conf
+systemd-tmpfiles --create slice.conf
 mkdir -p /etc/systemd/system/ryokan.service.d
-printf '[Service]\\nEnvironment=RYOKAN_STORAGE_PATIENCE=40\\n' >/etc/systemd/system/ryokan.service.d/slow.conf
+printf '[Service]\\nEnvironment=RYOKAN_STORAGE_PATIENCE=150 RYOKAN_HEALTH_ROUNDS=0\\n' >/etc/systemd/system/ryokan.service.d/slow.conf
 dpkg --install /packages/repository/ryokan*.deb`);
     await shell(`pveceph init --network 10.0.2.0/24
 cat >>/etc/pve/ceph.conf <<'END'

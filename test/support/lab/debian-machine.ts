@@ -127,15 +127,15 @@ export class DebianMachine {
       directory,
       memory: 3072,
       args: [
-        // The Debian 13 kernel panics on QEMU 7.2's emulation of cmpxchg16b.
-        ...['-cpu', 'max,-cx16,-la57'],
+        // The Debian 13 kernel panics on QEMU 7.2's emulation of cmpxchg16b. ERMS, SMAP, MPX and PKU are slow.
+        ...['-cpu', 'max,-cx16,-la57,-erms,-smap,-mpx,-pku'],
         // Node.js changes page permissions all the time, and each change stalls all emulated CPUs.
         ...['-smp', '1'],
         ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd')],
         // KVM on an emulated CPU is the slowest way to run guests, so only the test of KVM loads it.
         ...[
           '-append',
-          'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 modprobe.blacklist=kvm_amd',
+          'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 norandmaps modprobe.blacklist=kvm_amd',
         ],
         ...disk(join(image, 'root.ext4')),
         ...disk(packages),
