@@ -21,11 +21,14 @@ export interface FilesystemRequest extends Omit<ParamsOf<typeof cephFsCreate>, '
 }
 
 /** The number of copies comes from ceph.conf, and `ceph fs new` sets the application. */
-function planFilesystem({ name = 'cephfs', pg_num = 128 }: FilesystemRequest) {
-  const data: NewPool = { name: `${name}_data`, settings: { pg_num } };
+function planFilesystem({ name = 'cephfs', pg_num: chosen }: FilesystemRequest) {
+  const pg_num = chosen ?? 128;
+  const isPgNumFixed = chosen !== undefined;
+  const data: NewPool = { name: `${name}_data`, settings: { pg_num }, isPgNumFixed };
   const metadata: NewPool = {
     name: `${name}_metadata`,
     settings: { pg_num: Math.max(8, Math.floor(pg_num / 4)) },
+    isPgNumFixed,
   };
   return { name, data, metadata, storage: { 'fs-name': name, content: 'backup,iso,vztmpl' } };
 }

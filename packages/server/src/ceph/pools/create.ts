@@ -52,6 +52,8 @@ export interface NewPool {
   readonly name: string;
   readonly settings: PoolSettings;
   readonly erasureCoding?: ErasureCoding;
+  /** True if the user has chosen `pg_num`, which must then not be reduced. */
+  readonly isPgNumFixed?: boolean | undefined;
 }
 
 export const addsStorage = (request: PoolRequest): boolean =>
@@ -70,12 +72,14 @@ export function planPools(request: PoolRequest) {
   const size = given.size ?? cephPoolDefaults.size;
   const min_size = given.min_size ?? Math.min(cephPoolDefaults.min_size, size);
   const settings = { ...cephPoolDefaults, ...given, size, min_size };
+  const fixed = given.pg_num === undefined ? {} : { isPgNumFixed: true };
   const content = 'images,rootdir';
   if (coding === undefined)
-    return { settings, pools: [{ name, settings }] as NewPool[], storage: { pool: name, content } };
+    return { settings, pools: [{ name, settings, ...fixed }] as NewPool[], storage: { pool: name, content } };
   const fields = parsePropertyString(cephErasureCodingFields, coding);
   const { application, pg_autoscale_mode, crush_rule } = settings;
   const data: NewPool = {
+    ...fixed,
     name: `${name}-data`,
     settings: { ...settings, size: undefined, min_size: undefined, crush_rule: undefined },
     erasureCoding: { ...fields, profile: fields.profile ?? ownProfileName(name) },
@@ -190,7 +194,7 @@ export async function withNewPools(
     for (const pool of pools) {
       if (existing.some(({ pool_name }) => pool_name === pool.name)) continue;
       task.log(msg('ceph.creatingPool')`creating the pool '${pool.name}'`);
-      await createEmptyPool(task, pool);
+      await createWithinPgLimit(task, pool);
       created.push(pool);
     }
     const current = await readPools(inTask(task));
@@ -212,6 +216,23 @@ export async function withNewPools(
           (reason: unknown) => task.warn(profileLeftOver(reason)),
         );
     throw error;
+  }
+}
+
+/** Ceph allows 250 placement groups per OSD, so three OSDs cannot hold two pools with the default of 128. */
+async function createWithinPgLimit(task: CephTask, pool: NewPool): Promise<void> {
+  try {
+    await createEmptyPool(task, pool);
+  } catch (error) {
+    const { pg_num: wanted = cephPoolDefaults.pg_num, pg_num_min: minimum = 0 } = pool.settings;
+    const pg_num = Math.max(wanted / 4, minimum);
+    if (pool.isPgNumFixed || pg_num >= wanted || !String(error).includes('mon_max_pg_per_osd')) throw error;
+    task.log(
+      msg(
+        'ceph.fewerPlacementGroups',
+      )`using ${pg_num} placement groups, because ${wanted} would exceed Ceph's limit per OSD`,
+    );
+    await createEmptyPool(task, { ...pool, settings: { ...pool.settings, pg_num } });
   }
 }
 

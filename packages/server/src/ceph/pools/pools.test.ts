@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import type { CephTask } from '../ceph-services.ts';
+import { fakePrograms } from '../fake-programs.fixture.ts';
 import { isDataObject } from './contents.ts';
-import { planPools } from './create.ts';
+import { planPools, withNewPools } from './create.ts';
 import type { Pool } from './read.ts';
 import { pendingChanges, redundancyObjection, targetSizeBytes } from './settings.ts';
 import { storageUser } from './storages.ts';
@@ -87,4 +89,19 @@ it('limits the key of a storage to its pools', () => {
     name: 'ryokan-rbd-a+b',
     caps: ['mon', 'profile rbd', 'osd', caps, 'mgr', caps],
   });
+});
+
+it('reduces only a default pg_num that exceeds the limit per OSD', async () => {
+  fakePrograms({
+    ceph: {
+      'create a --pg_num 128': new Error('Error ERANGE: exceeds the mon_max_pg_per_osd value of 250'),
+      'create a --pg_num 32': '',
+      'pool ls detail': [{ ...pool, pool_name: 'a', application_metadata: { rbd: {} } }],
+    },
+  });
+  const task: CephTask = { user: 'root@pam', signal: new AbortController().signal, log() {}, warn() {} };
+  const create = (settings: object) => withNewPools(task, planPools({ name: 'a', ...settings }).pools, []);
+  await create({});
+  await expect(create({ pg_num: 128 })).rejects.toThrow('ERANGE');
+  await expect(create({ pg_num_min: 128 })).rejects.toThrow('ERANGE');
 });

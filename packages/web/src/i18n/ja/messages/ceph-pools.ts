@@ -1,6 +1,7 @@
 /** Japanese messages about Ceph's pools and file systems. */
 export const cephPools = {
   'ceph.creatingPool': 'プール「{0}」を作成しています',
+  'ceph.fewerPlacementGroups': '配置グループが {1} 個では OSD あたりの上限を超えるため、{0} 個にします',
   'ceph.filesystemCreated': 'ファイルシステム「{0}」を作成しました',
   'ceph.filesystemDestroyed': 'ファイルシステム「{0}」を破棄しました',
   'ceph.filesystemExists': 'Ceph のファイルシステム「{0}」はすでに存在します',
