@@ -36,6 +36,7 @@ const Inventory = Type.Object({
       type: Type.String({ description: 'hdd, ssd, nvme, usb or partition.' }),
       model: Optional(Type.String()),
       serial: Optional(Type.String()),
+      wwn: Optional(Type.String()),
       osd: Bit('The disk already holds an OSD of this Ceph cluster. All other listed disks are unused.'),
       'system-disk': Bit('The same device also holds the data of Ryokan and etcd.'),
     }),

@@ -20,12 +20,11 @@ import { readNodeDisks } from '../../storage/disks/read.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { fsidOf, readCephConf } from '../config/documents.ts';
 import { assertNoForeignFiles, assertOwnsCephFolders } from '../config/local-files.ts';
+import { minOsdDiskBytes } from '../osd/lvm/allocate.ts';
 import { installedCephVersion, isCephInstalled } from '../version.ts';
 import { holdsOwnOsd, ownOsdDisks } from './own-osds.ts';
 
 const bit = (value: boolean) => (value ? 1 : 0);
-/** ceph-volume rejects smaller devices. */
-const minDiskBytes = 5 * 2 ** 30;
 /** The kernel reports this error bound for a clock that no time service corrects. */
 const unsynchronizedErrorSeconds = 16;
 const netFolder = '/sys/class/net';
@@ -127,7 +126,7 @@ async function readCandidateDisks(services: CephServices): Promise<CephInventory
   for (const disk of disks) {
     // A lab node also sees the block devices of its host.
     if (isLabNode(services.settings) && disk.path.startsWith('/dev/')) continue;
-    const { path, size, kind, model, serial, osds, parent } = disk;
+    const { path, size, kind, model, serial, wwn, osds, parent } = disk;
     if (osds.length > 0 ? !holdsOwnOsd(disk, osdDisks) : !(await isAvailable(services, disk))) continue;
     rows.push({
       devpath: path,
@@ -135,6 +134,7 @@ async function readCandidateDisks(services: CephServices): Promise<CephInventory
       type: kind,
       ...(model ? { model } : {}),
       ...(serial ? { serial } : {}),
+      ...(wwn && !parent ? { wwn } : {}),
       osd: bit(osds.length > 0),
       'system-disk': bit(systemDisks.includes(basename(parent ?? path))),
     });
@@ -143,8 +143,8 @@ async function readCandidateDisks(services: CephServices): Promise<CephInventory
 }
 
 /** A LUN of a SAN, or a disk that is passed to a guest, can be in use although it has no known signature. */
-async function isAvailable(services: CephServices, disk: Disk): Promise<boolean> {
-  if (disk.used !== undefined || disk.usage.length > 0 || disk.size < minDiskBytes) return false;
+export async function isAvailable(services: CephServices, disk: Disk): Promise<boolean> {
+  if (disk.used !== undefined || disk.usage.length > 0 || disk.size < minOsdDiskBytes) return false;
   if (['iscsi', 'fc', 'fcoe'].includes(disk.transport ?? '')) return false;
   try {
     await assertDeviceNotAttached(services, disk.path);

@@ -1,7 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CephInventory, CephSetupChoices } from '@ryokan/api/methods/ceph/setup.ts';
 import { describe, expect, it } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import type { Disk } from '../../storage/disks/disk.ts';
+import type { CephServices } from '../ceph-services.ts';
 import { forecastCapacity, placementGroupsFor } from './capacity.ts';
+import { isAvailable } from './inventory.ts';
 import type { NodeClient } from './node-client.ts';
 import { type PlanInput, planResult, planSetup } from './plan.ts';
 import { assertOnlyResumes, assertSameDisks } from './run.ts';
@@ -67,7 +71,22 @@ const problems = (...args: Parameters<typeof planOf>) =>
     result === 'ok' ? [] : `${result} ${check}: ${text}`,
   );
 
+it('does not offer a disk of exactly 5 GiB, which is too small for an OSD', async () => {
+  const services = { store: new MemoryStore() } as unknown as CephServices;
+  const isOffered = (size: number) =>
+    isAvailable(services, { path: '/dev/sdb', size, usage: [] } as unknown as Disk);
+  expect([await isOffered(5 * GiB), await isOffered(6 * GiB)]).toEqual([false, true]);
+});
+
 describe('the plan', () => {
+  it('refuses a LUN that is chosen on several nodes', () => {
+    const withWwn = (wwn: string) => [1, 2, 3].map((index) => node(index, { disks: [disk('sdb', { wwn })] }));
+    expect(problems(withWwn('0x600a098000a4b28d000001f25e1c0a11'))).toEqual([
+      expect.stringContaining('blocker disks: These paths lead to the same LUN'),
+    ]);
+    expect(problems(withWwn('0x5000000000000000'))).toEqual([]);
+  });
+
   it('passes every check for three equal nodes with a separate network', () => {
     const result = planResult(planOf(nodes(3)));
     expect(result.checks.map(({ result }) => result)).toEqual(Array(8).fill('ok'));

@@ -102,6 +102,7 @@ export function planSetup({
       disks: [
         ...unknownDisks(nodes, choices.disks),
         ...encryptionProblems(nodes, choices.encrypted === true, wasEncrypted),
+        ...sharedLuns(nodes),
         ...layoutProblems(nodes),
         ...nodes.flatMap(diskWarnings),
       ],
@@ -170,9 +171,29 @@ function unknownDisks(nodes: readonly PlannedNode[], disks: string | undefined):
     blocker(
       msg(
         'ceph.setupDisksUnusable',
-      )`These disks are missing, in use, not local or smaller than 5 GiB: ${unknown.join(', ')}. The setup only takes empty disks`,
+      )`These disks are missing, in use, not local or not larger than 5 GiB: ${unknown.join(', ')}. The setup only takes empty disks`,
     ),
   ];
+}
+
+/**
+ * A LUN of a SAS array looks like a local disk on every attached node. Only the WWNs of arrays (NAA 6) are compared,
+ * because cheap SSDs and emulated disks often have identical ones.
+ */
+function sharedLuns(nodes: readonly PlannedNode[]): Problem[] {
+  const pathsByWwn = new Map<string, string[]>();
+  for (const { node, disks } of nodes)
+    for (const { wwn, devpath } of disks)
+      if (wwn?.startsWith('0x6')) pathsByWwn.set(wwn, [...(pathsByWwn.get(wwn) ?? []), `${node}:${devpath}`]);
+  return [...pathsByWwn.values()]
+    .filter((paths) => paths.length > 1)
+    .map((paths) =>
+      blocker(
+        msg(
+          'ceph.setupSameDisk',
+        )`These paths lead to the same LUN of a disk array: ${paths.join(', ')}. Choose a separate disk for each OSD`,
+      ),
+    );
 }
 
 /** Existing OSDs are kept, and each unencrypted one exposes data of all guests. */

@@ -24,6 +24,8 @@ const extentBytes = 4 * mib;
 const metadataBytes = mib;
 /** ceph-volume rejects smaller volumes for OSDs. */
 const minOsdBytes = 5 * 1024 * mib;
+/** Includes the space that LVM takes. */
+export const minOsdDiskBytes = minOsdBytes + 2 * extentBytes;
 
 /** The place of a database or log: an existing group, else a new partition, else a whole empty disk. */
 interface FastPlace {
@@ -50,7 +52,7 @@ export async function planPlacement(
   const device = await resolveDevice(request.device);
   await assertDeviceNotAttached(services, device);
   const data = await requireEmptyDisk(device);
-  if (data.size / request.count < minOsdBytes + 2 * extentBytes)
+  if (data.size / request.count < minOsdDiskBytes)
     throw new RyokanError(
       'state',
       msg(
