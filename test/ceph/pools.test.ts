@@ -237,6 +237,19 @@ describe('CephFS', { timeout: 180_000 }, () => {
     expect(await lab.api.get(content)).toMatchObject([{ volid: 'cephfs:iso/a.iso', size: 4096 }]);
   });
 
+  test('stays unmounted during a cluster shutdown, until that is cancelled', async () => {
+    await lab.api.call('POST', '/nodes/pve1/leave-ha', { ending: 'cluster' });
+    await waitFor(async () => String(await lab.api.get(content).catch(String)).includes('shutting down'), {
+      timeout: 30,
+      every: 1000,
+      what: 'the next activation',
+    });
+    expect(await onNode('cat', '/proc/mounts')).not.toContain('/mnt/pve/cephfs');
+    await lab.api.call('POST', '/nodes/pve1/leave-ha', { ending: 'none' });
+    await waitUntilActive('cephfs');
+    expect(await lab.api.get(content)).toMatchObject([{ volid: 'cephfs:iso/a.iso' }]);
+  });
+
   test('is mounted again after ceph-fuse has died', async (context) => {
     if ((await pidsOf('ceph-fuse')).length === 0) context.skip('the kernel client is in use');
     // The dead client would otherwise keep its capabilities for a minute.

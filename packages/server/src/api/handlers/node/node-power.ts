@@ -2,6 +2,7 @@
 import { nodeLeaveHa, nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
 import { authorizeOverride } from '../../../ceph/safety/ask.ts';
 import { announceShutdown, assertNodeSpare, rebootIfSpare } from '../../../ceph/safety/node-downtime.ts';
+import { runningVmids } from '../../../guests/running.ts';
 import {
   assertMachineIdle,
   assertPowerControlAvailable,
@@ -10,12 +11,14 @@ import {
 } from '../../../node/power.ts';
 import { assertNotInstalling } from '../../../node/updates/install.ts';
 import { FinalRuns } from '../../../replication/final-run.ts';
+import { resumeCephFs, suspendCephFs } from '../../../storage/activation/unused-mounts.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { replicationParts } from '../migration/replication.ts';
 
 /** Maximum time in ms that a request waits for the node to leave HA. */
 const haLeaveTimeoutMs = 10_000;
+const unmountTimeoutMs = 8000;
 
 export function powerHandlers(table: HandlerTable, services: DaemonServices): void {
   const assertPowerSafe = () => {
@@ -50,6 +53,12 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
       announceShutdown(services, ending),
     ]);
     const isDone = hasLeft && (ending === 'none' || (await finalRuns.finish(haLeaveTimeoutMs)));
+    const { store, paths, log, settings } = services;
+    const host = { store, paths, log, node: settings.node };
+    if (ending === 'none') resumeCephFs(host);
+    // systemd would unmount CephFS too late, when the nodes that are already off have cost Ceph its quorum.
+    if (ending === 'cluster' && isDone && runningVmids(paths).length === 0)
+      await suspendCephFs(host, unmountTimeoutMs);
     const done: 0 | 1 = isDone ? 1 : 0;
     return { done };
   });

@@ -1,5 +1,9 @@
-import { expect, it } from 'vitest';
-import { isMountOf, kernelArguments } from './cephfs-mount.ts';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import type { DriverHost } from '../../driver.ts';
+import { cephFsMount, isMountOf, kernelArguments, resumeMount, suspendMount } from './cephfs-mount.ts';
 
 const properties = { 'fs-name': 'files', subdir: '/iso/' };
 
@@ -30,4 +34,24 @@ it('passes the monitors and the file system to the kernel client, but no key', (
 
 it('mounts the root of the file system if there is no subdir', () => {
   expect(kernelArguments({}, { user: 'admin', configurationPath: '/c' }, '/mnt/pve/a')[0]).toBe(':/');
+});
+
+it('refuses to mount a suspended storage until it is resumed', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-cephfs-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const host: DriverHost = {
+    runFolder: join(folder, 'a'),
+    secret: () => undefined,
+    exclusive: (_, work) => work(),
+  };
+  // The forbidden option ends the mount before it contacts Ceph.
+  const config = {
+    storage: 'a',
+    type: 'cephfs',
+    properties: { path: join(folder, 'mnt'), options: 'name=x' },
+  };
+  await suspendMount(config, host);
+  await expect(cephFsMount(config, host).mount()).rejects.toThrow('the cluster is shutting down');
+  resumeMount(config, host);
+  await expect(cephFsMount(config, host).mount()).rejects.toMatchObject({ code: 'parameter' });
 });

@@ -3,11 +3,13 @@ import { existsSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { ensureDir } from '../../../host/files.ts';
 import type { Mount } from '../../../host/mount-table.ts';
-import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
+import { run } from '../../../host/process/exec.ts';
+import { claimPidFile, readPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { KeyedQueue } from '../../../util/keyed-queue.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
@@ -32,12 +34,14 @@ export function cephFsMount(config: StorageConfig, host: DriverHost): NetworkMou
     point,
     isOwn: (mount) => isMountOf(properties, mount),
     async assertReachable() {
+      assertNotSuspended(storage, host);
       assertNoLoginOptions(properties);
       await client.writeConfiguration();
       await client.run('ceph', ['fsid']);
     },
     attach: () =>
-      withMountLock(join(dirname(host.runFolder), `${storage}+mount.pid`), async () => {
+      withMountLock(pidFileOf(storage, host, 'mount'), async () => {
+        assertNotSuspended(storage, host);
         if (await mountAt(point)) throw new Error(`${point} was mounted by another process`);
         if (!isOn(properties.fuse) && kernelHasCephFs())
           await runTool('mount.ceph', kernelArguments(properties, client, point), limit);
@@ -49,6 +53,35 @@ export function cephFsMount(config: StorageConfig, host: DriverHost): NetworkMou
           });
       }),
   });
+}
+
+const pidFileOf = (storage: string, host: DriverHost, purpose: 'mount' | 'suspended'): string =>
+  join(dirname(host.runFolder), `${storage}+${purpose}.pid`);
+
+/** Unmounts the storage. No process can mount it again until this one calls `resumeMount` or exits. */
+export async function suspendMount(config: StorageConfig, host: DriverHost): Promise<void> {
+  const { storage, properties } = config;
+  await ensureDir(host.runFolder, { mode: 0o711 });
+  claimPidFile(pidFileOf(storage, host, 'suspended'));
+  await withMountLock(pidFileOf(storage, host, 'mount'), async () => {
+    const mount = await mountAt(mountPointOf(config));
+    // The mount point stays write-protected, because a task may still have a path below it.
+    if (mount && isMountOf(properties, mount))
+      await run('umount', ['--no-canonicalize', mount.point], { timeout: mountTimeoutMs });
+  });
+}
+
+export const resumeMount = ({ storage }: StorageConfig, host: DriverHost): void =>
+  releasePidFile(pidFileOf(storage, host, 'suspended'));
+
+function assertNotSuspended(storage: string, host: DriverHost): void {
+  if (!readPidFile(pidFileOf(storage, host, 'suspended'))) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'storage.cephFsSuspended',
+    )`storage '${storage}' is offline: the cluster is shutting down. If this node stays on, run 'pvenode leave-ha none'`,
+  );
 }
 
 const folderOf = ({ subdir = '' }: Properties): string => trimTrailingSlashes(subdir) || '/';

@@ -104,6 +104,8 @@ export const storage = {
   'storage.noAnswerYet': 'サーバがまだ応答していません',
   'storage.noBtrfsTools':
     'btrfs コマンドがインストールされていません。ノードで apt install btrfs-progs を実行してください。',
+  'storage.cephFsSuspended':
+    'ストレージ「{0}」はオフラインです。クラスタをシャットダウンしています。このノードを使い続ける場合は「pvenode leave-ha none」を実行してください',
   'storage.noCeph':
     'ストレージ「{0}」: このノードに /etc/ceph/ceph.conf がありません。クラスタ自身の Ceph の場合は、このノードで pveceph install を実行してください。外部の Ceph の場合は monhost を指定してください。',
   'storage.nfsInUserSpace':
