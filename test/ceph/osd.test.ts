@@ -214,6 +214,9 @@ ceph osd out 1`);
 
     await shell('mv /var/lib/ceph/tmp/away /var/lib/ceph/osd/ceph-1');
     await expect(lab.api.call('DELETE', `${path}/1`)).rejects.toThrow('disks of a former osd.1');
+    await lab.ceph('osd', 'new', crypto.randomUUID(), '1');
+    await expect(destroyWithOverride()).rejects.toThrow('a former OSD with the same ID');
+    await lab.ceph('osd', 'purge', '1', '--yes-i-really-mean-it');
     expect((await destroyWithOverride()).exitstatus).toBe('WARNINGS: 1');
     expect(existsSync(folder)).toBe(false);
     expect(await unusedDisks()).toEqual([disk1, disk2]);

@@ -112,6 +112,14 @@ async function findTarget(
   const mapped = map.osds.find(({ osd }) => osd === id);
   const isLocal = host?.name === services.settings.node || local.some(({ uuid }) => uuid === mapped?.uuid);
   const leftover = isLocal ? undefined : local.find((osd) => osd.id === id && osd.clusterFsid === map.fsid);
+  // Ceph reuses IDs. An override that is meant for one of the two OSDs must not destroy the other.
+  if (leftover && mapped && !mapped.up)
+    throw new RyokanError(
+      'state',
+      msg(
+        'ceph.osdAmbiguous',
+      )`osd.${id} is down on another node, and this node has the disks of a former OSD with the same ID. Start osd.${id}, or destroy it through another node`,
+    );
   if (leftover && override) return { kind: 'leftover', uuid: leftover.uuid };
   if (leftover)
     throw new RyokanError(

@@ -14,6 +14,8 @@ export const cephOsd = {
   'ceph.osdHostRemoved': '空になったホスト「{0}」を CRUSH マップから削除しました',
   'ceph.osdLabLayout':
     '検証用ノードには device-mapper がないため、各 OSD はディスク 1 台全体を暗号化せずに使用します',
+  'ceph.osdAmbiguous':
+    'osd.{0} は別のノードで停止しており、このノードには同じ ID の以前の OSD のディスクが残っています。osd.{1} を起動するか、別のノードから破棄してください',
   'ceph.osdLeftover':
     'このノードには以前の osd.{0} のディスクが残っています。この OSD はすでに Ceph に登録されていないため、データがほかの場所にあるかを確認できません。すべてのプールが正常であれば、root@pam は override を指定してディスクを消去できます',
   'ceph.osdLeftoverOverride': '{0} が、内容を確認せずに以前の osd.{1} のディスクを消去します',
