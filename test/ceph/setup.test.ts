@@ -74,6 +74,12 @@ test('resumes a setup whose worker was killed, and ends with a storage that keep
     'already runs in',
   );
 
+  // The second attempt must not mistake the user's pool for one that the first has created.
+  await lab.ceph('osd', 'pool', 'create', 'ceph-vm', '1');
+  for (const _ of [1, 2])
+    await expect(lab.api.run('POST', path, { resume: true }, 240)).rejects.toThrow('exists');
+  await lab.ceph('osd', 'pool', 'rm', 'ceph-vm', 'ceph-vm', '--yes-i-really-really-mean-it');
+
   await lab.api.run('POST', path, { resume: true }, 240);
   expect(await state()).toEqual({ configured: 1, networks: [], nodes: [] });
   expect(await lab.cephJson('osd', 'ls')).toEqual([0, 1, 2]);

@@ -29,5 +29,6 @@ export async function deferBcryptImport(folder = '/usr/share/ceph/mgr'): Promise
   if (!/^import bcrypt$/m.test(readTextIfPresent(join(folder, 'mgr_util.py')) ?? '')) return;
   const path = join(folder, 'bcrypt.py');
   const present = readTextIfPresent(path) ?? header;
-  if (present !== lazyBcrypt && present.startsWith(header)) await writeFileAtomic(path, lazyBcrypt, { mode: 0o644 });
+  if (present !== lazyBcrypt && present.startsWith(header))
+    await writeFileAtomic(path, lazyBcrypt, { mode: 0o644 });
 }

@@ -27,7 +27,7 @@ import {
   type SetupRecord,
   writeSetupRecord,
 } from './record.ts';
-import { type SetupClients, steps } from './steps.ts';
+import { isPoolNameFree, type SetupClients, steps } from './steps.ts';
 import { candidateNetworks, probePaths, type Survey, surveyNodes } from './survey.ts';
 
 type StartParams = ParamsOf<typeof cephSetupStart>;
@@ -225,13 +225,15 @@ export function runSetup(
     const ownsPool = ownPoolOf(readSetupRecord(store)) === choices.name;
     const context = { ...clients, services, task, choices, nodes: plan.nodes, ownsPool };
     for (const [index, step] of cephSetupSteps.entries()) {
+      // If the step fails because the name is taken, a resumed run must not adopt that pool.
+      const createsPool = step === 'pool' && (await isPoolNameFree(context));
       assertHeld();
       const record = {
         upid: task.upid,
         step,
         choices,
         disks,
-        ownsPool: ownsPool || ['pool', 'verify'].includes(step),
+        ownsPool: ownsPool || createsPool || step === 'verify',
       };
       await writeSetupRecord(store, record, task.user);
       task.progress(index / cephSetupSteps.length);

@@ -128,6 +128,13 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
   },
 };
 
+export async function isPoolNameFree({ choices, task }: StepContext): Promise<boolean> {
+  const options = { signal: task.signal, timeoutMs: changeTimeoutMs };
+  return !(await cephQuery<string[]>(['osd', 'pool', 'ls'], options)).includes(
+    choices.name ?? defaultCephPool,
+  );
+}
+
 const isSingleNode = (nodes: readonly PlannedNode[]): boolean =>
   failureDomainOf(diskSizesOf(nodes)) === 'osd';
 const osdCount = (nodes: readonly PlannedNode[]): number => diskSizesOf(nodes).flat().length;
