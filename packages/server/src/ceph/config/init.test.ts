@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { CephConf } from './ceph-conf.ts';
 import { cephNetworks } from './documents.ts';
-import { setNetworks } from './init.ts';
+import { setDaemonTimeouts, setNetworks } from './init.ts';
 
 it('keeps the separate cluster network of a running Ceph unless another one is given', () => {
   const network = '192.0.2.0/24';
@@ -12,4 +12,13 @@ it('keeps the separate cluster network of a running Ceph unless another one is g
   expect(cephNetworks(conf, 'cluster')).toEqual(['198.51.100.0/24']);
   setNetworks(conf, { network, clusterNetwork: network });
   expect(cephNetworks(conf, 'cluster')).toEqual([network]);
+});
+
+it("lets daemons, but not clients, wait for quorum for longer than systemd's start limit interval", () => {
+  const conf = new CephConf('[mds]\nclient_mount_timeout = 7200\n');
+  setDaemonTimeouts(conf);
+  const written = new CephConf(conf.toString());
+  expect(
+    ['osd', 'mgr', 'mds', 'global'].map((section) => written.get(section, 'client_mount_timeout')),
+  ).toEqual(['3600', '3600', '7200', undefined]);
 });

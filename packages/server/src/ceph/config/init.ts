@@ -157,6 +157,7 @@ async function createDocuments(services: CephServices, options: InitOptions): Pr
   };
   for (const [key, value] of Object.entries(settings))
     if (conf.get('global', key) === undefined) conf.set('global', key, value);
+  setDaemonTimeouts(conf);
   const all = 'allow *';
   const [adminKeyring, monKeyring] = await Promise.all([
     generateKeyring('client.admin', { mds: all, mgr: all, mon: all, osd: all }),
@@ -167,6 +168,16 @@ async function createDocuments(services: CephServices, options: InitOptions): Pr
     [cephDocuments.adminKeyring]: adminKeyring,
     [cephDocuments.monKeyring]: monKeyring,
   };
+}
+
+/**
+ * By default, a daemon exits if it finds no quorum within 5 minutes of its start, and systemd gives up after three
+ * starts in 30 minutes. A node that boots long before the others would then keep its OSDs down.
+ */
+export function setDaemonTimeouts(conf: CephConf): void {
+  const option = 'client_mount_timeout';
+  for (const section of ['mgr', 'osd', 'mds'])
+    if (conf.get(section, option) === undefined) conf.set(section, option, '3600');
 }
 
 /** Clears the host bits, as in `10.0.0.5/24`. */
