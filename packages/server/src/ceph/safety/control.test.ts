@@ -1,9 +1,21 @@
-import { afterEach, expect, it, vi } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import type { CephServices } from '../ceph-services.ts';
+import { managedNode } from '../ceph-testbed.ts';
 import * as units from '../daemons/units.ts';
 import { fakePrograms } from '../fake-programs.fixture.ts';
+import * as backends from '../osd/backends.ts';
+import { labBackend } from '../osd/lab-backend.ts';
+import * as osdMap from '../osd/osd-map.ts';
 import { startServices } from './control.ts';
+import * as localState from './local-state.ts';
 
 afterEach(() => vi.restoreAllMocks());
+
+const nodeServices = async () => (await managedNode()) as unknown as CephServices;
+const quietTask = { user: 'root@pam', signal: new AbortController().signal, log: () => {}, warn: () => {} };
 
 /** Starts a monitor that is then in the given state, and returns the warnings. */
 async function startMonitor(state: string): Promise<string[]> {
@@ -13,10 +25,8 @@ async function startMonitor(state: string): Promise<string[]> {
   vi.spyOn(units, 'daemonState').mockResolvedValue({ running: state !== 'exited', enabled: true });
   fakePrograms({ ceph: { mon_status: { state } } });
   const warnings: string[] = [];
-  await startServices([{ type: 'mon', id: 'a' }], {
-    user: 'root@pam',
-    signal: new AbortController().signal,
-    log: () => {},
+  await startServices(await nodeServices(), [{ type: 'mon', id: 'a' }], {
+    ...quietTask,
     warn: (text) => void warnings.push(String(text)),
   });
   return warnings;
@@ -29,4 +39,28 @@ it('fails the start of a daemon that exits', async () => {
 it('warns about a started daemon only if it does not join', async () => {
   expect(await startMonitor('probing')).toEqual([expect.stringContaining('has not rejoined')]);
   expect(await startMonitor('peon')).toEqual([]);
+});
+
+it.each([
+  ['activates an OSD that the boot has left inactive before it starts it', false, ['activate own', 'start']],
+  ['starts an active OSD without activating it again', true, ['start']],
+])('%s', async (_title, isActive, expected) => {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-osd-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  if (isActive) writeFileSync(join(folder, 'fsid'), 'own\n');
+  const calls: string[] = [];
+  vi.spyOn(osdMap, 'osdFolder').mockReturnValue(folder);
+  vi.spyOn(backends, 'withDiskLock').mockImplementation((_services, _signal, work) => work());
+  vi.spyOn(backends, 'backendOf').mockReturnValue({
+    ...labBackend,
+    list: async () => [
+      { id: 3, uuid: 'foreign', clusterFsid: 'other', devices: {} },
+      { id: 3, uuid: 'own', clusterFsid: 'one', devices: {} },
+    ],
+    activate: async (_id, uuid) => void calls.push(`activate ${uuid}`),
+  });
+  vi.spyOn(units, 'startDaemon').mockImplementation(async () => void calls.push('start'));
+  vi.spyOn(localState, 'returnObstacle').mockResolvedValue(undefined);
+  await startServices(await nodeServices(), [{ type: 'osd', id: '3' }], quietTask);
+  expect(calls).toEqual(expected);
 });

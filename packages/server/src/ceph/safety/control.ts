@@ -16,6 +16,7 @@ import {
   startDaemon,
   stopDaemon,
 } from '../daemons/units.ts';
+import { activateIfInactive } from '../osd/activate.ts';
 import { type ClaimOptions, claimDaemons, lastingFor, releaseClaim } from './claim.ts';
 import { type Hold, placeHold } from './holds.ts';
 import { managerProcessIds, returnObstacle, runningAmong } from './local-state.ts';
@@ -69,10 +70,15 @@ async function forEachDaemon(
 }
 
 /** Starts all daemons before it waits for any, because they depend on each other to join. */
-export async function startServices(daemons: readonly CephDaemon[], task: CephTask): Promise<void> {
-  await forEachDaemon(daemons, task, (daemon) => {
+export async function startServices(
+  services: CephServices,
+  daemons: readonly CephDaemon[],
+  task: CephTask,
+): Promise<void> {
+  await forEachDaemon(daemons, task, async (daemon) => {
     task.log(msg('ceph.startingDaemon')`Starting ${daemonName(daemon)}`);
-    return startDaemon(daemon, task.signal);
+    await activateIfInactive(services, daemon, task);
+    await startDaemon(daemon, task.signal);
   });
   const deadline = performance.now() + joinTimeoutMs;
   await forEachDaemon(daemons, task, (daemon) => confirmStart(daemon, deadline, task));
@@ -150,9 +156,10 @@ export async function restartServices(
       { override, waitSeconds: timeout },
       task,
     );
-  await forEachDaemon(daemons, task, (daemon) => {
+  await forEachDaemon(daemons, task, async (daemon) => {
     task.log(msg('ceph.restartingDaemon')`Restarting ${daemonName(daemon)}`);
-    return restartDaemon(daemon, task.signal);
+    await activateIfInactive(services, daemon, task);
+    await restartDaemon(daemon, task.signal);
   });
   for (const daemon of daemons)
     await waitUntilClear(task, timeout ?? defaultTimeoutSeconds, () =>

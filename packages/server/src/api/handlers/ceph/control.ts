@@ -59,7 +59,7 @@ function serviceHandlers(table: HandlerTable, services: Services): void {
   table.onTask(cephStart, {
     taskId,
     check: ({ service }) => void selectDaemons(services, service),
-    run: ({ service }, task) => startServices(selectDaemons(services, service), task),
+    run: ({ service }, task) => startServices(services, selectDaemons(services, service), task),
   });
   table.onTask(cephStop, {
     taskId,
