@@ -5,8 +5,14 @@ import { currentSpace, type Failure, type Layout, worstFailure } from './forecas
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-function failureText({ type, name, outcome, fullest }: Failure): Text {
-  const part = type === 'host' ? msg('ceph.forecastHost')`node '${name}'` : msg('ceph.forecastOsd')`${name}`;
+function failedPart({ type, name, sharedDisk }: Failure): Text {
+  if (sharedDisk) return msg('ceph.forecastSharedDisk')`the disk ${sharedDisk} of ${name}`;
+  return type === 'host' ? msg('ceph.forecastHost')`node '${name}'` : msg('ceph.forecastOsd')`${name}`;
+}
+
+function failureText(failure: Failure): Text {
+  const { outcome, fullest } = failure;
+  const part = failedPart(failure);
   const percent = Math.round(fullest * 100);
   switch (outcome) {
     case 'recovers':

@@ -75,6 +75,15 @@ export interface OsdMap {
   readonly erasure_code_profiles: Readonly<Record<string, { readonly k?: string }>>;
 }
 
+/** An item of `ceph osd metadata`. An OSD that has never started has only an ID. */
+export interface OsdDisks {
+  readonly id: number;
+  /** The physical disks of the data, the database and the log, such as `nvme0n1,sdb`. */
+  readonly devices?: string;
+  /** `blk` or `file`. */
+  readonly bluestore_bdev_access_mode?: string;
+}
+
 /** An item of `ceph osd df tree`: an OSD, or a bucket such as a host. */
 export interface TreeNode {
   readonly id: number;

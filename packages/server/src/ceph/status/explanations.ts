@@ -207,6 +207,15 @@ const explanations = (): (Explanation & { readonly codes: readonly string[] })[]
     )`Update all nodes, then restart the daemons on the Ceph page: first monitors, then managers, OSDs and metadata servers.`,
   },
   {
+    codes: ['OSD_UPGRADE_FINISHED'],
+    text: msg(
+      'ceph.healthUpgradeFinished',
+    )`All OSDs run a new release of Ceph, but the upgrade has not been confirmed.`,
+    remedy: msg(
+      'ceph.remedyUpgradeFinished',
+    )`Run 'ceph osd require-osd-release NAME' with the name of the new release, such as reef. OSDs of older releases can then no longer join.`,
+  },
+  {
     codes: ['AUTH_INSECURE_GLOBAL_ID_RECLAIM', 'AUTH_INSECURE_GLOBAL_ID_RECLAIM_ALLOWED'],
     text: msg(
       'ceph.healthInsecureIds',
@@ -217,8 +226,17 @@ const explanations = (): (Explanation & { readonly codes: readonly string[] })[]
   },
 ];
 
+/** Ceph reports all flags in one check, with a message such as `pauserd,pausewr,noout flag(s) set`. */
+export const reportsPause = (code: string, summary: string): boolean =>
+  code === 'OSDMAP_FLAGS' && summary.includes('pause');
+
 /** `summary` is Ceph's own message, which is shown for a code that has no explanation. */
 export function explainHealthCheck(code: string, summary: string): Explanation {
+  if (reportsPause(code, summary))
+    return {
+      text: msg('ceph.healthPaused')`The flag pause is set, so all guests with disks on Ceph are blocked.`,
+      remedy: msg('ceph.remedyPaused')`Clear it with 'pveceph flags set --pause 0'.`,
+    };
   const { text, remedy } = explanations().find(({ codes }) => codes.includes(code)) ?? {
     text: msg('ceph.healthOther')`Ceph reports a problem: ${summary}`,
     remedy: msg(

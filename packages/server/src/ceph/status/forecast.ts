@@ -1,11 +1,13 @@
 /**
- * Estimates the capacity of Ceph, now and after the failure of one OSD or host. The model assumes that CRUSH
+ * Estimates the capacity of Ceph, now and after the failure of one disk or host. The model assumes that CRUSH
  * spreads data exactly by weight, with at most one copy per failure domain.
  */
 
 export interface ForecastOsd {
   readonly id: number;
   readonly host: string;
+  /** The names of its physical disks, which other OSDs of the host may share. */
+  readonly disks?: readonly string[];
   readonly weight: number;
   readonly sizeBytes: number;
   readonly usedBytes: number;
@@ -49,6 +51,8 @@ export type Outcome = (typeof outcomes)[number];
 export interface Failure extends Space {
   readonly type: 'osd' | 'host';
   readonly name: string;
+  /** Set if several OSDs fail together with this disk. `name` then lists them. */
+  readonly sharedDisk?: string;
   readonly outcome: Outcome;
 }
 
@@ -135,6 +139,18 @@ function losesQuorum({ monitors }: Layout, host: string): boolean {
   return monitors.some((monitor) => monitor.host === host) && left.length * 2 <= monitors.length;
 }
 
+/** Returns the disks that hold the data, database or log of more than one OSD. */
+function sharedDisks(osds: readonly ForecastOsd[]): { disk: string; users: ForecastOsd[] }[] {
+  return osds.flatMap((osd) =>
+    (osd.disks ?? [])
+      .map((disk) => ({
+        disk,
+        users: osds.filter(({ host, disks }) => host === osd.host && disks?.includes(disk)),
+      }))
+      .filter(({ users }) => users.length > 1 && users[0] === osd),
+  );
+}
+
 /** 'recovers' and 'degraded' share a rank: guests keep running, so the remaining space decides. */
 const rankOf = ({ outcome }: Failure): number => Math.max(1, outcomes.indexOf(outcome));
 
@@ -158,5 +174,9 @@ export function worstFailure(layout: Layout): Failure | undefined {
   return [
     ...(hosts.size > 1 ? [...hosts].map((host) => failure('host', host, (osd) => osd.host === host)) : []),
     ...running.map(({ id }) => failure('osd', `osd.${id}`, (osd) => osd.id === id)),
+    ...sharedDisks(running).map(({ disk, users }) => ({
+      ...failure('osd', users.map(({ id }) => `osd.${id}`).join(', '), (osd) => users.includes(osd)),
+      sharedDisk: disk,
+    })),
   ].sort((a, b) => rankOf(b) - rankOf(a) || a.availableBytes - b.availableBytes)[0];
 }

@@ -35,16 +35,31 @@ function domainsOfRule(rule: CrushRule | undefined, paths: Map<TreeNode, TreeNod
 }
 
 /** Returns undefined if a map is missing. Before the first pool exists, a pool with the defaults is assumed. */
-export function layoutOf({ status, hosts, osdMap, rules, tree, usage }: Snapshot): Layout | undefined {
-  if (!hosts || !osdMap || !rules || !tree || !usage) return undefined;
+export function layoutOf({
+  status,
+  hosts,
+  osdMap,
+  rules,
+  tree,
+  usage,
+  osdDisks,
+}: Snapshot): Layout | undefined {
+  if (!hosts || !osdMap || !rules || !tree || !usage || !osdDisks) return undefined;
   const paths = pathsOf(tree);
   const states = new Map(osdMap.osds.map((state) => [state.osd, state]));
+  // The OSDs of a lab are files that stand for separate disks.
+  const disks = new Map(
+    osdDisks
+      .filter((osd) => osd.bluestore_bdev_access_mode !== 'file')
+      .map(({ id, devices }) => [id, devices ? devices.split(',') : []]),
+  );
   const osds = [...paths]
     .filter(([{ id }]) => states.get(id)?.in === 1)
     .map(
       ([osd, path]): ForecastOsd => ({
         id: osd.id,
         host: (path.find(({ type }) => type === 'host') ?? osd).name,
+        disks: disks.get(osd.id) ?? [],
         weight: (osd.crush_weight ?? 0) * osd.reweight,
         sizeBytes: osd.kb * 1024,
         usedBytes: osd.kb_used * 1024,

@@ -2,7 +2,7 @@
 import type { CephSummary } from '@ryokan/api/methods/ceph/summary.ts';
 import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import { unresponsiveServers } from './ceph-output.ts';
-import { explainHealthCheck } from './explanations.ts';
+import { explainHealthCheck, reportsPause } from './explanations.ts';
 import { dataPools } from './layout.ts';
 import type { Snapshot } from './snapshot.ts';
 
@@ -22,7 +22,10 @@ export const ownProblem = (
 function reportedProblems({ health }: Snapshot): Problem[] {
   return Object.entries(health.checks).map(([code, { severity, summary, detail = [], muted }]) => ({
     code,
-    severity: severity === 'HEALTH_ERR' || blockingCodes.includes(code) ? 'danger' : 'warning',
+    severity:
+      severity === 'HEALTH_ERR' || blockingCodes.includes(code) || reportsPause(code, summary.message)
+        ? 'danger'
+        : 'warning',
     ...withTexts({ ...explainHealthCheck(code, summary.message) }),
     summary: summary.message,
     details: detail.slice(0, maxDetails).map(({ message }) => message),

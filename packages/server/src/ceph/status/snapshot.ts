@@ -4,6 +4,7 @@ import type {
   CrushRule,
   HealthReport,
   HostList,
+  OsdDisks,
   OsdMap,
   PoolUsage,
   Status,
@@ -19,6 +20,7 @@ export interface Snapshot {
   readonly osdMap?: OsdMap | undefined;
   readonly rules?: readonly CrushRule[] | undefined;
   readonly tree?: readonly TreeNode[] | undefined;
+  readonly osdDisks?: readonly OsdDisks[] | undefined;
   readonly usage?: PoolUsage | undefined;
 }
 
@@ -52,7 +54,7 @@ export async function readSnapshot(): Promise<Snapshot> {
     const codesOf = (report: HealthReport) => Object.keys(report.checks).join();
     // Without a manager, the commands for usage wait until they time out.
     const hasUsage = mgrmap.available && osdmap.num_osds > 0;
-    const [detail, hosts, manager, osdMap, rules, tree, usage] = await Promise.all([
+    const [detail, hosts, manager, osdMap, rules, tree, usage, osdDisks] = await Promise.all([
       read<HealthReport>(codesOf(status.health) !== '', 'health detail', statusMaxAgeMs),
       read<HostList>(true, 'node ls', mapMaxAgeMs),
       read<{ active_name: string }>(mgrmap.available, 'mgr stat', usageMaxAgeMs),
@@ -60,6 +62,7 @@ export async function readSnapshot(): Promise<Snapshot> {
       read<CrushRule[]>(hasUsage, 'osd crush rule dump', mapMaxAgeMs),
       read<{ nodes: TreeNode[] }>(hasUsage, 'osd df tree', usageMaxAgeMs),
       read<PoolUsage>(hasUsage, 'df', usageMaxAgeMs),
+      read<OsdDisks[]>(hasUsage, 'osd metadata', mapMaxAgeMs),
     ]);
     const health = detail && codesOf(detail) === codesOf(status.health) ? detail : status.health;
     return {
@@ -71,6 +74,7 @@ export async function readSnapshot(): Promise<Snapshot> {
       rules,
       tree: tree?.nodes,
       usage,
+      osdDisks,
     };
   } finally {
     clearTimeout(timer);

@@ -51,6 +51,7 @@ function snapshotOf(
     })),
     tree,
     usage: { pools: [] },
+    osdDisks: [],
   };
 }
 const warning = (message: string, muted = false) => ({
@@ -144,5 +145,57 @@ it('reports a metadata server that has stopped responding, and the daemons that 
   expect(summary.daemons.filter(({ type }) => type !== 'osd')).toEqual([
     { type: 'mgr', id: 'b', host: 'pve2', state: 'down' },
     { type: 'mds', id: 'a', host: 'pve1', state: 'down' },
+  ]);
+});
+
+it.each([
+  ['reports data loss if all copies can share a database disk', 'osd', 'blk', true],
+  ['tells apart the disks of different nodes that have the same name', 'host', 'blk', false],
+  ["ignores the disk below the files of a lab's OSDs", 'osd', 'file', false],
+])('%s', (_title, domain, bluestore_bdev_access_mode, losesData) => {
+  const ids = [0, 1, 2, 3, 4, 5];
+  const singleNode = {
+    hosts: { mon: { pve1: ['pve1'] } },
+    tree: [
+      { ...bucket, id: -1, name: 'default', type: 'root', children: [-2] },
+      { ...bucket, id: -2, name: 'pve1', type: 'host', children: ids },
+      ...ids.map((id) => osd(id, 'hdd', 4000)),
+    ],
+    rules: [
+      {
+        rule_id: 0,
+        steps: [
+          { op: 'take', item_name: 'default' },
+          { op: 'choose_firstn', type: 'osd' },
+        ],
+      },
+    ],
+  };
+  const osdDisks = ids.map((id) => ({
+    id,
+    devices: `${id < 3 ? 'nvme0n1,' : ''}sd${'abcdef'[id]}`,
+    bluestore_bdev_access_mode,
+  }));
+  const summary = runningSummary({ ...snapshotOf(), ...(domain === 'osd' && singleNode), osdDisks });
+  expect(summary.problems.map(({ text }) => text)).toEqual(
+    losesData
+      ? [expect.stringContaining('the disk nvme0n1 of osd.0, osd.1, osd.2 fails for good, data is lost')]
+      : [],
+  );
+});
+
+it('ranks the flag pause as danger, unlike other flags', () => {
+  const summaryWith = (flags: string) =>
+    runningSummary(snapshotOf({}, { OSDMAP_FLAGS: warning(`${flags} flag(s) set`) }));
+  expect(summaryWith('noout').health).toBe('warning');
+  expect(summaryWith('pauserd,pausewr,noout')).toMatchObject({
+    health: 'danger',
+    problems: [{ remedy: expect.stringContaining('--pause 0') }],
+  });
+});
+
+it('explains how to complete an upgrade to a new release of Ceph', () => {
+  expect(runningSummary(snapshotOf({}, { OSD_UPGRADE_FINISHED: warning('') })).problems).toMatchObject([
+    { remedy: expect.stringContaining('require-osd-release') },
   ]);
 });

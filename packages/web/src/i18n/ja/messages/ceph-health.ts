@@ -79,6 +79,13 @@ export const cephHealth = {
   'ceph.healthOldDaemons': 'Ceph のデーモンのバージョンが揃っていません。',
   'ceph.remedyOldDaemons':
     'すべてのノードをアップデートしてから、Ceph のページでモニタ、マネージャ、OSD、メタデータサーバの順に再起動してください。',
+  'ceph.healthPaused':
+    'pause フラグが設定されているため、Ceph 上にディスクがあるすべてのゲストの I/O が停止しています。',
+  'ceph.remedyPaused': '「pveceph flags set --pause 0」で解除してください。',
+  'ceph.healthUpgradeFinished':
+    'すべての OSD が Ceph の新しいリリースで動作していますが、アップグレードが確定されていません。',
+  'ceph.remedyUpgradeFinished':
+    '新しいリリースの名前（reef など）を指定して「ceph osd require-osd-release NAME」を実行してください。以後、古いリリースの OSD は参加できなくなります。',
   'ceph.healthInsecureIds': 'Ceph のモニタが、古いクライアントの使う安全でない再接続方式を許可しています。',
   'ceph.remedyInsecureIds':
     'すべてのクライアントをアップデートしてから、ceph config set mon auth_allow_insecure_global_id_reclaim false を実行してください。',

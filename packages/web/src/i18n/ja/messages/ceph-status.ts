@@ -16,6 +16,7 @@ export const cephStatus = {
     '3 台以上のノードでモニタと OSD を動作させ、各プールを size 3、min_size 2、障害ドメイン「host」にしてください。',
   'ceph.forecastHost': 'ノード「{0}」',
   'ceph.forecastOsd': 'OSD「{0}」',
+  'ceph.forecastSharedDisk': '{1} のディスク「{0}」',
   'ceph.forecastRecovers':
     '{0}に障害が発生しても、Ceph はすべてのコピーを復元します。OSD の使用率は最大で約 {1} % になります。',
   'ceph.forecastDegraded':
