@@ -12,7 +12,7 @@ const timeout = 600_000;
 beforeAll(async () => {
   packages = await buildPackages();
   system = await Debian13.start({ root: 'node', systemd: true, mounts: { '/packages': packages } });
-  const install = 'apt-get install -y --no-install-recommends ceph-mon ceph-mgr';
+  const install = 'apt-get install -y --no-install-recommends ceph-base ceph-mon ceph-mgr';
   await system.shell(`apt-get update; ${install} --download-only`, { hostNetwork: true });
   await system.shell(`${install} --no-download; ${installPackages}
     ip link add ceph0 up type veth peer name ceph1

@@ -151,6 +151,8 @@ async function createDocuments(services: CephServices, options: InitOptions): Pr
     auth_cluster_required: authentication,
     auth_service_required: authentication,
     mon_allow_pool_delete: 'true',
+    // The manager imports even modules that are turned off. This one fails on Debian 13 and leaves a crash report.
+    mgr_disabled_modules: 'restful',
     osd_pool_default_size: String(size),
     osd_pool_default_min_size: String(minSize),
     ...(managesMachine(services.paths) ? {} : labTuning),
