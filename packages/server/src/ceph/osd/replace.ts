@@ -109,26 +109,28 @@ async function removeOldOsd(
 ): Promise<void> {
   const { signal } = task;
   const isPresent = async () => findByUuid(await readOsdMap(inTask(signal)), record.oldUuid) !== undefined;
+  const assertNotCancelled = () => {
+    if (readReplacement(services.store, id)?.newUuid === record.newUuid) return;
+    throw new RyokanError(
+      'state',
+      msg(
+        'ceph.osdReplacementCancelled',
+      )`The replacement was cancelled, because osd.${id} was marked in. A new OSD that it has created stays`,
+    );
+  };
   if (await isPresent()) {
     // Without the weight of 0, the host would keep this OSD's share, and data would move again at the removal.
     await cephChange(['osd', 'crush', 'reweight', `osd.${id}`, '0'], { signal });
     await cephChange(['osd', 'out', `osd.${id}`], { signal });
     task.log(msg('ceph.osdDraining')`marked osd.${id} out and set its CRUSH weight to 0`);
-    await waitUntilDrained(id, task, () => {
-      if (readReplacement(services.store, id)?.newUuid === record.newUuid) return;
-      throw new RyokanError(
-        'state',
-        msg(
-          'ceph.osdReplacementCancelled',
-        )`The replacement was cancelled, because osd.${id} was marked in. A new OSD that it has created stays`,
-      );
-    });
+    await waitUntilDrained(id, task, assertNotCancelled);
   }
   await withDiskLock(services, signal, async () => {
     const mayErase = await withCephLock(services, signal, async (assertHeld) => {
       if (!(await isPresent())) return record.isOldEmpty;
       if (!removesOldFirst) await assertNewOsdInUse(id, record.newUuid, signal);
       await assertSafe(services, { action: 'destroy', daemons: [osdDaemon(id)], override: false }, task);
+      assertNotCancelled();
       await saveReplacement(services.store, id, { ...record, isOldEmpty: true }, task.user);
       await stopOsdForGood(id, task);
       // A daemon that was killed has not told the monitors.
