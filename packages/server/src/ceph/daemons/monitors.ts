@@ -51,7 +51,7 @@ export const recordedAddresses = (conf: CephConf, id: string): string[] =>
   addressesIn(conf.get(`mon.${id}`, 'public_addrv') ?? conf.get(`mon.${id}`, 'public_addr') ?? '');
 
 /** The crash key is the last step of creating the cluster. */
-const isClusterComplete = ({ store }: CephServices): boolean =>
+export const isClusterComplete = ({ store }: CephServices): boolean =>
   store.get(cephDocuments.crashKeyring) !== undefined;
 
 /**

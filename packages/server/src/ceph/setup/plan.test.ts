@@ -184,6 +184,18 @@ describe('the plan', () => {
     ]);
   });
 
+  it('counts the OSDs of an unfinished run if only the remaining disks are listed', () => {
+    const done = [1, 2].map((index) => node(index, { disks: [disk('sdb', { osd: 1 })] }));
+    const last = node(3, { disks: [disk('sdb'), disk('sdc'), disk('sdd')] });
+    const plan = planOf([...done, last], { disks: 'pve3:/dev/sdb,pve3:/dev/sdc,pve3:/dev/sdd' });
+    expect(planResult(plan)).toMatchObject({ ready: 1, 'failure-domain': 'host', raw: 500 * GiB });
+  });
+
+  it('counts the partition of an existing OSD instead of its whole disk', () => {
+    const begun = third({ disks: [disk('sdb', { osd: 1 }), disk('sdb2', { osd: 1, type: 'partition' })] });
+    expect(planResult(planOf(begun)).nodes[2]?.disks).toEqual(['/dev/sdb2']);
+  });
+
   it('refuses to change the encryption once an unfinished run has created OSDs', () => {
     const begun = third({ disks: [disk('sdb', { osd: 1 })] });
     expect(problems(begun, { encrypted: true }, { wasEncrypted: false })).toEqual([

@@ -8,6 +8,7 @@ import {
   defaultCephPool,
 } from '@ryokan/api/methods/ceph/setup.ts';
 import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
+import { isOnDevice } from '../../storage/disks/disk.ts';
 import {
   copies,
   type DiskSizes,
@@ -111,12 +112,21 @@ export function planSetup({
   };
 }
 
-/** `all` leaves out partitions and USB disks, which are rarely meant. */
+/**
+ * `all` leaves out partitions and USB disks, which are rarely meant. The OSDs of an unfinished run always count,
+ * because the pool uses them whether or not they are listed.
+ */
 function chosenDisks({ node, inventory }: NodeSurvey, disks: string | undefined): PlannedDisk[] {
   const listed = disks?.split(',') ?? [];
-  return inventory.disks.filter(({ devpath, type }) =>
-    disks === 'all' ? !['partition', 'usb'].includes(type) : listed.includes(`${node}:${devpath}`),
-  );
+  const hasOsdPartition = (disk: string) =>
+    inventory.disks.some(
+      ({ devpath, osd, type }) =>
+        osd && type === 'partition' && devpath !== disk && isOnDevice(devpath, disk),
+    );
+  return inventory.disks.filter(({ devpath, type, osd }) => {
+    if (osd) return !hasOsdPartition(devpath);
+    return disks === 'all' ? !['partition', 'usb'].includes(type) : listed.includes(`${node}:${devpath}`);
+  });
 }
 
 /** Monitors need an odd number. There are enough managers to outlast every failure that leaves a quorum. */

@@ -9,8 +9,9 @@ import { type CephSetupChoices, cephInstall, defaultCephPool } from '@ryokan/api
 import { msg } from '@ryokan/api/text.ts';
 import { isLabNode } from '../../host/node-settings.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
-import { cephChange, cephQuery, changeTimeoutMs } from '../command.ts';
+import { type CephOptions, cephChange, cephQuery, changeTimeoutMs } from '../command.ts';
 import { syncLocalFiles } from '../config/local-files.ts';
+import { isClusterComplete } from '../daemons/monitors.ts';
 import { createPool } from '../pools/create.ts';
 import { copies, failureDomainOf, placementGroupsFor } from './capacity.ts';
 import { allCompleted, type NodeClient } from './node-client.ts';
@@ -34,6 +35,8 @@ export interface StepContext extends SetupClients {
 
 /** Places the copies on different OSDs instead of different hosts. */
 const singleNodeRule = 'replicated_osd';
+/** Ceph's initial rule, which places the copies on different hosts. */
+const hostRule = 'replicated_rule';
 /** The pool that the manager creates for itself. It was renamed in Ceph 17. */
 export const managerPools = ['.mgr', 'device_health_metrics'];
 const labPlacementGroups = 16;
@@ -60,7 +63,9 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
 
   async monitors(context) {
     for (const { node } of context.nodes.filter(({ isMonitor }) => isMonitor)) {
-      if (hasOwnDaemon(node, await context.asRoot.getOnce(node, cephMonList, { node }))) continue;
+      const monitors = await context.asRoot.getOnce(node, cephMonList, { node });
+      await context.services.membership.catchUp();
+      if (hasOwnDaemon(node, monitors) && isClusterComplete(context.services)) continue;
       context.task.log(onNode(node, msg('ceph.setupCreatesMonitor')`creating a monitor`));
       await runOn(context, cephMonCreate, { node, monid: node });
     }
@@ -79,6 +84,7 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
   async osds(context) {
     const { nodes, task, choices, asRoot } = context;
     if (isSingleNode(nodes)) await replicateAcrossOsds(task);
+    else await replicateAcrossHosts(task);
     await allCompleted(
       nodes.map(async ({ node, disks }) => {
         for (const { devpath: dev } of disks.filter(({ osd }) => !osd)) {
@@ -107,7 +113,7 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
       min_size: copies - 1,
       add_storages: true,
       ...scaling,
-      ...(isSingleNode(nodes) ? { crush_rule: singleNodeRule } : {}),
+      crush_rule: isSingleNode(nodes) ? singleNodeRule : hostRule,
     });
   },
 
@@ -180,9 +186,21 @@ async function replicateAcrossOsds({ signal }: CephTask): Promise<void> {
     options,
   );
   await cephChange(['config', 'set', 'global', 'osd_pool_default_crush_rule', String(rule.rule_id)], options);
+  await setManagerPoolRule(singleNodeRule, options);
+}
+
+/** Reverts `replicateAcrossOsds` if an earlier run had disks on only one node. */
+async function replicateAcrossHosts({ signal }: CephTask): Promise<void> {
+  const options = { signal, timeoutMs: changeTimeoutMs };
+  if (!(await cephQuery<string[]>(['osd', 'crush', 'rule', 'ls'], options)).includes(singleNodeRule)) return;
+  await cephChange(['config', 'rm', 'global', 'osd_pool_default_crush_rule'], options);
+  await setManagerPoolRule(hostRule, options);
+}
+
+async function setManagerPoolRule(rule: string, options: CephOptions): Promise<void> {
   const pools = await cephQuery<string[]>(['osd', 'pool', 'ls'], options);
   for (const pool of pools.filter((name) => managerPools.includes(name)))
-    await cephChange(['osd', 'pool', 'set', pool, 'crush_rule', singleNodeRule], options);
+    await cephChange(['osd', 'pool', 'set', pool, 'crush_rule', rule], options);
 }
 
 interface Status {
