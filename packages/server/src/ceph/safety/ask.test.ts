@@ -35,9 +35,25 @@ it.each(['stop', 'destroy'] as const)(
       fakePrograms({ ceph: { 'osd dump': dump, '': new Error('Error EBUSY: still needed') } });
       return findObjection({ store: new MemoryStore() }, { action, daemons: [{ type: 'osd', id: '0' }] });
     };
-    const pools = (...names: string[]) => ({ pools: names.map((pool_name) => ({ pool_name })) });
+    const pools = (...names: string[]) => ({ osds: [], pools: names.map((pool_name) => ({ pool_name })) });
     expect(await objectionWith(pools('.mgr'))).toBeUndefined();
     expect(String(await objectionWith(pools('.mgr', 'vms')))).toContain('still needed');
     expect(String(await objectionWith(new Error('no response')))).toContain('unknown');
   },
 );
+
+it.each([
+  ['refuses the stop of an OSD while nodown is set for all', ['nodown'], { osd: 0, up: 1, state: [] }, true],
+  ['refuses the stop of an OSD that has nodown', [], { osd: 0, up: 1, state: ['nodown'] }, true],
+  ['allows the stop of an OSD if another has nodown', [], { osd: 1, up: 1, state: ['nodown'] }, false],
+  ['allows the stop of an OSD that is down despite nodown', ['nodown'], { osd: 0, up: 0, state: [] }, false],
+])('%s', async (_title, flags, osd, isRefused) => {
+  fakePrograms({
+    ceph: { 'osd dump': { flags: ['sortbitwise', ...flags].join(), osds: [osd] }, 'ok-to-stop': '' },
+  });
+  const objection = await findObjection(
+    { store: new MemoryStore() },
+    { action: 'stop', daemons: [{ type: 'osd', id: '0' }] },
+  );
+  expect(objection?.toString()).toEqual(isRefused ? expect.stringContaining('flag nodown') : undefined);
+});

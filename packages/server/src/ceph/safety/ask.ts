@@ -8,6 +8,7 @@ import { type CephDaemon, daemonName } from '../daemons/daemon.ts';
 import type { OsdMap } from '../status/ceph-output.ts';
 import { dataPools } from '../status/layout.ts';
 import { heldDaemons, idsOfType, readHolds } from './holds.ts';
+import type { OsdDump } from './noout.ts';
 
 export interface SafetyRequest {
   readonly action: 'stop' | 'destroy';
@@ -118,9 +119,25 @@ async function refusalOf(
   return toSingleLine(text.replace(/^Error E[A-Z]+: /m, ''));
 }
 
+/** `ok-to-stop` ignores the flag `nodown`, with which clients keep waiting for an OSD that has stopped. */
+async function nodownObjection(ids: readonly string[], signal: AbortSignal | undefined) {
+  const { flags, osds } = await cephQuery<OsdDump>(['osd', 'dump'], { signal });
+  const staysUp = osds.some(
+    ({ osd, up, state }) =>
+      up === 1 && ids.includes(String(osd)) && [...flags.split(','), ...state].includes('nodown'),
+  );
+  if (!staysUp) return undefined;
+  return msg(
+    'ceph.nodownBlocks',
+  )`the flag nodown is set, so guests would wait for the stopped OSDs. Clear the flag first`;
+}
+
 async function stopObjection(type: 'osd' | 'mds', ids: readonly string[], signal: AbortSignal | undefined) {
-  const refusal = await refusalOf([type, 'ok-to-stop', ...ids], signal);
-  if (refusal === undefined) return undefined;
+  const [refusal, flagObjection] = await Promise.all([
+    refusalOf([type, 'ok-to-stop', ...ids], signal),
+    type === 'osd' ? nodownObjection(ids, signal) : undefined,
+  ]);
+  if (refusal === undefined) return flagObjection;
   return type === 'osd'
     ? msg(
         'ceph.dataNeedsOsds',

@@ -29,6 +29,8 @@ export const cephSafety = {
   'ceph.nodeDaemonsUnknown': 'ノード「{0}」に Ceph デーモンがあるかどうかを確認できません: {1}',
   'ceph.nodeHasDaemons':
     'ノード「{0}」には次の Ceph デーモンが残っています: {1}。先に削除してください。ノードが故障している場合は、ほかのノードから削除できます',
+  'ceph.nodownBlocks':
+    'nodown フラグが設定されているため、ゲストは停止した OSD を待ち続けます。先にフラグを解除してください',
   'ceph.notRejoined': '{0} はまだ Ceph クラスタに復帰していません',
   'ceph.nothingToRestart': '再起動するデーモンはありません',
   'ceph.nothingToResume':
