@@ -52,6 +52,17 @@ const testShellUnits = {
   'systemd.unit-dropin.sysinit.target': '[Unit]\nWants=test-shell.service\n',
 };
 
+/**
+ * On an emulated CPU, storages miss their timeouts, and the periodic health checks leave little time for the test.
+ * Context switches and random addresses make QEMU look up or translate the same code again.
+ */
+const emulationSettings = {
+  'systemd.unit-dropin.ryokan.service':
+    '[Service]\nEnvironment=RYOKAN_STORAGE_PATIENCE=40 RYOKAN_HEALTH_ROUNDS=0\n',
+  'sysctl.extra': 'kernel.randomize_va_space = 0\n',
+  'tmpfiles.extra': 'w- /sys/kernel/debug/sched/base_slice_ns - - - - 30000000\n',
+};
+
 const skippedNodeUnits = Object.fromEntries(
   ['', '-guests', '-banner', '-first-clock', '-first-boot', '-first-boot-script'].map((suffix) => [
     `systemd.unit-dropin.ryokan${suffix}.service`,
@@ -64,6 +75,7 @@ function unitsFor({ skipsNode, beforeInstaller }: BootOptions): Record<string, s
   const dropIn = `[Service]\nExecStartPre=/bin/sh -c "echo ${encoded} | base64 -d | sh -e"\n`;
   return {
     ...testShellUnits,
+    ...emulationSettings,
     ...(skipsNode ? skippedNodeUnits : {}),
     ...(beforeInstaller ? { 'systemd.unit-dropin.ryokan-installer.service': dropIn } : {}),
   };
