@@ -19,12 +19,16 @@ import { createIscsiDriver } from './drivers/iscsi.ts';
 import { createIscsiDirectDriver } from './drivers/iscsi-direct.ts';
 import { createLvmDriver } from './drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from './drivers/lvm/lvm-thin.ts';
+import { resumeMount, suspendMount } from './drivers/network/cephfs-mount.ts';
 import { createCephFsDriver, createCifsDriver, createNfsDriver } from './drivers/network/network-folder.ts';
 import { createRbdDriver } from './drivers/rbd.ts';
 import { createZfsDriver } from './drivers/zfspool.ts';
 
 export interface StorageType {
   readonly create: DriverFactory;
+  /** Unmounts a storage whose servers shut down with the cluster, and keeps it unmounted until `resumeMount`. */
+  readonly suspendMount?: typeof suspendMount;
+  readonly resumeMount?: typeof resumeMount;
   /** Properties required to define a storage of this type. */
   readonly required: readonly string[];
   /** Properties that cannot be changed later. */
@@ -55,7 +59,7 @@ const typeOf = (name: StorageTypeName, create: DriverFactory): StorageType => wi
 
 const types: Record<string, StorageType> = {
   btrfs: typeOf('btrfs', (config, host) => createBtrfsDriver(config, { backupKeys: keysOf(host) })),
-  cephfs: typeOf('cephfs', createCephFsDriver),
+  cephfs: { ...typeOf('cephfs', createCephFsDriver), suspendMount, resumeMount },
   cifs: typeOf('cifs', createCifsDriver),
   dir: typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
   iscsi: typeOf('iscsi', createIscsiDriver),

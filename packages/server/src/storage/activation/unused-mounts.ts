@@ -7,7 +7,6 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import type { Logger } from '../../host/log.ts';
 import type { StorageConfig } from '../driver.ts';
 import { driverHost, type HostContext } from '../driver-host.ts';
-import { resumeMount, suspendMount } from '../drivers/network/cephfs-mount.ts';
 import { requireStorageType, storageTypes } from '../registry.ts';
 import { isForNode, isOn, mountPointOf, parseStorageConfig, storageConfigPath } from '../storage-config.ts';
 
@@ -46,7 +45,8 @@ export function unmountUnusedCephFs(context: Context): () => void {
 export async function suspendCephFs(context: Context, timeoutMs: number): Promise<void> {
   const unmounts = cephFsStorages(context).map((config) => {
     const { storage } = config;
-    const suspend = () => suspendMount(config, driverHost(context, storage));
+    const suspend = async () =>
+      storageTypes[config.type]?.suspendMount?.(config, driverHost(context, storage));
     // A status query that is under way keeps the mount busy for a moment.
     return suspend()
       .catch(() => sleep(1000).then(suspend))
@@ -58,5 +58,6 @@ export async function suspendCephFs(context: Context, timeoutMs: number): Promis
 }
 
 export function resumeCephFs(context: HostContext): void {
-  for (const config of cephFsStorages(context)) resumeMount(config, driverHost(context, config.storage));
+  for (const config of cephFsStorages(context))
+    storageTypes[config.type]?.resumeMount?.(config, driverHost(context, config.storage));
 }

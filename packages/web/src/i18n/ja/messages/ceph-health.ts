@@ -85,7 +85,7 @@ export const cephHealth = {
   'ceph.healthUpgradeFinished':
     'すべての OSD が Ceph の新しいリリースで動作していますが、アップグレードが確定されていません。',
   'ceph.remedyUpgradeFinished':
-    '新しいリリースの名前（reef など）を指定して「ceph osd require-osd-release NAME」を実行してください。以後、古いリリースの OSD は参加できなくなります。',
+    '新しいリリースの名前 (reef など) を指定して「ceph osd require-osd-release NAME」を実行してください。以後、古いリリースの OSD は参加できなくなります。',
   'ceph.healthInsecureIds': 'Ceph のモニタが、古いクライアントの使う安全でない再接続方式を許可しています。',
   'ceph.remedyInsecureIds':
     'すべてのクライアントをアップデートしてから、ceph config set mon auth_allow_insecure_global_id_reclaim false を実行してください。',
