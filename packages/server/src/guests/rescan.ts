@@ -5,10 +5,13 @@
  */
 
 import { realpath } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Volume } from '../storage/manager.ts';
+import { backendId } from '../storage/storage-config.ts';
+import { withCanonicalPool } from '../storage/tools/ceph-location.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { allProperties } from './core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from './core/config/config-file.ts';
@@ -120,17 +123,21 @@ async function ownVolumes(
 
 /**
  * Filters out volumes that the config already references under another ID. The other ID may use a second
- * storage on the same directory, or omit the base prefix of a linked clone. If such a volume were listed as
+ * storage on the same directory or Ceph pool, or omit the base prefix of a linked clone. If such a volume were listed as
  * unused, it could be deleted while in use.
  */
 async function withoutAliases(
   driver: GuestDriver,
-  { storage }: GuestServices,
+  { storage, store, settings }: GuestServices,
   file: GuestConfigFile,
   volumes: readonly Volume[],
 ): Promise<Volume[]> {
   const locationOf = async (volid: string) => {
-    const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
+    const { storage: storageId, name } = parseVolumeId(volid);
+    const config = withCanonicalPool(store, storage.config(storageId));
+    // An image has a path only through the storages that use krbd.
+    if (config.type === 'rbd') return `${backendId(config, settings.node)}/${basename(name)}`;
+    const { capabilities } = await storage.driver(storageId);
     return capabilities.localPath ? realpath(await storage.path(volid)) : volid;
   };
   const named = new Set(allProperties(file).flatMap((properties) => volumesIn(driver, properties)));

@@ -11,6 +11,7 @@ import { storageLinkResolver } from '../../host/standard-paths.ts';
 import type { StorageConfig } from '../driver.ts';
 import type { StorageManager } from '../manager.ts';
 import { backendId, isShared, mountPointOf, mountsItself } from '../storage-config.ts';
+import { withCanonicalPool } from '../tools/ceph-location.ts';
 
 export interface VolumeUserServices {
   readonly store: ConfigStore;
@@ -63,7 +64,7 @@ export function indexVolumeUsers(
   const resolved = (config: StorageConfig): StorageConfig => {
     const { path } = config.properties;
     return path === undefined
-      ? config
+      ? withCanonicalPool(store, config)
       : { ...config, properties: { ...config.properties, path: resolveLink(path) } };
   };
   const own = resolved(storage.config(storageId));
