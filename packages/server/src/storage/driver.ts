@@ -309,6 +309,11 @@ export interface StorageDriver {
    */
   prepare?(name: string): Promise<void>;
   /**
+   * Provides an image as a local block device until `release`, even if QEMU accesses it over the network. Absent
+   * if the backend offers nothing but `blockSource`.
+   */
+  mapDevice?(name: string): Promise<QemuBlockSource>;
+  /**
    * Undoes `prepare` for the images of a guest that are not open on this node. Called when the guest has
    * stopped or left the node, and after a task that has called `DriverHost.claimVolumes`. The storage may not
    * be activated, and the call must be cheap if there is nothing to do. Absent if images can stay prepared.

@@ -67,6 +67,7 @@ class CheckedDriver implements StorageDriver {
   readonly layers?: LayeredSnapshots;
   readonly streams?: BackendStreams;
   readonly prepare?: (name: string) => Promise<void>;
+  readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
@@ -96,6 +97,7 @@ class CheckedDriver implements StorageDriver {
         },
       };
     if (driver.prepare) this.prepare = (name) => driver.prepare?.(name) ?? Promise.resolve();
+    if (driver.mapDevice) this.mapDevice = driver.mapDevice.bind(driver);
     if (driver.release) this.release = (vmid) => driver.release?.(vmid) ?? Promise.resolve();
     // A third-party driver may already be wrapped with its own rules.
     if (fillLimit < 1 || driver.isNearlyFull)

@@ -74,6 +74,8 @@ export interface FlatBackend {
   /** See `StorageDriver.leftovers`. `remove` must accept their names. */
   leftovers?(): Promise<Leftover[]>;
   prepare?(file: string): Promise<void>;
+  /** See `StorageDriver.mapDevice`. */
+  mapDevice?(file: string): Promise<QemuBlockSource>;
   /** See `StorageDriver.zeroesNewBlocks`. */
   zeroesNewBlocks?(): Promise<boolean>;
   /** See `StorageDriver.release`. */
@@ -131,6 +133,7 @@ export function createFlatDriver(config: StorageConfig, backend: FlatBackend): S
 class FlatDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly prepare?: (name: string) => Promise<void>;
+  readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
   readonly isServingData?: () => Promise<boolean>;
@@ -153,6 +156,8 @@ class FlatDriver implements StorageDriver {
       attributes: [],
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
+    const mapDevice = backend.mapDevice?.bind(backend);
+    if (mapDevice) this.mapDevice = async (name) => mapDevice(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
     if (backend.isServingData) this.isServingData = backend.isServingData.bind(backend);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);

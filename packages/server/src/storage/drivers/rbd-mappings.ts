@@ -14,6 +14,8 @@ import { grantDeviceToGuestUser } from './device.ts';
 export interface MappedPool {
   readonly pool: string;
   readonly namespace: string;
+  /** Additional arguments for `rbd map`. */
+  readonly mapArguments: readonly string[];
   rbd(args: readonly string[]): Promise<string>;
   /** Queries the cluster for its fsid. */
   clusterId(): Promise<string>;
@@ -59,7 +61,7 @@ export class KernelMappings {
       (await this.mappings((other) => other === name)).find(
         (mapping) => mapping.imageId === imageId && mapping.snapshotId === snapshotId,
       );
-    if (!(await find())) await this.ceph.rbd(['map', this.specOf(name)]);
+    if (!(await find())) await this.ceph.rbd(['map', this.specOf(name), ...this.ceph.mapArguments]);
     const mapping = await find();
     if (!mapping) {
       throw new RyokanError(

@@ -8,6 +8,7 @@ import { mkdir, mkdtemp, readFile, readlink, rm, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { tpmStatePath } from '../../guests/qemu/resources/tpm.ts';
 import type { StorageDriver } from '../driver.ts';
 import { createRbdDriver } from './rbd.ts';
 
@@ -49,16 +50,16 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
-const createDriver = () =>
+const createDriver = (krbd = '1') =>
   createRbdDriver(
-    { storage: 'ceph', type: 'rbd', properties: { pool: 'guests', monhost: 'monitor', krbd: '1' } },
+    { storage: 'ceph', type: 'rbd', properties: { pool: 'guests', monhost: 'monitor', krbd } },
     { runFolder: join(root, 'run'), secret: () => undefined, exclusive: (_name, work) => work() },
     root,
   );
 
-async function driverOf(fsid: string): Promise<StorageDriver> {
+async function driverOf(fsid: string, krbd?: string): Promise<StorageDriver> {
   await writeFile(join(root, 'fsid'), fsid);
-  const driver = createDriver();
+  const driver = createDriver(krbd);
   await driver.activate();
   return driver;
 }
@@ -69,6 +70,23 @@ async function deviceOf(driver: StorageDriver, name = disk): Promise<string> {
 }
 
 const mapped = () => [0, 1, 2, 3].filter((number) => existsSync(join(root, `dev/rbd${number}`)));
+
+it('maps only the state of a TPM without krbd, and unmaps it with the guest', async () => {
+  const driver = await driverOf('aaaa', '0');
+  await driver.prepare?.(disk);
+  expect(mapped()).toEqual([]);
+  const storage = {
+    driver: async () => driver,
+    info: () => driver.info(disk),
+    blockSource: async () => driver.blockSource(disk),
+  };
+  const path = await tpmStatePath({ services: { storage } as never }, `ceph:${disk},version=v2.0`);
+  expect(basename(await readlink(path))).toBe('rbd0');
+  expect(await readFile(join(root, 'calls'), 'utf8')).toContain(`map guests/${disk} --options noshare`);
+  expect(driver.blockSource(disk).driver).toBe('rbd');
+  await createDriver('0').release?.(100);
+  expect(mapped()).toEqual([]);
+});
 
 it('keeps apart images with the same name in two clusters', async () => {
   const first = await driverOf('aaaa');

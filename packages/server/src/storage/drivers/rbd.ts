@@ -1,6 +1,6 @@
 /**
  * Driver for the `rbd` storage type, which stores images in a Ceph pool. QEMU accesses them through librbd.
- * With `krbd`, the kernel maps them as block devices, which containers require.
+ * With `krbd`, the kernel maps them as block devices, which containers require. The state of a TPM is always mapped.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -92,9 +92,8 @@ class CephPool implements FlatBackend {
   private readonly properties: StorageConfig['properties'];
   private readonly pool: string;
   private readonly client: CephClient;
-  /** Present with `krbd`. */
-  private readonly mappings?: KernelMappings;
-  readonly release?: (vmid: number) => Promise<void>;
+  private readonly usesKrbd: boolean;
+  private readonly mappings: KernelMappings;
 
   constructor(
     config: StorageConfig,
@@ -105,25 +104,17 @@ class CephPool implements FlatBackend {
     const { pool = 'rbd', namespace = '', krbd } = config.properties;
     this.pool = pool;
     this.client = new CephClient(config, host);
-    if (isOn(krbd)) {
-      const rbd = (args: readonly string[]) => this.rbd(args);
-      const mappings = new KernelMappings(
-        { pool, namespace, rbd, clusterId: () => this.clusterId() },
-        systemRoot,
-      );
-      this.mappings = mappings;
-      this.release = (vmid) =>
-        mappings
-          .unmap((name) => ownerOf(name) === vmid)
-          .catch((error: unknown) => {
-            // An open image stays mapped.
-            if (!isBusy(error)) throw error;
-          });
-    }
+    this.usesKrbd = isOn(krbd);
+    // `seize` blocklists a whole client, so each image that can be fenced needs its own.
+    const mapArguments = this.usesKrbd ? [] : ['--options', 'noshare'];
+    this.mappings = new KernelMappings(
+      { pool, namespace, mapArguments, rbd: (args) => this.rbd(args), clusterId: () => this.clusterId() },
+      systemRoot,
+    );
     this.snapshots = new CephSnapshots(this);
     this.capabilities = {
       imageFormats: ['raw'],
-      localPath: this.mappings !== undefined,
+      localPath: this.usesKrbd,
       shared: true,
       snapshot: ['raw'],
       liveSnapshot: 'storage',
@@ -140,7 +131,7 @@ class CephPool implements FlatBackend {
 
   async activate(): Promise<void> {
     await this.client.writeConfiguration();
-    await this.mappings?.identifyCluster();
+    if (this.usesKrbd) await this.mappings.identifyCluster();
   }
 
   async status(): Promise<StorageStatus> {
@@ -230,7 +221,25 @@ class CephPool implements FlatBackend {
   }
 
   async prepare(file: string, snapshot?: string): Promise<void> {
-    if (!this.mappings) return;
+    if (this.usesKrbd) await this.map(file, snapshot);
+  }
+
+  async mapDevice(file: string): Promise<QemuBlockSource> {
+    await this.mappings.identifyCluster();
+    await this.map(file);
+    return { driver: 'host_device', filename: this.mappings.path(file) };
+  }
+
+  async release(vmid: number): Promise<void> {
+    await this.mappings
+      .unmap((name) => ownerOf(name) === vmid)
+      .catch((error: unknown) => {
+        // An open image stays mapped.
+        if (!isBusy(error)) throw error;
+      });
+  }
+
+  private async map(file: string, snapshot?: string): Promise<void> {
     await this.host.claimVolumes?.(ownerOf(file));
     const { id: imageId = '' } = await this.imageInfo(file);
     if (snapshot === undefined) return this.mappings.map({ name: file, imageId });
@@ -240,16 +249,16 @@ class CephPool implements FlatBackend {
 
   /** `name` is `image` or `image@snapshot`. */
   async unmap(name: string): Promise<void> {
-    await this.mappings?.unmap((mapped) => mapped === name);
+    await this.mappings.unmap((mapped) => mapped === name);
   }
 
   private async unmapWithSnapshots(file: string): Promise<void> {
-    await this.mappings?.unmap((mapped) => mapped.split('@')[0] === file);
+    await this.mappings.unmap((mapped) => mapped.split('@')[0] === file);
   }
 
   /** Fencing is unavailable with krbd, because a single kernel client serves all guests on a node. */
   get seize(): ((file: string) => Promise<void>) | undefined {
-    return this.mappings ? undefined : (file) => this.blocklistWatchers(file);
+    return this.usesKrbd ? undefined : (file) => this.blocklistWatchers(file);
   }
 
   private async blocklistWatchers(file: string): Promise<void> {
@@ -272,12 +281,11 @@ class CephPool implements FlatBackend {
   }
 
   get path(): ((file: string) => string) | undefined {
-    const { mappings } = this;
-    return mappings && ((file) => mappings.path(file));
+    return this.usesKrbd ? (file) => this.mappings.path(file) : undefined;
   }
 
   source(file: string): QemuBlockSource {
-    if (this.mappings) return { driver: 'host_device', filename: this.mappings.path(file) };
+    if (this.usesKrbd) return { driver: 'host_device', filename: this.mappings.path(file) };
     const { namespace } = this.properties;
     return {
       driver: 'rbd',

@@ -17,6 +17,7 @@ import {
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { tpmstateFields } from '@ryokan/api/schema/qemu-drive.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
@@ -47,7 +48,7 @@ export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { services, vmid, config } = start;
   if (config.tpmstate0 === undefined) return {};
   assertTpmInstalled();
-  const state = await statePath(start, config.tpmstate0);
+  const state = await tpmStatePath(start, config.tpmstate0);
   const version = optionOf(config, 'tpmstate0', tpmstateFields)?.version ?? 'v1.2';
   // An incoming migration brings its own TPM state.
   if (!start.isIncoming && isNew(state)) await manufacture(start, state, version);
@@ -55,11 +56,17 @@ export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
   return { tpmSocket: qemuRunPaths(services.paths, vmid).tpm };
 }
 
-async function statePath({ services }: VmStartContext, text: string): Promise<string> {
+/** Returns the file or block device with the state. swtpm cannot use the network protocols of QEMU. */
+export async function tpmStatePath(
+  { services }: Pick<VmStartContext, 'services'>,
+  text: string,
+): Promise<string> {
   const { file } = parseDrive('tpmstate0', text);
   const { format } = await services.storage.info(file);
   if (format !== 'raw') throw tpmError(`'${file}' has the format ${format}; a TPM's state has to be raw`);
-  const { driver, filename } = await services.storage.blockSource(file);
+  const { storage, name } = parseVolumeId(file);
+  const device = await (await services.storage.driver(storage)).mapDevice?.(name);
+  const { driver, filename } = device ?? (await services.storage.blockSource(file));
   if ((driver !== 'file' && driver !== 'host_device') || typeof filename !== 'string')
     throw tpmError(`'${file}' is on a storage without local paths; move it to another storage`);
   // swtpm separates options with commas and has no way to escape them.
