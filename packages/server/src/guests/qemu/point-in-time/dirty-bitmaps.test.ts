@@ -1,6 +1,20 @@
 import { expect, test } from 'vitest';
 import type { QmpClient } from '../qmp/client.ts';
-import { startDirtyBitmap } from './dirty-bitmaps.ts';
+import { finalizeDirtyBitmaps, startDirtyBitmap } from './dirty-bitmaps.ts';
+
+test('enables and completes the old bitmap in one transaction after a failed backup', async () => {
+  const commands: string[] = [];
+  const bitmaps = [
+    { name: 'ryokan:nas:old', recording: false },
+    { name: 'ryokan:nas:new', recording: true },
+  ];
+  const execute = async (command: string) => {
+    commands.push(command);
+    return [{ 'node-name': 'format-scsi0', 'dirty-bitmaps': bitmaps }];
+  };
+  await finalizeDirtyBitmaps({ execute } as unknown as QmpClient, false);
+  expect(commands.slice(1)).toEqual(['transaction', 'block-dirty-bitmap-remove']);
+});
 
 test.each([
   ['continues from the last backup', [], 'ryokan:nas:old', ['add ryokan:nas:new']],

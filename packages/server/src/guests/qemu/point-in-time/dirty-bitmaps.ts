@@ -115,8 +115,13 @@ export async function finalizeDirtyBitmaps(qmp: QmpClient, isFinished: boolean):
       const storage = name.slice(0, name.lastIndexOf(':'));
       const next = bitmaps.find((other) => other.recording && other.name.startsWith(`${storage}:`));
       if (!isFinished && next) {
-        await qmp.execute('block-dirty-bitmap-enable', { node, name });
-        await qmp.execute('block-dirty-bitmap-merge', { node, target: name, bitmaps: [next.name] });
+        // A recording bitmap counts as complete, so it must never be enabled without the writes that it missed.
+        await qmp.execute('transaction', {
+          actions: [
+            { type: 'block-dirty-bitmap-enable', data: { node, name } },
+            { type: 'block-dirty-bitmap-merge', data: { node, target: name, bitmaps: [next.name] } },
+          ],
+        });
         await qmp.execute('block-dirty-bitmap-remove', { node, name: next.name });
       } else await qmp.execute('block-dirty-bitmap-remove', { node, name });
     }
