@@ -1,5 +1,19 @@
-import { expect, test } from 'vitest';
-import { stillPending } from './rolling-restart.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import * as nodeCalls from '../../cluster/rpc/node-calls.ts';
+import { rollingRestart, stillPending } from './rolling-restart.ts';
+
+test('refuses to resume while a node with pending daemons is offline', async () => {
+  const call = vi.spyOn(nodeCalls, 'callNode').mockRejectedValue(new RyokanError('unavailable', 'offline'));
+  onTestFinished(() => call.mockRestore());
+  const text = JSON.stringify({ pending: [{ node: 'pve2', type: 'osd', id: '1' }], noout: true });
+  const store = { get: (path: string) => (path.includes('ceph-restart') ? { text } : undefined) };
+  const services = { store, settings: { node: 'pve1' } } as never;
+  const options = { node: 'pve2', 'service-type': 'osd', resume: true, 'dry-run': true } as const;
+  await expect(rollingRestart(services, options, { log() {}, warn() {} } as never)).rejects.toThrow(
+    'offline',
+  );
+});
 
 test('resumes with the interrupted daemon, but not with those that were stopped or destroyed since', () => {
   const pending = ['1', '2', '3', '4'].map((id) => ({ node: 'pve1', type: 'osd' as const, id }));

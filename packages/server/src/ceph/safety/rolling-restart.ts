@@ -143,6 +143,8 @@ async function findTargets(
   };
   const skipOffline = (node: string) => (error: unknown) => {
     if (!(error instanceof RyokanError && error.code === 'unavailable')) throw error;
+    // Skipping the node would drop its daemons from the checkpoint, although one of them may be stopped.
+    if (pending?.some((target) => target.node === node)) throw error;
     task.warn(msg('ceph.skippedNode')`Node '${node}' does not respond, so its daemons are skipped`);
     return [];
   };
