@@ -1,17 +1,18 @@
+import v8 from 'node:v8';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { compactHeapWhenIdle } from './heap-tuning.ts';
 
-const state = vi.hoisted(() => ({ heapMB: 0, utilization: 0, collections: 0 }));
-vi.mock('node:v8', () => ({
-  getHeapStatistics: () => ({ total_physical_size: state.heapMB * 1e6 }),
-  setFlagsFromString: () => {},
-}));
+const state = { heapMB: 0, utilization: 0, collections: 0 };
 
 beforeEach(() => {
   Object.assign(state, { heapMB: 40, utilization: 0, collections: 0 });
   vi.useFakeTimers({ toFake: ['setTimeout', 'Date'] });
   vi.stubGlobal('performance', { now: Date.now, eventLoopUtilization: () => state });
   vi.stubGlobal('gc', () => Object.assign(state, { heapMB: 30, collections: state.collections + 1 }));
+  vi.spyOn(v8, 'getHeapStatistics').mockImplementation(
+    () => ({ total_physical_size: state.heapMB * 1e6 }) as never,
+  );
+  vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
   vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 100_000, system: 0 });
 });
 afterEach(() => {

@@ -1,5 +1,5 @@
 /** Reduces the memory footprint of idle Node.js processes. */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import v8 from 'node:v8';
 
 /**
  * After Node.js loads a script of several megabytes, glibc stops returning freed memory to the system. That
@@ -35,7 +35,7 @@ const maxIdleUtilization = 0.1;
 /** Limits the collections to this share of one core. */
 const maxCpuShare = 0.002;
 
-const heapBytes = (): number => getHeapStatistics().total_physical_size;
+const heapBytes = (): number => v8.getHeapStatistics().total_physical_size;
 
 /**
  * Compacts the heap after startup, and whenever the process is idle again after work that has grown the heap. V8
@@ -62,7 +62,7 @@ export function compactHeapWhenIdle(isIdle = () => true): void {
 
 function compactHeap(): void {
   // As a permanent flag, this would lengthen the collections of a busy process too.
-  setFlagsFromString('--compact-on-every-full-gc');
+  v8.setFlagsFromString('--compact-on-every-full-gc');
   globalThis.gc?.();
-  setFlagsFromString('--no-compact-on-every-full-gc');
+  v8.setFlagsFromString('--no-compact-on-every-full-gc');
 }
