@@ -10,6 +10,11 @@ const header = '# Written by Ryokan.';
 const lazyBcrypt = `${header} Defers the import of bcrypt, which only one subinterpreter of ceph-mgr can load.
 import functools, importlib.machinery, importlib.util, os, sys
 
+# With Python 3.13, the manager writes a crash report for each module without NOTIFY_TYPES. This file is
+# imported before the base class of all modules is defined, so it can supply a default.
+if _ceph := sys.modules.get('ceph_module'):
+    _ceph.BaseMgrModule = type('BaseMgrModule', (_ceph.BaseMgrModule,), {'NOTIFY_TYPES': []})
+
 @functools.cache
 def _load():
     here = os.path.dirname(os.path.realpath(__file__))
@@ -25,7 +30,7 @@ def __getattr__(name):
 `;
 
 /** `folder` comes first in the manager's module search path. No file of a package is changed. */
-export async function deferBcryptImport(folder = '/usr/share/ceph/mgr'): Promise<void> {
+export async function repairManagerModules(folder = '/usr/share/ceph/mgr'): Promise<void> {
   if (!/^import bcrypt$/m.test(readTextIfPresent(join(folder, 'mgr_util.py')) ?? '')) return;
   const path = join(folder, 'bcrypt.py');
   const present = readTextIfPresent(path) ?? header;

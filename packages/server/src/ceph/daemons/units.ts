@@ -11,7 +11,7 @@ import { hasSystemd, readUnitStates } from '../../host/process/systemd.ts';
 import { invalidateCephCache } from '../command.ts';
 import { type CephDaemon, daemonName, daemonUnit } from './daemon.ts';
 import { detachedState, setDetachedEnabled, startDetached, stopDetached } from './detached.ts';
-import { deferBcryptImport } from './manager-modules.ts';
+import { repairManagerModules } from './manager-modules.ts';
 
 export {
   type CephDaemon,
@@ -54,7 +54,7 @@ const resetStartLimit = (unit: string) => run('systemctl', ['reset-failed', unit
 
 export const startDaemon = (daemon: CephDaemon, signal?: AbortSignal): Promise<void> =>
   change(daemon, async (unit) => {
-    if (daemon.type === 'mgr') await deferBcryptImport();
+    if (daemon.type === 'mgr') await repairManagerModules();
     if (!usesSystemd()) return startDetached(daemon);
     await resetStartLimit(unit);
     return systemctl(['start', unit], signal);
@@ -70,7 +70,7 @@ export const stopDaemon = (daemon: CephDaemon, signal?: AbortSignal): Promise<vo
 export const restartDaemon = (daemon: CephDaemon, signal?: AbortSignal): Promise<void> =>
   change(daemon, async (unit) => {
     signal?.throwIfAborted();
-    if (daemon.type === 'mgr') await deferBcryptImport();
+    if (daemon.type === 'mgr') await repairManagerModules();
     if (!usesSystemd()) return stopDetached(daemon).then(() => startDetached(daemon));
     await resetStartLimit(unit);
     return systemctl(['restart', unit], signal);
