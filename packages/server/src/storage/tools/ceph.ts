@@ -12,7 +12,7 @@ import { imageInUseError } from '../errors.ts';
 
 /** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
 const commandTimeoutMs = 20_000;
-/** Shorter than a command's timeout, so that HA knows of an outage before it repeats a failed start. */
+/** Shorter than a command's timeout, so that HA detects an outage before it retries a failed start. */
 const probeTimeoutMs = 10_000;
 
 const isTimeout = (error: unknown): boolean =>
