@@ -4,7 +4,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
-import { queryTimeoutMs } from '../command.ts';
+import { cephQuery, queryTimeoutMs } from '../command.ts';
 import type { CephDaemon } from '../daemons/daemon.ts';
 import { assertSafe, authorizeOverride, findObjection, overriddenText } from './ask.ts';
 import { claimDaemons, lastingFor, releaseClaim } from './claim.ts';
@@ -135,13 +135,20 @@ export async function announceShutdown(
  * it has reported to a new manager.
  */
 const recoveringState = /unknown|peering|activating|recover|degraded.*backfill/;
+/** For up to this time after an OSD has come up, the manager can still list its groups as they were without it. */
+const statisticsDelayMs = 20_000;
 
 /** Returns what Ceph still has to do after a reboot of this node, or undefined if it has recovered. */
 export async function recoveryObstacle(services: NodeServices): Promise<AnyText | undefined> {
   if (readHoldOf(services)) return msg('ceph.daemonsNotBack')`the Ceph daemons of the node are not back yet`;
   if (!(await runningOn(services)).some(({ type }) => type === 'osd')) return undefined;
-  const count = (await readGroupCounts())
-    .filter(({ name }) => recoveringState.test(name))
+  const [groups, map] = await Promise.all([
+    readGroupCounts(),
+    cephQuery<{ last_up_change: string }>(['osd', 'dump']),
+  ]);
+  const mayBeOutdated = Math.abs(Date.now() - Date.parse(map.last_up_change)) < statisticsDelayMs;
+  const count = groups
+    .filter(({ name }) => recoveringState.test(name) || (mayBeOutdated && name.includes('degraded')))
     .reduce((sum, { num }) => sum + num, 0);
   return count > 0 ? msg('ceph.stillRecovering')`Ceph is recovering ${count} placement groups` : undefined;
 }

@@ -46,3 +46,15 @@ it.each(['osd dump', 'quorum_status', 'pg stat'])('reports a pending recovery if
 it('needs no manager to finish the reboot of a node without OSDs', async () => {
   expect(await recoveryWith({ 'pg stat': new Error('no response') }, 'mon')).toBeUndefined();
 });
+
+it.each([
+  ['waits for degraded groups right after an OSD has come up', 2000, true],
+  ['ignores degraded groups that have had time to report', 60_000, false],
+])('%s', async (_title, ageMs, isPending) => {
+  const last_up_change = new Date(Date.now() - ageMs).toISOString().replace('Z', '123+0000');
+  const recovery = await recoveryWith({
+    'osd dump': { flags: '', osds: [], pools: [], last_up_change },
+    'pg stat': groupsIn('active+undersized+degraded'),
+  });
+  expect(recovery).toEqual(isPending ? expect.stringContaining('8 placement groups') : undefined);
+});
