@@ -171,7 +171,9 @@ const explanations = (): (Explanation & { readonly codes: readonly string[] })[]
     text: msg(
       'ceph.healthNoRedundancy',
     )`A pool keeps only one copy of its data. The failure of one disk destroys the pool.`,
-    remedy: msg('ceph.remedyNoRedundancy')`Run 'pveceph pool set NAME --size 3 --min_size 2'.`,
+    remedy: msg(
+      'ceph.remedyNoRedundancy',
+    )`Run 'pveceph pool set NAME --size 3'. When Ceph has recovered, run 'pveceph pool set NAME --min_size 2'.`,
   },
   {
     codes: ['POOL_APP_NOT_ENABLED'],

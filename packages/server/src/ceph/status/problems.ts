@@ -64,7 +64,9 @@ function minSizeProblems({ osdMap }: Snapshot): Problem[] {
     text: msg(
       'ceph.healthMinSize',
     )`A pool accepts writes with a single copy. If that disk fails too, the data is lost.`,
-    remedy: msg('ceph.remedyNoRedundancy')`Run 'pveceph pool set NAME --size 3 --min_size 2'.`,
+    remedy: msg(
+      'ceph.remedyNoRedundancy',
+    )`Run 'pveceph pool set NAME --size 3'. When Ceph has recovered, run 'pveceph pool set NAME --min_size 2'.`,
   };
   const details = pools.map(({ pool_name }) => `pool '${pool_name}' has min_size 1`);
   return [ownProblem('RYOKAN_MIN_SIZE', 'warning', texts, details.slice(0, maxDetails))];

@@ -63,7 +63,8 @@ export const cephHealth = {
     'pveceph pool set NAME --pg_autoscale_mode on を実行すると、Ceph が自動的に調整します。調整中はデータが移動します。',
   'ceph.healthNoRedundancy':
     'データのコピーが 1 つしかないプールがあります。ディスクが 1 台故障すると、そのプールのデータは失われます。',
-  'ceph.remedyNoRedundancy': 'pveceph pool set NAME --size 3 --min_size 2 を実行してください。',
+  'ceph.remedyNoRedundancy':
+    'pveceph pool set NAME --size 3 を実行し、Ceph の復旧後に pveceph pool set NAME --min_size 2 を実行してください。',
   'ceph.healthNoApplication': 'アプリケーションが設定されていないプールがあります。',
   'ceph.remedyNoApplication':
     'ゲストのディスク用であれば、pveceph pool set NAME --application rbd を実行してください。',
