@@ -119,7 +119,8 @@ test('turns a health check of Ceph into a finding until it is muted', async () =
     { code: 'OSDMAP_FLAGS', sticky: 1, ttl: expect.any(String) },
   ]);
   expect(problemIn(await summary(), 'OSDMAP_FLAGS')?.muted).toBe(1);
-  expect(await cephFindings()).not.toContain('ceph-OSDMAP_FLAGS');
+  // A check that is still running returns its previous findings.
+  await expect.poll(cephFindings, { timeout: 60_000, interval: 1000 }).not.toContain('ceph-OSDMAP_FLAGS');
 
   await pveceph('mute', 'set', 'OSDMAP_FLAGS', '0');
   expect(await get('/cluster/ceph/health-mute')).toEqual([]);
