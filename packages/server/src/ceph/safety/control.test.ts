@@ -43,6 +43,23 @@ it('warns about a started daemon only if it does not join', async () => {
 });
 
 it.each([
+  ['does not mistake the entry of a stopped manager for its new process', false, 1],
+  ['accepts the entry of a manager that was already running', true, 0],
+])('%s', async (_title, wasRunning, warningCount) => {
+  let nowMs = 0;
+  let running = wasRunning;
+  vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 3_600_000));
+  vi.spyOn(units, 'startDaemon').mockImplementation(async () => {
+    running = true;
+  });
+  vi.spyOn(units, 'daemonState').mockImplementation(async () => ({ running, enabled: true }));
+  fakePrograms({ ceph: { 'mgr dump': { available: true, active_name: 'a', active_gid: 7, standbys: [] } } });
+  const warn = vi.fn();
+  await startServices(await nodeServices(), [{ type: 'mgr', id: 'a' }], { ...quietTask, warn });
+  expect(warn).toHaveBeenCalledTimes(warningCount);
+});
+
+it.each([
   ['activates an OSD that the boot has left inactive before it starts it', false, ['activate own', 'start']],
   ['starts an active OSD without activating it again', true, ['start']],
 ])('%s', async (_title, isActive, expected) => {

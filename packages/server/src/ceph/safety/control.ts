@@ -102,24 +102,35 @@ export async function startServices(
   daemons: readonly CephDaemon[],
   task: CephTask,
 ): Promise<void> {
+  const earlierManagers = new Map<CephDaemon, number[]>();
   await forEachDaemon(daemons, task, async (daemon) => {
     task.log(msg('ceph.startingDaemon')`Starting ${daemonName(daemon)}`);
+    // Without a signal, the query has the short timeout. A start often runs while there is no quorum.
+    if (daemon.type === 'mgr' && !(await daemonState(daemon)).running)
+      earlierManagers.set(daemon, await managerProcessIds([daemon]).catch(() => []));
     await activateIfInactive(services, daemon, task);
     await startDaemon(daemon, task.signal);
   });
   const deadline = performance.now() + joinTimeoutMs;
-  await forEachDaemon(daemons, task, (daemon) => confirmStart(daemon, deadline, task));
+  await forEachDaemon(daemons, task, (daemon) =>
+    confirmStart(daemon, deadline, task, earlierManagers.get(daemon)),
+  );
 }
 
 /**
  * systemd reports success as soon as the process exists, even if its disk is unreadable. A daemon that runs but has
  * not joined causes only a warning, because it may be waiting for the monitors of other nodes.
  */
-async function confirmStart(daemon: CephDaemon, deadline: number, task: CephTask): Promise<void> {
+async function confirmStart(
+  daemon: CephDaemon,
+  deadline: number,
+  task: CephTask,
+  earlierManagers?: readonly number[],
+): Promise<void> {
   const name = daemonName(daemon);
   for (;;) {
     await sleep(joinPollMs, undefined, { signal: task.signal });
-    const obstacle = await returnObstacle([daemon]);
+    const obstacle = await returnObstacle([daemon], earlierManagers);
     if (obstacle === undefined) return;
     if (!(await daemonState(daemon)).running)
       throw new RyokanError(

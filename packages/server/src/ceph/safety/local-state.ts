@@ -74,7 +74,7 @@ interface ManagerMap {
  */
 export async function managerProcessIds(
   daemons: readonly CephDaemon[],
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<number[]> {
   if (!daemons.some(({ type }) => type === 'mgr')) return [];
   const map = await cephQuery<ManagerMap>(['mgr', 'dump'], { signal });
