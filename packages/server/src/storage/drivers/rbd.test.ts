@@ -20,6 +20,7 @@ const program = (home: string) => `#!/bin/sh
 shift 4
 cd ${home}
 echo "$*" >> calls
+[ -e fail-$1 ] && exit 1
 devices=sys/bus/rbd/devices
 case $1 in
   fsid) echo '{"fsid":"'$(cat fsid)'"}' ;;
@@ -194,4 +195,19 @@ it('unmaps a leftover device of this node before it fences the image', async () 
   await driver.mapDevice?.(disk);
   await driver.seize?.(disk);
   expect(mapped()).toEqual([]);
+});
+
+it.each([
+  ['unmap', ['watcher', 'locker']],
+  ['lock', ['watcher']],
+  ['status', ['locker']],
+  ['osd', ['watcher', 'locker']],
+])('continues fencing and then rejects if the command %s fails', async (command, expected) => {
+  await writeFile(join(root, 'status'), '{"watchers":[{"address":"watcher"}]}');
+  await writeFile(join(root, 'locks'), '[{"address":"locker"}]');
+  const driver = await driverOf('aaaa', '0');
+  await driver.mapDevice?.(disk);
+  await writeFile(join(root, `fail-${command}`), '');
+  await expect(driver.seize?.(disk)).rejects.toThrow();
+  expect((await calls()).match(/(?<=blocklist add ).*/g)).toEqual(expected);
 });

@@ -261,13 +261,24 @@ class CephPool implements FlatBackend {
     return this.usesKrbd ? undefined : (file) => this.blocklistClients(file);
   }
 
+  /** Blocklists every client that it can find, even if a step fails, and then rejects with the first error. */
   private async blocklistClients(file: string): Promise<void> {
-    // A blocklisted mapping on this node would be reused, and would fail all I/O.
-    await this.unmap(file);
+    const errors: unknown[] = [];
+    const recordError = (error: unknown): string[] => {
+      errors.push(error);
+      return [];
+    };
+    // A blocklisted mapping on this node would be reused, and would fail all I/O. If it cannot be unmapped, that is
+    // still safer than a second writer.
+    await this.unmap(file).catch(recordError);
     // The watch of a node that is cut off expires after 30 s, but its lock remains.
-    const clients = await Promise.all([this.watchers(file), this.lockHolders(file)]);
+    const clients = await Promise.all([
+      this.watchers(file).catch(recordError),
+      this.lockHolders(file).catch(recordError),
+    ]);
     for (const address of new Set(clients.flat()))
-      await this.client.run('ceph', ['osd', 'blocklist', 'add', address]);
+      await this.client.run('ceph', ['osd', 'blocklist', 'add', address]).catch(recordError);
+    if (errors.length > 0) throw errors[0];
   }
 
   /** `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed. */
