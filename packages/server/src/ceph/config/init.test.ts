@@ -1,7 +1,14 @@
-import { expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { update } from '../../config-store/store.ts';
+import { fakeCeph, managedNode } from '../ceph-testbed.ts';
+import * as version from '../version.ts';
 import { CephConf } from './ceph-conf.ts';
-import { cephNetworks } from './documents.ts';
-import { setDaemonTimeouts, setNetworks } from './init.ts';
+import { cephDocuments, cephNetworks } from './documents.ts';
+import { initCeph, setDaemonTimeouts, setNetworks } from './init.ts';
+import * as localFiles from './local-files.ts';
+
+afterEach(() => vi.restoreAllMocks());
 
 it('keeps the separate cluster network of a running Ceph unless another one is given', () => {
   const network = '192.0.2.0/24';
@@ -28,3 +35,27 @@ it('refuses networks of different IP versions, with which no OSD starts', () => 
   expect(() => setNetworks(conf, { network: '10.0.0.0/24', clusterNetwork: 'fd00::/64' })).toThrow();
   expect(conf.get('global', 'cluster_network')).toBeUndefined();
 });
+
+it.each([
+  { old: '198.51.100.0/24', address: '198.51.100.1:6803/7', isRefused: true },
+  { old: 'fd00::/64', address: '[fd00::1]:6803/7', isRefused: true },
+  { old: '203.0.113.0/24, 198.51.100.0/24', address: '203.0.113.1:6803/7', isRefused: false },
+  { old: '192.0.2.0/24', address: '192.0.2.1:6803/7', isRefused: false },
+  { old: '198.51.100.0/24', address: ':/0', isRefused: false },
+])(
+  'refuses to replace the cluster network $old with an OSD at $address: $isRefused',
+  async ({ old, address, isRefused }) => {
+    fakeCeph(`echo '{"osds":[{"cluster_addr":"${address}"}]}'`);
+    const store = new MemoryStore();
+    const text = `[global]\nfsid = one\nmon_host = 192.0.2.1\ncluster_network = ${old}\n`;
+    await update(store, cephDocuments.conf, () => text);
+    await update(store, cephDocuments.adminKeyring, () => 'key');
+    vi.spyOn(localFiles, 'assertNoForeignFiles').mockReturnValue();
+    vi.spyOn(localFiles, 'syncLocalFiles').mockResolvedValue();
+    vi.spyOn(version, 'assertCephInstalled').mockReturnValue();
+    const options = { network: '192.0.2.0/24', clusterNetwork: '203.0.113.0/24' };
+    const init = initCeph({ ...(await managedNode()), store } as never, options, 'root@pam');
+    await (isRefused ? expect(init).rejects.toThrow(`OSDs still use ${old}`) : init);
+    expect(store.get(cephDocuments.conf)?.text === text).toBe(isRefused);
+  },
+);

@@ -9,7 +9,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import type { CephServices } from '../ceph-services.ts';
-import { cephAttempt, isCephUnreachable } from '../command.ts';
+import { cephAttempt, cephQuery, isCephUnreachable } from '../command.ts';
 import { localDaemons } from '../daemons/daemon.ts';
 import { labTuning } from '../lab-tuning.ts';
 import { withCephLock } from '../lock.ts';
@@ -34,6 +34,7 @@ import {
   syncLocalFiles,
 } from './local-files.ts';
 import {
+  addressesIn,
   bindOptions,
   hasMixedFamilies,
   isInNetworks,
@@ -87,7 +88,9 @@ export async function initCeph(services: CephServices, options: InitOptions, aut
     const documents = await missingDocuments(services, options);
     const conf = new CephConf(documents[cephDocuments.conf] ?? store.get(cephDocuments.conf)?.text);
     assertNoForeignFiles(services, fsidOf(conf));
+    const previousNetworks = cephNetworks(conf, 'cluster');
     setNetworks(conf, options);
+    await assertOsdsStayReachable(conf, previousNetworks);
     const writes = Object.entries({ ...documents, [cephDocuments.conf]: conf.toString() })
       .map(([path, text]) => ({ path, text }))
       .filter(({ path, text }) => store.get(path)?.text !== text);
@@ -220,4 +223,22 @@ export function setNetworks(conf: CephConf, { network, clusterNetwork }: InitOpt
   if (!keepsClusterNetwork)
     conf.set('global', 'cluster_network', canonicalNetwork(clusterNetwork ?? network));
   for (const [key, value] of bindOptions(cephNetworks(conf, 'public'))) conf.set('global', key, value);
+}
+
+/** The firewall follows ceph.conf at once, but an OSD keeps its address in the cluster network until it restarts. */
+async function assertOsdsStayReachable(conf: CephConf, previousNetworks: readonly string[]): Promise<void> {
+  const open = [...cephNetworks(conf, 'public'), ...cephNetworks(conf, 'cluster')];
+  const closed = previousNetworks.filter(
+    (network) => !open.includes(canonicalNetwork(network)) && !open.includes(network),
+  );
+  if (closed.length === 0 || !hasMonitors(conf)) return;
+  const { osds } = await cephQuery<{ osds: { cluster_addr?: string }[] }>(['osd', 'dump']);
+  const addresses = osds.flatMap((osd) => addressesIn(osd.cluster_addr ?? ''));
+  if (!addresses.some((address) => isInNetworks(address, closed) && !isInNetworks(address, open))) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'ceph.osdsInOldNetwork',
+    )`OSDs still use ${closed.join(', ')}, which the firewall would close. List the new network before the old one as cluster_network in /etc/pve/ceph.conf, restart the OSDs one at a time, and then remove the old network`,
+  );
 }
