@@ -3,14 +3,14 @@
  *
  * @module-tag safety
  */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { Disk } from '../../storage/disks/disk.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import { fakePrograms } from '../fake-programs.fixture.ts';
 import { derivedUuid } from './lvm/partitions.ts';
-import { oldDiskAdvice } from './replace.ts';
+import { reportOldDisk } from './replace.ts';
 import { planReplacement } from './replacement-plan.ts';
 import { saveReplacement } from './replacement-record.ts';
 import type { OsdParams } from './request.ts';
@@ -171,5 +171,8 @@ it.each([
     disk('/dev/sdc2', { parent: '/dev/sdc' }),
     disk('/dev/sdc', { used: 'partitions' }),
   ];
-  expect(String(oldDiskAdvice(disks, device))).toContain(advice);
+  const task = { log: vi.fn(), warn: vi.fn() };
+  reportOldDisk(disks, device, task);
+  const report = advice.startsWith('still holds') ? task.warn : task.log;
+  expect(String(report.mock.lastCall)).toContain(advice);
 });

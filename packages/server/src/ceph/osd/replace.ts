@@ -3,8 +3,9 @@
  * it. That also works on three nodes with one disk each, where the data has nowhere else to go. Each step first
  * checks whether it has been done, so that repeating the call resumes the replacement.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { type Disk, isOnDevice } from '../../storage/disks/disk.ts';
 import { diskLabel, readNodeDisks } from '../../storage/disks/read.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -21,6 +22,7 @@ import { findByUuid, inTask, osdDaemon, readOsdMap } from './osd-map.ts';
 import { eraseOsd, purgeOsd, stopOsdForGood } from './remove.ts';
 import { planReplacement, type ReplacementPlan, type ReplaceParams } from './replacement-plan.ts';
 import { forgetReplacement, readReplacement, saveReplacement } from './replacement-record.ts';
+import { assertDiskLargeEnough } from './replacement-size.ts';
 
 const lockName = (id: number): string => `ceph-osd-replace-${id}`;
 
@@ -45,6 +47,8 @@ export async function replaceOsd(
   await services.locks.with(lockName(params.osdid), async () => {
     const plan = await planReplacement(services, conf, params, inTask(task.signal));
     const { id, record } = plan;
+    const isResumed = readReplacement(services.store, id)?.newUuid === record.newUuid;
+    if (!isResumed) await assertDiskLargeEnough(services, id, plan.request.device);
     await saveReplacement(services.store, id, record, task.user);
     if (plan.removesOldFirst)
       task.log(
@@ -59,20 +63,24 @@ export async function replaceOsd(
     task.log(msg('ceph.osdReplaced')`The replacement of osd.${id} is complete`);
     // A failing disk can make the list time out, which must not fail a completed replacement.
     const disks = await readNodeDisks(services.settings).catch(() => []);
-    const advice = oldDiskAdvice(disks, old?.devices.block);
-    if (advice) task.log(advice);
+    reportOldDisk(disks, old?.devices.block, task);
   });
 }
 
-/** `device` is the disk or partition that held the data of the OSD. Returns undefined if it has disappeared. */
-export function oldDiskAdvice(disks: readonly Disk[], device: string | undefined): AnyText | undefined {
+/** `device` is the disk or partition that held the data of the OSD. Reports nothing if it has disappeared. */
+export function reportOldDisk(
+  disks: readonly Disk[],
+  device: string | undefined,
+  task: Pick<TaskContext, 'log' | 'warn'>,
+): void {
   const disk = disks.find(({ path, parent }) => !parent && device !== undefined && isOnDevice(device, path));
-  if (!disk) return undefined;
+  if (!disk) return;
   const name = `${disk.path} (${diskLabel(disk)})`;
   const uses = disk.usage.join(', ') || disk.used;
-  return uses === undefined
-    ? msg('ceph.osdOldDiskFree')`The old disk ${name} is unused and can be removed`
-    : msg('ceph.osdOldDiskInUse')`Do not remove the old disk ${name} yet. It still holds: ${uses}`;
+  if (uses === undefined)
+    task.log(msg('ceph.osdOldDiskFree')`The old disk ${name} is unused and can be removed`);
+  else
+    task.warn(msg('ceph.osdOldDiskInUse')`Do not remove the old disk ${name} yet. It still holds: ${uses}`);
 }
 
 async function addNewOsd(

@@ -90,7 +90,7 @@ function sharesOf(pool: ForecastPool, osds: readonly ForecastOsd[]): Map<number,
 }
 
 /** Returns the bytes that each OSD is expected to hold if only `osds` exist. */
-function expectedBytes({ pools }: Layout, osds: readonly ForecastOsd[]): Map<number, number> {
+export function expectedBytes({ pools }: Layout, osds: readonly ForecastOsd[]): Map<number, number> {
   const bytes = new Map<number, number>();
   for (const pool of pools)
     for (const [id, share] of sharesOf(pool, osds))

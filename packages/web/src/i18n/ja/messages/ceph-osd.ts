@@ -30,6 +30,8 @@ export const cephOsd = {
   'ceph.osdNoupFlag': 'フラグ noup を解除するまで、osd.{0} は down のままです',
   'ceph.osdObjectsLeft': '復旧待ちのオブジェクト: {0} 個',
   'ceph.osdOldDiskFree': '古いディスク {0} は未使用になったため、抜いてかまいません',
+  'ceph.osdNewDiskTooSmall':
+    '{0} は osd.{1} の交換先には小さすぎます。使用率は約 {2} % になりますが、リカバリは {3} % で止まります。より大きいディスクを使うか、古い OSD を残したまま「pveceph osd create」で追加してください',
   'ceph.osdOldDiskInUse': '古いディスク {0} はまだ抜かないでください。次のものが残っています: {1}',
   'ceph.osdOtherNode': 'osd.{0} はノード「{1}」の OSD です。そのノードで実行してください',
   'ceph.osdOverlap': '{0} と重なっています',

@@ -1,0 +1,47 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import * as disks from '../../storage/disks/read.ts';
+import { fakeCeph, managedNode } from '../ceph-testbed.ts';
+import { CephConf } from '../config/ceph-conf.ts';
+import * as localFiles from '../config/local-files.ts';
+import * as layouts from '../status/layout.ts';
+import * as snapshots from '../status/snapshot.ts';
+import * as create from './create.ts';
+import { replaceOsd } from './replace.ts';
+import * as plans from './replacement-plan.ts';
+import * as records from './replacement-record.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+const tib = 2 ** 40;
+
+// Each letter is the host of an OSD of 1 TiB. The first OSD is replaced.
+it.each([
+  { hosts: 'abc', storedTib: 0.6, diskTib: 0.5, outcome: 'about 120 % full' },
+  { hosts: 'abc', storedTib: 0.4, diskTib: 0.5, outcome: 'accepted' },
+  { hosts: 'aabc', storedTib: 0.6, diskTib: 0.25, outcome: 'accepted' },
+  { hosts: 'abcd', storedTib: 0.6, diskTib: 0.25, outcome: 'accepted' },
+  { hosts: 'abc', storedTib: 0.93, diskTib: 1, outcome: 'accepted' },
+])(
+  'checks a disk of $diskTib TiB for $storedTib TiB on the hosts $hosts: $outcome',
+  async ({ hosts, storedTib, diskTib, outcome }) => {
+    const dev = '/dev/sdtest';
+    fakeCeph(`echo '{"bluestore_bdev_size":"${tib}"}'`);
+    vi.spyOn(localFiles, 'syncLocalFiles').mockResolvedValue();
+    vi.spyOn(create, 'requireOsdNode').mockReturnValue(new CephConf());
+    const plan = { id: 0, record: { newUuid: 'new' }, request: { device: dev } };
+    vi.spyOn(plans, 'planReplacement').mockResolvedValue(plan as never);
+    vi.spyOn(disks, 'readNodeDisks').mockResolvedValue([{ path: dev, size: diskTib * tib }] as never);
+    vi.spyOn(snapshots, 'readSnapshot').mockResolvedValue({} as never);
+    vi.spyOn(layouts, 'layoutOf').mockReturnValue({
+      osds: [...hosts].map((_host, id) => ({ id, weight: 1 })),
+      pools: [
+        { size: 3, dataChunks: 1, storedBytes: storedTib * tib, domains: new Map([...hosts].entries()) },
+      ],
+      backfillFullRatio: 0.9,
+    } as never);
+    vi.spyOn(records, 'saveReplacement').mockRejectedValue(new Error('accepted'));
+    const locks = { with: (_name: string, work: () => Promise<unknown>) => work() };
+    const services = { ...(await managedNode()), locks };
+    await expect(replaceOsd(services as never, { osdid: 0, dev }, {} as never)).rejects.toThrow(outcome);
+  },
+);
