@@ -11,7 +11,7 @@ import { printNotes } from './commands/notes.ts';
 import { exitCode, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import { type Presenter, presenterOf } from './output/presenters.ts';
-import { machineReadableText, resultText } from './output/render.ts';
+import { isRecord, machineReadableText, resultText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 import { throughPipe } from './volume-stream.ts';
@@ -36,7 +36,9 @@ export async function runMethod(
   printNotes(session, response);
   if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
   if (method.command?.startsWith('ha-manager ')) assertMoveNotBlocked(data);
-  return showResponse(session, method, data, presenterOf(method.command ?? ''), params);
+  const code = await showResponse(session, method, data, presenterOf(method.command ?? ''), params);
+  const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
+  return hasBlockers ? exitCode.refused : code;
 }
 
 /** Implements `vzdump --stdout`. The task writes the archive to a FIFO, and its log goes to stderr. */
