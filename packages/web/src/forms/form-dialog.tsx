@@ -95,14 +95,17 @@ export function FormDialog(props: FormDialogProps) {
   const end = error === undefined ? undefined : props.endedBy?.(error);
   const isBlocked = checking || checks.some((check) => check.state === 'error');
   const isIdle = end === undefined && busy === undefined;
+  /** Whether the user closed the dialog during the call. A second `onClose` would close the next dialog. */
+  const wasClosed = useRef(false);
   const call = async (button: string, work: () => Promise<unknown>) => {
+    wasClosed.current = false;
     setBusy(button);
     setError(undefined);
     setNotice(undefined);
     try {
       const result = await work();
       trackTask(result);
-      if (result !== stayOpen) props.onClose();
+      if (result !== stayOpen && !wasClosed.current) props.onClose();
     } catch (failure) {
       const needsNotice = props.endedBy?.(failure) !== undefined || props.remedyFor?.(failure) !== undefined;
       setError(failure);
@@ -126,6 +129,7 @@ export function FormDialog(props: FormDialogProps) {
   const remedy = error === undefined ? undefined : props.remedyFor?.(error);
   const mustStayOpen = Boolean(props.returnsSecret) && busy === props.submit;
   const close = () => {
+    wasClosed.current = true;
     // Track the task so that a toast reports its result.
     if (busy !== undefined) trackTask(task);
     props.onClose();
