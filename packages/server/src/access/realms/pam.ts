@@ -67,8 +67,9 @@ function parseRefusalReason(stderr: string): string {
 
 function pamError(cause: unknown): unknown {
   if (!(cause instanceof ExecError)) return cause;
+  // The code is also -1 after a timeout.
   const advice =
-    cause.code === -1
+    cause.code === -1 && cause.message.includes('ENOENT')
       ? msg('access.pamtesterMissing')`check that the package 'pamtester' is installed`
       : msg('access.seeHostLog')`see the system log of the node`;
   return new RyokanError(

@@ -1,0 +1,14 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import * as exec from '../../host/process/exec.ts';
+import { checkPamPassword } from './pam.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+it.each([
+  ['times out', 'see the system log', 'sleep'],
+  ['is missing', "'pamtester' is installed", '/nonexistent/pamtester'],
+])('if pamtester %s, the error says: %s', async (_title, advice, program) => {
+  const { run } = exec;
+  vi.spyOn(exec, 'run').mockImplementation(() => run(program, ['10'], { timeout: 20 }));
+  await expect(checkPamPassword('alice', 'secret', '')).rejects.toThrow(advice);
+});
