@@ -15,6 +15,7 @@ import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { connectQmp, type ExecuteOptions, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import { hasBitmapsToSave } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { assertDiskSwitchRecorded } from './pause.ts';
 import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
@@ -72,7 +73,19 @@ export async function stopVm(services: GuestServices, vmid: number, task: TaskCo
     return;
   }
   await preStop(services, vmid, task);
-  await endProcess(services, vmid, process, task);
+  await endProcessInTask(services, vmid, process, task);
+}
+
+/** Like `endProcess`, but the daemon completes the stop if the worker dies while the VM is paused to save bitmaps. */
+export async function endProcessInTask(
+  services: GuestServices,
+  vmid: number,
+  target: ProcessId,
+  task: TaskContext,
+): Promise<void> {
+  if (hasBitmapsToSave(services.paths, vmid))
+    task.undo('process.kill', { pid: target.pid, startTime: target.startTime });
+  await endProcess(services, vmid, target, task);
 }
 
 /** Like `stopVm`, but without the pre-stop hook and without saving the dirty bitmaps. */

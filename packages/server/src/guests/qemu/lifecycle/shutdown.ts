@@ -11,7 +11,7 @@ import { handleGuestExit } from '../../core/on-exit.ts';
 import { withGuestAgent } from '../agent/agent.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { assertDiskSwitchRecorded } from './pause.ts';
-import { endProcess, hasAgent, withQmp } from './power.ts';
+import { endProcessInTask, hasAgent, withQmp } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 import { wakeFromSleep } from './wake-from-sleep.ts';
@@ -48,7 +48,7 @@ export async function shutDown(
     await handleGuestExit(services, vmRuntime, vmid, task);
   } else if (options.forceStop) {
     task.log(msg('qemu.stoppingInstead')`${textOf(problem)}; stopping it`);
-    await endProcess(services, vmid, process, task);
+    await endProcessInTask(services, vmid, process, task);
   } else throw problem;
 }
 
