@@ -1,14 +1,19 @@
 /** Returns warnings to show before a guest is added to HA. None of them prevents adding it. */
+
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
 import { resetReason } from './runtime/reset-reason.ts';
 import { singleLinkAdvice } from './single-link.ts';
 
-export function adviceFor(services: GuestServices & HaServices, sid: string): AnyText[] {
+export function adviceFor(
+  services: GuestServices & HaServices & { readonly settings: NodeSettings },
+  sid: string,
+): AnyText[] {
   const vmid = vmidOf(sid);
   const members = readMembers(services.store);
   if (!members)
@@ -25,6 +30,6 @@ export function adviceFor(services: GuestServices & HaServices, sid: string): An
       ? [msg('ha.adviceNoTarget')`No other node can run the guest: ${blockingReasons[0] ?? ''}`]
       : []),
     ...(reset ? [reset] : []),
-    ...singleLinkAdvice(services.store),
+    ...singleLinkAdvice(services.store, { isLab: isLabNode(services.settings) }),
   ];
 }

@@ -35,3 +35,8 @@ it('says how to accept a single network until it has been accepted', async () =>
   await acceptSingleLink(store, 'root@pam');
   expect(singleLinkAdvice(store)).toMatchObject([risk]);
 });
+
+it('does not claim that HA starts no guests in a lab', () => {
+  const store = clusterOf({ pve1: { address: '192.0.2.1' } });
+  expect(singleLinkAdvice(store, { isLab: true })).toMatchObject([{ id: 'ha.adviceOneLink' }]);
+});

@@ -19,13 +19,13 @@ export async function acceptSingleLink(store: ConfigStore, author: string): Prom
   await store.commit([], [{ path: haPaths.singleLink, text: 'accepted\n' }], { author });
 }
 
-/** Names the risk of a single network, and how to accept it if nobody has done so yet. */
-export function singleLinkAdvice(store: Pick<ConfigStore, 'get'>): AnyText[] {
+/** Names the risk of a single network, and how to accept it if that is still necessary. A lab needs no acceptance. */
+export function singleLinkAdvice(store: Pick<ConfigStore, 'get'>, { isLab = false } = {}): AnyText[] {
   if (!hasOneLink(store)) return [];
   const risk = msg(
     'ha.adviceOneLink',
   )`The nodes are connected by one network. If it fails, all of them stop their highly available guests. A second network (link1) avoids that`;
-  if (store.get(haPaths.singleLink)) return [risk];
+  if (isLab || store.get(haPaths.singleLink)) return [risk];
   return [
     risk,
     msg(
