@@ -5,6 +5,8 @@ import { managedNode } from '../ceph-testbed.ts';
 import * as localFiles from '../config/local-files.ts';
 import { fakePrograms } from '../fake-programs.fixture.ts';
 import * as lock from '../lock.ts';
+import { heldDaemons, placeHold, readHolds } from '../safety/holds.ts';
+import { flagChanges } from '../safety/noout.ts';
 import { activateIfInactive } from './activate.ts';
 import type { LocalOsd } from './backend.ts';
 import * as backends from './backends.ts';
@@ -23,6 +25,9 @@ async function nodeWith(uuids: readonly string[], devices: LocalOsd['devices']) 
   const list = async () => uuids.map((uuid) => ({ id: 0, uuid, clusterFsid: 'one', devices }));
   vi.spyOn(backends, 'backendOf').mockReturnValue({ ...labBackend, list, activate, erase: async () => {} });
   vi.spyOn(backends, 'withDiskLock').mockImplementation((_services, _signal, work) => work());
+  vi.spyOn(localFiles, 'requireCeph').mockReturnValue(undefined as never);
+  vi.spyOn(lock, 'withCephLock').mockImplementation((_services, _signal, work) => work(() => {}));
+  vi.spyOn(remove, 'stopOsdForGood').mockResolvedValue();
   const task = { user: 'root@pam', signal: new AbortController().signal, log() {}, warn: vi.fn() };
   return { services: (await managedNode()) as unknown as CephServices, task, activate };
 }
@@ -32,11 +37,19 @@ it.each([
   [{ db: '/dev/sdtest' }, [expect.stringContaining('was not erased')]],
 ])('warns only if the data disk of a destroyed OSD is missing: %j', async (devices, warnings) => {
   const { services, task } = await nodeWith(['current'], devices);
-  vi.spyOn(localFiles, 'requireCeph').mockReturnValue(undefined as never);
-  vi.spyOn(lock, 'withCephLock').mockImplementation((_services, _signal, work) => work(() => {}));
-  vi.spyOn(remove, 'stopOsdForGood').mockResolvedValue();
   await destroyOsd(services, { osdid: 0 }, task);
   expect(task.warn.mock.calls.map(String)).toEqual(warnings);
+});
+
+it('does not apply the holds of a dead node to a new OSD with the ID of a destroyed one', async () => {
+  const { services, task } = await nodeWith([], {});
+  const daemons = [1, 2].map(osdMap.osdDaemon);
+  for (const reason of ['maintenance', 'power'] as const)
+    await placeHold(services.store, { id: `b/${reason}`, node: 'b', reason, daemons, noout: true });
+  await destroyOsd(services, { osdid: 1 }, task);
+  const record = readHolds(services.store);
+  expect(flagChanges(record, { osds: [{ osd: 1, up: 1, up_from: 9, state: [] }] }).toSet).toEqual([]);
+  expect(heldDaemons(record)).toEqual([osdMap.osdDaemon(2)]);
 });
 
 it('activates the current OSD if the disk of a former one with the same ID has returned', async () => {

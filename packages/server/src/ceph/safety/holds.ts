@@ -78,6 +78,15 @@ export const placeHold = (store: ConfigStore, hold: Hold): Promise<void> =>
 export const releaseHolds = (store: ConfigStore, isReleased: (hold: Hold) => boolean): Promise<void> =>
   changeHolds(store, ({ holds }) => ({ holds: holds.filter((hold) => !isReleased(hold)) }));
 
+/** Removes a destroyed OSD from all holds, which would otherwise apply to the next OSD with its ID. */
+export const releaseOsd = (store: ConfigStore, osdId: number): Promise<void> =>
+  changeHolds(store, ({ holds }) => ({
+    holds: holds.map((hold) => ({
+      ...hold,
+      daemons: hold.daemons.filter(({ type, id }) => type !== 'osd' || id !== String(osdId)),
+    })),
+  }));
+
 /** The daemons of a node in maintenance mode keep running, so its hold only sets `noout`. */
 export const heldDaemons = ({ holds }: HoldRecord): CephDaemon[] =>
   holds.flatMap(({ reason, daemons }) => (reason === 'maintenance' ? [] : daemons));
