@@ -2,13 +2,21 @@ import v8 from 'node:v8';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { compactHeapWhenIdle } from './heap-tuning.ts';
 
-const state = { heapMB: 0, utilization: 0, collections: 0 };
+const state = { heapMB: 0, utilization: 0, collections: 0, youngMB: 0 };
 
 beforeEach(() => {
-  Object.assign(state, { heapMB: 40, utilization: 0, collections: 0 });
+  Object.assign(state, { heapMB: 40, utilization: 0, collections: 0, youngMB: 1 });
   vi.useFakeTimers({ toFake: ['setTimeout', 'Date'] });
   vi.stubGlobal('performance', { now: Date.now, eventLoopUtilization: () => state });
-  vi.stubGlobal('gc', () => Object.assign(state, { heapMB: 30, collections: state.collections + 1 }));
+  vi.stubGlobal('gc', (options?: { type: string }) =>
+    Object.assign(
+      state,
+      options?.type === 'minor' ? { youngMB: 1 } : { heapMB: 30, collections: state.collections + 1 },
+    ),
+  );
+  vi.spyOn(v8, 'getHeapSpaceStatistics').mockImplementation(
+    () => [{ space_name: 'new_space', physical_space_size: state.youngMB * 1e6 }] as never,
+  );
   vi.spyOn(v8, 'getHeapStatistics').mockImplementation(
     () => ({ total_physical_size: state.heapMB * 1e6 }) as never,
   );
@@ -43,6 +51,13 @@ test('waits until the event loop is quiet and the process has no task', () => {
   expect(collectionsAfter(60)).toBe(0);
   state.utilization = 0;
   expect(collectionsAfter(5)).toBe(1);
+});
+
+test('shrinks the young generation of an idle process without another full collection', () => {
+  state.youngMB = 16;
+  compactHeapWhenIdle();
+  expect(collectionsAfter(6)).toBe(1);
+  expect(state.youngMB).toBe(1);
 });
 
 test('pauses for 50 s after a collection that took 100 ms', () => {

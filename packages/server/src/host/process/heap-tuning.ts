@@ -23,8 +23,8 @@ export function unsetMallocTrimEnv(): void {
  * compute-heavy programs.
  */
 export const daemonFlags = ['--max-semi-space-size=4', '--expose-gc'];
-/** With 2 MB, a backup of many small files spends a quarter of its time on collections. V8 shrinks it when idle. */
-export const workerFlags = ['--max-semi-space-size=8', '--expose-gc'];
+/** A backup of many small files allocates quickly, and a small heap would have to be collected all the time. */
+export const workerFlags = ['--max-semi-space-size=16', '--initial-old-space-size=64', '--expose-gc'];
 export const gatewayFlags = ['--max-semi-space-size=8', '--expose-gc'];
 
 const firstCheckMs = 1000;
@@ -36,6 +36,11 @@ const maxIdleUtilization = 0.1;
 /** Limits the collections to this share of one core. */
 const maxCpuShare = 0.002;
 
+/** A shrunken young generation stays below this size. */
+const maxIdleYoungBytes = 2.5e6;
+
+const youngBytes = (): number =>
+  v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.physical_space_size ?? 0;
 const heapBytes = (): number => v8.getHeapStatistics().total_physical_size;
 
 /**
@@ -52,6 +57,9 @@ export function compactHeapWhenIdle(isIdle = () => true): void {
       compactHeap();
       notBeforeMs = performance.now() + process.cpuUsage(before).user / 1000 / maxCpuShare;
       limitBytes = Number.POSITIVE_INFINITY;
+    } else if (isQuiet && youngBytes() > maxIdleYoungBytes) {
+      // V8 shrinks the young generation only in a collection that follows five seconds with few allocations.
+      globalThis.gc?.({ type: 'minor' });
     }
     const bytes = heapBytes();
     limitBytes = Math.min(limitBytes, bytes + Math.max(minGrowth.bytes, bytes * minGrowth.share));
