@@ -74,17 +74,28 @@ export class VmaWriter {
   /** Appends the non-zero blocks of a cluster and returns their bit mask. */
   private addBlocks(cluster: Buffer): number {
     let mask = 0;
+    let runStart = 0;
     for (let block = 0; block * blockSize < cluster.length; block++) {
       const begin = block * blockSize;
       const end = Math.min(begin + blockSize, cluster.length);
-      if (cluster.compare(zeroBlock, 0, end - begin, begin, end) === 0) continue;
-      mask |= 1 << block;
-      const copied = cluster.copy(this.extent, this.end, begin, end);
-      // Zero the rest of a short block, so that stale buffer contents do not leak into the archive.
-      this.extent.fill(0, this.end + copied, this.end + blockSize);
-      this.end += blockSize;
+      if (cluster[begin] !== 0 || cluster.compare(zeroBlock, 0, end - begin, begin, end) !== 0)
+        mask |= 1 << block;
+      else {
+        this.addRun(cluster, runStart, begin);
+        runStart = end;
+      }
     }
+    this.addRun(cluster, runStart, cluster.length);
     return mask;
+  }
+
+  /** Appends consecutive blocks with one copy. */
+  private addRun(cluster: Buffer, begin: number, end: number): void {
+    if (begin === end) return;
+    const dataEnd = this.end + cluster.copy(this.extent, this.end, begin, end);
+    this.end += Math.ceil((end - begin) / blockSize) * blockSize;
+    // Zero the rest of a short block, so that stale buffer contents do not leak into the archive.
+    this.extent.fill(0, dataEnd, this.end);
   }
 
   private async addCluster(device: number, cluster: number, mask: number): Promise<void> {
