@@ -34,7 +34,7 @@ const kindNames = Object.keys(kinds) as Kind[];
  * Source of the traffic generator, which takes a role and an address as arguments. The client reads one
  * traffic kind per line from stdin. It then either sends bulk data as fast as possible or exchanges small
  * messages one at a time, and prints the bytes or round trips per second. Each turn has its own connection, because
- * the kernel tunes the buffers of a connection once, to a size that changes the rate by up to 20 %.
+ * the rates of two long-lived connections on the same link can differ by up to 20 %.
  */
 const traffic = `
 const net = require('node:net');

@@ -33,6 +33,7 @@ import { trackPeakMemory } from '../lib/processes.ts';
 
 const vmid = 100;
 const rounds = roundCount();
+const zstdThreads = 2;
 
 export function backup(context: BenchContext): Promise<Measured[]> {
   return withDataBench(context, async (shared) => {
@@ -69,7 +70,13 @@ async function timedUncached(image: string, work: () => Promise<unknown>): Promi
 
 const backUp = ({ node, ends, disk }: BackupBench, storage: string): Promise<number> =>
   timedUncached(disk, () =>
-    ends.run('POST', `${node.path}/vzdump`, { vmid, storage, remove: 1, 'prune-backups': 'keep-last=1' }),
+    ends.run('POST', `${node.path}/vzdump`, {
+      vmid,
+      storage,
+      zstd: zstdThreads,
+      remove: 1,
+      'prune-backups': 'keep-last=1',
+    }),
   );
 
 async function archives(parts: BackupBench): Promise<Measured> {
@@ -79,7 +86,7 @@ async function archives(parts: BackupBench): Promise<Measured> {
     parts.note(`archive ${round} of ${rounds}`);
     ours.push(await backUp(parts, 'local'));
     // Baseline: compress the same data with zstd directly, without a guest.
-    const zstdArgs = ['-1', '-T2', '--quiet', '--force', '-o', out, parts.disk];
+    const zstdArgs = ['-1', `-T${zstdThreads}`, '--quiet', '--force', '-o', out, parts.disk];
     // A backup flushes its archive too.
     raw.push(
       await timedUncached(parts.disk, () =>
