@@ -65,8 +65,10 @@ async function measure(bench: DataBench, count: number): Promise<Measured[]> {
     new Comparison('unchanged backup / restic', 1),
   ];
   const restore = new Comparison('restore / restic', 1);
+  // A round with a million files takes a quarter of an hour.
+  const rounds = roundCount(count < 1_000_000 ? 3 : 1);
   const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
-  for (let round = 1; round <= roundCount(); round++) {
+  for (let round = 1; round <= rounds; round++) {
     const storage = `store${round}`;
     await node.addStorage({
       storage,
