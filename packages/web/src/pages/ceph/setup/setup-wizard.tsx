@@ -19,6 +19,7 @@ import { type Check, FormDialog, stayOpen } from '../../../forms/form-dialog.tsx
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { refreshCeph } from '../use-ceph.ts';
+import { networkChoices } from './network-choices.ts';
 import { DisksStep, NetworkStep, PlanStep, type StorageChoices, selectableDisks } from './setup-steps.tsx';
 
 type SetupState = ResultOf<typeof cephSetupState>;
@@ -45,8 +46,7 @@ export function SetupWizard({ state, onClose }: { state: SetupState; onClose: ()
   const disks = selectableDisks(state).filter((disk) => storage.disks.includes(disk));
   const choices: CephSetupChoices = {
     ...storage,
-    network,
-    ...(replication ? { 'cluster-network': replication } : {}),
+    ...networkChoices(network, replication, earlier),
     disks: disks.join(','),
   };
   const [previous, next] = [steps[steps.indexOf(step) - 1], steps[steps.indexOf(step) + 1]];
