@@ -1,5 +1,5 @@
 /** Creates a file system (CephFS) with its pools and its storage. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { cephFsCreate } from '@ryokan/api/methods/ceph/filesystems.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -69,6 +69,9 @@ async function warnOfDefaults(task: CephTask, name: string): Promise<void> {
   for (const objection of [redundancyObjection(name, pool), misfit]) if (objection) task.warn(objection);
 }
 
+/** Ceph's default of 1 TiB is too small for the backup archive of a large VM. */
+const maxFileBytes = 16 * 2 ** 40;
+
 /** Takes the Ceph lock. If only the storage cannot be added, the file system stays. */
 export function createFilesystem(
   services: CephServices,
@@ -83,6 +86,9 @@ export function createFilesystem(
         await warnOfDefaults(task, data.name);
         await cephChange(['fs', 'new', name, metadata.name, data.name]);
         task.log(msg('ceph.filesystemCreated')`created the file system '${name}'`);
+        await cephChange(['fs', 'set', name, 'max_file_size', String(maxFileBytes)]).catch((error: unknown) =>
+          task.warn(textOf(error)),
+        );
       });
     if (!request['add-storage']) return;
     task.log(msg('ceph.waitingForMds')`waiting for a metadata server to become active`);
