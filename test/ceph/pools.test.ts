@@ -220,6 +220,9 @@ describe('CephFS', { timeout: 180_000 }, () => {
     expect(await lab.api.get(`${ceph}/fs`)).toMatchObject([
       { name: 'cephfs', data_pool: 'cephfs_data', metadata_pool: 'cephfs_metadata' },
     ]);
+    expect(await lab.cephJson('fs', 'get', 'cephfs')).toMatchObject({
+      mdsmap: { max_file_size: 16 * 2 ** 40 },
+    });
     expect(await lab.api.get('/storage/cephfs')).toMatchObject({
       'fs-name': 'cephfs',
       username: 'ryokan-fs-cephfs',
@@ -276,6 +279,10 @@ describe('CephFS', { timeout: 180_000 }, () => {
       /not allowed/,
     );
     await lab.api.call('POST', '/storage', params);
+    await expect(lab.api.call('PUT', '/storage/other', { username: 'unknown' })).rejects.toThrow(
+      /does not accept the key/,
+    );
+    await lab.api.call('PUT', '/storage/other', { monhost: `${params.monhost}:3300` });
     expect(await lab.api.get('/nodes/pve1/storage/other/content')).toMatchObject([
       { volid: 'other:iso/a.iso' },
     ]);

@@ -15,6 +15,7 @@ import { KeyedQueue } from '../../../util/keyed-queue.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
 import { isOn, mountPointOf } from '../../storage-config.ts';
 import { CephClient } from '../../tools/ceph.ts';
+import { assertSameCluster, queryFsid, recordCluster } from './cephfs-cluster.ts';
 import { mountAt, mountTimeoutMs, NetworkMount, trimTrailingSlashes } from './network-mount.ts';
 
 type Properties = StorageConfig['properties'];
@@ -28,21 +29,26 @@ export function cephFsMount(config: StorageConfig, host: DriverHost): NetworkMou
   const client = new CephClient(config, host);
   const point = mountPointOf(config);
   const limit = { timeout: mountTimeoutMs };
+  let fsid = '';
   return new NetworkMount({
     storage,
     source: sourceOf(properties),
     point,
     isOwn: (mount) => isMountOf(properties, mount),
+    async assertCurrent() {
+      assertNoLoginOptions(properties);
+      await assertSameCluster(config, host);
+    },
     async assertReachable() {
       assertNotSuspended(storage, host);
       assertNoLoginOptions(properties);
-      await client.writeConfiguration();
-      await client.run('ceph', ['fsid']);
+      fsid = await queryFsid(config, host);
     },
     attach: () =>
       withMountLock(pidFileOf(storage, host, 'mount'), async () => {
         assertNotSuspended(storage, host);
         if (await mountAt(point)) throw new Error(`${point} was mounted by another process`);
+        await recordCluster(config, host, fsid);
         if (!isOn(properties.fuse) && kernelHasCephFs())
           await runTool('mount.ceph', kernelArguments(properties, client, point), limit);
         // The process must survive the worker that starts it.

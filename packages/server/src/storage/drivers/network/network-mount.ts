@@ -32,6 +32,8 @@ interface MountDescription {
   readonly point: string;
   /** Returns true if this entry of the mount table is the storage's file system. */
   readonly isOwn: (mount: Mount) => boolean;
+  /** Runs if the file system is already mounted. Rejects if that mount does not match the settings. */
+  readonly assertCurrent?: () => Promise<void>;
   /** Runs before each mount. Rejects if the server does not respond. */
   readonly assertReachable: () => Promise<void>;
   /** Runs the mount program. */
@@ -193,7 +195,7 @@ export class NetworkMount {
     const { source, point, storage, isOwn, assertReachable, attach } = this.description;
     const present = await this.mounted();
     if (present !== undefined) {
-      if (isOwn(present)) return;
+      if (isOwn(present)) return this.description.assertCurrent?.();
       throw new RyokanError(
         'state',
         msg(

@@ -104,6 +104,8 @@ export const storage = {
   'storage.noAnswerYet': 'サーバがまだ応答していません',
   'storage.noBtrfsTools':
     'btrfs コマンドがインストールされていません。ノードで apt install btrfs-progs を実行してください。',
+  'storage.cephFsOtherCluster':
+    'ストレージ「{0}」には別の Ceph クラスタがマウントされたままです。ストレージを無効にし、アンマウントされてから新しい設定で有効にしてください',
   'storage.cephFsSuspended':
     'ストレージ「{0}」はオフラインです。クラスタをシャットダウンしています。このノードを使い続ける場合は「pvenode leave-ha none」を実行してください',
   'storage.noCeph':
