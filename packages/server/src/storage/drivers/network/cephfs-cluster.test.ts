@@ -11,9 +11,13 @@ import { cephFsMount } from './cephfs-mount.ts';
 afterEach(() => vi.restoreAllMocks());
 
 async function mountedStorage(respondingFsid: string) {
-  const runFolder = mkdtempSync(join(tmpdir(), 'ryokan-cephfs-'));
-  onTestFinished(() => rmSync(runFolder, { recursive: true }));
-  const host: DriverHost = { runFolder, secret: () => 'key', exclusive: (_, work) => work() };
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-cephfs-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const host: DriverHost = {
+    runFolder: join(folder, 'probe'),
+    secret: () => 'key',
+    exclusive: (_, work) => work(),
+  };
   const configOf = (monhost: string) => ({ storage: 'a', type: 'cephfs', properties: { monhost } });
   vi.spyOn(mountTable, 'readMounts').mockResolvedValue([
     {
@@ -25,7 +29,7 @@ async function mountedStorage(respondingFsid: string) {
     },
   ]);
   const ceph = vi.spyOn(CephClient.prototype, 'run').mockResolvedValue(`${respondingFsid}\n`);
-  await recordCluster(configOf('192.0.2.1'), host, 'mounted');
+  await recordCluster(configOf('192.0.2.1'), { ...host, runFolder: join(folder, 'a') }, 'mounted');
   return { ceph, activate: (monhost: string) => cephFsMount(configOf(monhost), host).mount() };
 }
 

@@ -3,14 +3,16 @@
  * login of a storage can be changed while it is mounted.
  */
 import { createHash } from 'node:crypto';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../../host/files.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
 import { CephClient } from '../../tools/ceph.ts';
 
-const recordPath = (host: DriverHost): string => join(host.runFolder, 'mounted-cluster');
+/** Outside of the run folder, because the test of a changed definition gets a temporary one. */
+const recordPath = ({ storage }: StorageConfig, host: DriverHost): string =>
+  join(dirname(host.runFolder), `${storage}+cluster`);
 
 const settingsDigest = ({ properties }: StorageConfig, host: DriverHost): string =>
   createHash('sha256')
@@ -25,12 +27,12 @@ export async function queryFsid(config: StorageConfig, host: DriverHost): Promis
 }
 
 export const recordCluster = (config: StorageConfig, host: DriverHost, fsid: string): Promise<void> =>
-  writeFileAtomic(recordPath(host), `${fsid} ${settingsDigest(config, host)}`, { mode: 0o600 });
+  writeFileAtomic(recordPath(config, host), `${fsid} ${settingsDigest(config, host)}`, { mode: 0o600 });
 
 /** Rejects if changed settings do not work or lead to another cluster. Unchanged settings need no request to Ceph. */
 export async function assertSameCluster(config: StorageConfig, host: DriverHost): Promise<void> {
   // A file system that the administrator has mounted has no record.
-  const [mountedFsid, digest] = readTextIfPresent(recordPath(host))?.split(' ') ?? [];
+  const [mountedFsid, digest] = readTextIfPresent(recordPath(config, host))?.split(' ') ?? [];
   if (mountedFsid === undefined || digest === settingsDigest(config, host)) return;
   if ((await queryFsid(config, host)) === mountedFsid) return recordCluster(config, host, mountedFsid);
   throw new RyokanError(
