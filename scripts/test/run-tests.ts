@@ -67,5 +67,7 @@ export async function runBench(args: string[]): Promise<number> {
   await build();
   // The bundled files of test/support/AREA expect the root of the checkout three levels above them.
   await bundle([{ in: source, out: 'main' }], inProject('dist', 'scripts', 'bench'));
-  return runInForeground(process.execPath, [inProject('dist', 'scripts', 'bench', 'main.js'), ...args], {});
+  // Parsing a CA bundle would slow down the start of every worker.
+  const env = { NODE_EXTRA_CA_CERTS: undefined };
+  return runInForeground(process.execPath, [inProject('dist', 'scripts', 'bench', 'main.js'), ...args], env);
 }
