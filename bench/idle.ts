@@ -53,7 +53,7 @@ async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext)
         target: { text: `at most ${limit} MB`, met: megabytes(resident) <= limit },
       },
       {
-        name: '  shared pages counted once',
+        name: '  proportional, sharing Node.js with a second node and the benchmark',
         unit: 'MB',
         ours: single(megabytes(proportional)),
         ...(guests === 0 && {

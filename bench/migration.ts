@@ -69,7 +69,7 @@ export const migration = ({ note }: BenchContext): Promise<Measured[]> =>
         onShared('idle guest of 512 MiB on a shared storage / migrate by hand, both encrypted', encrypted),
         onShared('  neither encrypted', plain),
         onShared('  encrypted, as the first task of idle nodes', afterIdle),
-        pauseOf(encrypted),
+        pauseOf(encrypted.pauses, existsSync('/dev/kvm')),
       ];
     });
     const local = await withGuest(bench, 'local', async () => [
@@ -101,15 +101,15 @@ function onShared(name: string, { ours, raw }: Times): Measured {
   };
 }
 
-function pauseOf({ pauses }: Times): Measured {
+export function pauseOf(pauses: readonly number[], hasKvm: boolean): Measured {
   const pause = spread(pauses);
   return {
-    name: existsSync('/dev/kvm')
+    name: hasKvm
       ? 'its pause'
       : 'its pause; without KVM it is paused while its memory is copied, which QEMU does not count',
     unit: 'ms',
     ours: pause,
-    target: { text: `at most ${maxDowntimeMs} ms`, met: pause.median <= maxDowntimeMs },
+    ...(hasKvm && { target: { text: `at most ${maxDowntimeMs} ms`, met: pause.median <= maxDowntimeMs } }),
   };
 }
 

@@ -29,6 +29,7 @@ import {
   writeSampleData,
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from '../lib/figure.ts';
+import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
 
 const vmid = 100;
@@ -125,11 +126,9 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
     await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });
     full.push(await backUp(parts, storage));
     for (const name of present) raw.get(name)?.push(await otherProgram(parts, name, round));
-    for (const command of [`write -P ${round} 2G 64M`, 'flush']) {
-      const line = `qemu-io -d scsi0 "${command}"`;
-      await qmp(node.guestSocket(vmid, 'qmp'), 'human-monitor-command', { 'command-line': line });
-    }
+    await changeDisk(node, vmid);
     next.push(await backUp(parts, storage));
+    await assertIncrement(node, parts.admin);
   }
   const peak = memory.stop() / 1e6;
   const compared = present.map((name): Measured => {

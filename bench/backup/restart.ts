@@ -13,6 +13,7 @@ import { sleep } from '../../test/support/node/wait.ts';
 import { powerOff } from '../../test/support/vm/power-off.ts';
 import { qmp } from '../../test/support/vm/qmp.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from '../lib/figure.ts';
+import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 
 const vmid = 100;
@@ -60,8 +61,7 @@ async function createVm(node: TestNode, ends: TaskEnds, folder: string): Promise
 async function measure(node: TestNode, ends: TaskEnds, note: BenchContext['note']): Promise<Measured> {
   const socket = node.guestSocket(vmid, 'qmp');
   const start = () => ends.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-  const change = (byte: number) =>
-    qmp(socket, 'human-monitor-command', { 'command-line': `qemu-io -d scsi0 "write -P ${byte} 1G 64M"` });
+  const admin = await node.admin();
   const backUp = async () => {
     // Without KVM, the guest would occupy a core. Two backups of a guest cannot start in the same second.
     await qmp(socket, 'stop');
@@ -77,12 +77,14 @@ async function measure(node: TestNode, ends: TaskEnds, note: BenchContext['note'
   const [restarted, ordinary]: [number[], number[]] = [[], []];
   for (let round = 1; round <= rounds; round++) {
     note(`round ${round} of ${rounds}`);
-    await change(round);
+    await changeDisk(node, vmid);
     ordinary.push(await backUp());
-    await change(rounds + round);
+    await assertIncrement(node, admin);
+    await changeDisk(node, vmid);
     await powerOff(node, vmid);
     await start();
     restarted.push(await backUp());
+    await assertIncrement(node, admin);
   }
   const ratio = pairwise(restarted, ordinary, (a, b) => a / b);
   return {

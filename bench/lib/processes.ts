@@ -18,7 +18,7 @@ export function nodeProcesses(daemon: number): number[] {
 export interface Memory {
   /** Sum of the resident set sizes (RSS). A page shared by three processes counts three times. */
   readonly resident: number;
-  /** Sum of the proportional set sizes (PSS). A page shared by three processes counts once. */
+  /** Sum of the proportional set sizes (PSS). A page that other processes also use counts only in part. */
   readonly proportional: number;
 }
 
@@ -61,6 +61,7 @@ export function trackPeakMemory(parent: number, name: string): { stop(): number 
   return {
     stop() {
       clearInterval(timer);
+      if (highest === 0) throw new Error(`no process named '${name}' was found`);
       return highest;
     },
   };

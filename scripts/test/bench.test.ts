@@ -1,0 +1,43 @@
+/** Tests that the benchmarks report no target as met without measuring it. */
+import { readFile } from 'node:fs/promises';
+import { afterEach, expect, test, vi } from 'vitest';
+import { assertIncrement, changeDisk } from '../../bench/lib/increment.ts';
+import { trackPeakMemory } from '../../bench/lib/processes.ts';
+import { pauseOf } from '../../bench/migration.ts';
+import type { ApiSession } from '../../test/support/node/api-session.ts';
+import * as monitor from '../../test/support/vm/qmp.ts';
+
+afterEach(() => void vi.restoreAllMocks());
+
+test('fails to report the peak memory of a process that was never found', () => {
+  expect(() => trackPeakMemory(process.pid, 'absent').stop()).toThrow('no process');
+});
+
+test('judges the downtime of a migration only with KVM', () => {
+  expect(pauseOf([3], true).target?.met).toBe(true);
+  expect(pauseOf([3], false).target).toBeUndefined();
+});
+
+test('writes different data to each chunk of an increment', async () => {
+  const starts = new Set<string>();
+  vi.spyOn(monitor, 'qmp').mockImplementation(async (_socket, _command, args) => {
+    const path = JSON.stringify(args).split(' -s ')[1]?.split(' ')[0];
+    const data = path ? await readFile(path) : Buffer.alloc(0);
+    for (let offset = 0; offset < data.length; offset += 4 * 1024 ** 2)
+      starts.add(data.toString('latin1', offset, offset + 32));
+    return '';
+  });
+  await changeDisk({ guestSocket: () => '' }, 100);
+  expect(starts.size).toBe(16);
+}, 60_000);
+
+test('accepts only a backup that read exactly the changed data as an increment', async () => {
+  const check = (read: string) =>
+    assertIncrement({ path: '/nodes/bench' }, {
+      get: async () => [{ upid: 'backup' }],
+      waitForTask: async () => ({ log: [`scsi0: 32.00 GiB, ${read}, 0 B stored`] }),
+    } as unknown as ApiSession);
+  await check('64.00 MiB changed since the last backup');
+  await expect(check('0 B changed since the last backup')).rejects.toThrow('not an increment');
+  await expect(check('1.00 GiB with data')).rejects.toThrow('not an increment');
+});
