@@ -110,17 +110,19 @@ function readHoldOf(services: NodeServices): Hold | undefined {
 
 /**
  * Records that the node is going down. Never throws, and resolves within seconds. A node that powers off alone may stay
- * off, so it gets no `noout` and Ceph recovers its data elsewhere.
+ * off, so it gets no `noout` and Ceph recovers its data elsewhere. In maintenance mode it gets the flag here, because
+ * the supervisor may not have set it yet.
  */
 export async function announceShutdown(
   services: NodeServices,
   ending: 'reboot' | 'poweroff' | 'cluster' | 'none',
+  isInMaintenance: () => boolean = () => false,
 ): Promise<void> {
   const announce = async () => {
     if (!hasManagedCeph(services) || quorumLoss(services.paths)) return;
     const existing = readHoldOf(services);
     if (ending === 'none') return existing && releaseClaim(services, existing.id);
-    const noout = ending !== 'poweroff';
+    const noout = ending !== 'poweroff' || isInMaintenance();
     if (existing && (existing.noout || !noout)) return;
     const daemons = await runningOn(services);
     if (daemons.length === 0) return;

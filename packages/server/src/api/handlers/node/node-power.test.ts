@@ -1,10 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
+import { nodeLeaveHa, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { fakeCeph, managedNode, refusingCeph } from '../../../ceph/ceph-testbed.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { update } from '../../../config-store/store.ts';
+import { haPaths } from '../../../ha/configuration.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -26,7 +28,7 @@ async function setUp(rows: { type: string; id: string }[], more: object = {}) {
   } as unknown as DaemonServices);
   const entry = table.get(nodeTestWatchdog.id);
   if (entry?.kind !== 'call') throw new Error('no handler');
-  return { folder, dryRun: async () => entry.plan?.({ node: 'pve1' }, {} as never) };
+  return { folder, table, dryRun: async () => entry.plan?.({ node: 'pve1' }, {} as never) };
 }
 
 test('refuses the watchdog test while a task runs, but not for an open shell', async () => {
@@ -51,4 +53,19 @@ test('refuses the watchdog test if Ceph cannot spare the node', async () => {
   const runningCephDaemons = async () => [{ type: 'osd', id: '7' }];
   const { dryRun } = await setUp([], { ...(await managedNode()), runningCephDaemons });
   await expect(dryRun()).rejects.toThrow('not safe to stop osd.7');
+});
+
+test.each([
+  ['sets noout if the node powers off right after it has entered maintenance mode', 'enable', true],
+  ['sets no noout if the node powers off outside maintenance mode', 'disable', false],
+])('%s', async (_title, mode, isSet) => {
+  const calls = fakeCeph(`echo '{"osds":[{"osd":7,"state":[]}]}'`);
+  const node = await managedNode();
+  await update(node.store, haPaths.commands, () => `${mode}-node-maintenance pve1\n`);
+  const runningCephDaemons = async () => [{ type: 'osd', id: '7' }];
+  const { table } = await setUp([], { ...node, runningCephDaemons, ha: { leave: async () => false } });
+  const entry = table.get(nodeLeaveHa.id);
+  if (entry?.kind !== 'call') throw new Error('no handler');
+  await entry.handle({ node: 'pve1', ending: 'poweroff' }, {} as never);
+  expect(calls().includes('osd set-group noout osd.7')).toBe(isSet);
 });

@@ -3,6 +3,7 @@ import { nodeLeaveHa, nodePower, nodeTestWatchdog } from '@ryokan/api/methods/no
 import { authorizeOverride } from '../../../ceph/safety/ask.ts';
 import { announceShutdown, assertNodeSpare, rebootIfSpare } from '../../../ceph/safety/node-downtime.ts';
 import { runningVmids } from '../../../guests/running.ts';
+import { isMaintenanceRequested } from '../../../ha/documents.ts';
 import {
   assertMachineIdle,
   assertPowerControlAvailable,
@@ -50,7 +51,9 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
     // `leave` comes first, because it marks the node as shutting down, which keeps Ceph's hold in place.
     const [hasLeft] = await Promise.all([
       services.ha.leave(ending === 'none' ? undefined : ending, haLeaveTimeoutMs),
-      announceShutdown(services, ending),
+      announceShutdown(services, ending, () =>
+        isMaintenanceRequested(services.store, services.settings.node),
+      ),
     ]);
     const isDone = hasLeft && (ending === 'none' || (await finalRuns.finish(haLeaveTimeoutMs)));
     const { store, paths, log, settings } = services;
