@@ -79,7 +79,10 @@ function serviceHandlers(table: HandlerTable, services: Services): void {
   table.onTask(cephRestart, {
     taskId,
     check: checkStop,
-    run: (params, task) => restartServices(services, selectDaemons(services, params.service), params, task),
+    async run(params, task) {
+      await restartServices(services, selectDaemons(services, params.service), params, task);
+      await warnOfMissingDaemons(services, params.service, task).catch((error) => task.warn(textOf(error)));
+    },
   });
   const rolling = {
     taskId: rollingRestartId,
