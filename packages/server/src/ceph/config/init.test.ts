@@ -36,18 +36,20 @@ it('refuses networks of different IP versions, with which no OSD starts', () => 
   expect(conf.get('global', 'cluster_network')).toBeUndefined();
 });
 
-it.each([
-  { old: '198.51.100.0/24', address: '198.51.100.1:6803/7', isRefused: true },
-  { old: 'fd00::/64', address: '[fd00::1]:6803/7', isRefused: true },
-  { old: '203.0.113.0/24, 198.51.100.0/24', address: '203.0.113.1:6803/7', isRefused: false },
-  { old: '192.0.2.0/24', address: '192.0.2.1:6803/7', isRefused: false },
-  { old: '198.51.100.0/24', address: ':/0', isRefused: false },
-])(
-  'refuses to replace the cluster network $old with an OSD at $address: $isRefused',
-  async ({ old, address, isRefused }) => {
-    fakeCeph(`echo '{"osds":[{"cluster_addr":"${address}"}]}'`);
+it.each(
+  [
+    { old: '198.51.100.0/24', address: '198.51.100.1:6803/7', isRefused: true },
+    { old: 'fd00::/64', address: '[fd00::1]:6803/7', isRefused: true },
+    { old: '203.0.113.0/24, 198.51.100.0/24', address: '203.0.113.1:6803/7', isRefused: false },
+    { old: '192.0.2.0/24', address: '192.0.2.1:6803/7', isRefused: false },
+    { old: '198.51.100.0/24', address: ':/0', isRefused: false },
+  ].flatMap((row) => ['cluster', 'public'].map((kind) => ({ ...row, kind }))),
+)(
+  'refuses to replace the $kind network $old with an OSD at $address: $isRefused',
+  async ({ kind, old, address, isRefused }) => {
+    fakeCeph(`echo '{"osds":[{"${kind}_addr":"${address}"}]}'`);
     const store = new MemoryStore();
-    const text = `[global]\nfsid = one\nmon_host = 192.0.2.1\ncluster_network = ${old}\n`;
+    const text = `[global]\nfsid = one\nmon_host = 192.0.2.1\n${kind}_network = ${old}\n`;
     await update(store, cephDocuments.conf, () => text);
     await update(store, cephDocuments.adminKeyring, () => 'key');
     vi.spyOn(localFiles, 'assertNoForeignFiles').mockReturnValue();

@@ -88,7 +88,7 @@ export async function initCeph(services: CephServices, options: InitOptions, aut
     const documents = await missingDocuments(services, options);
     const conf = new CephConf(documents[cephDocuments.conf] ?? store.get(cephDocuments.conf)?.text);
     assertNoForeignFiles(services, fsidOf(conf));
-    const previousNetworks = cephNetworks(conf, 'cluster');
+    const previousNetworks = allNetworks(conf);
     setNetworks(conf, options);
     await assertOsdsStayReachable(conf, previousNetworks);
     const writes = Object.entries({ ...documents, [cephDocuments.conf]: conf.toString() })
@@ -225,20 +225,29 @@ export function setNetworks(conf: CephConf, { network, clusterNetwork }: InitOpt
   for (const [key, value] of bindOptions(cephNetworks(conf, 'public'))) conf.set('global', key, value);
 }
 
-/** The firewall follows ceph.conf at once, but an OSD keeps its address in the cluster network until it restarts. */
+const allNetworks = (conf: CephConf): string[] => [
+  ...new Set([...cephNetworks(conf, 'public'), ...cephNetworks(conf, 'cluster')]),
+];
+
+/** The firewall follows ceph.conf at once, but an OSD keeps its addresses until it restarts. */
 async function assertOsdsStayReachable(conf: CephConf, previousNetworks: readonly string[]): Promise<void> {
-  const open = [...cephNetworks(conf, 'public'), ...cephNetworks(conf, 'cluster')];
+  const open = allNetworks(conf);
   const closed = previousNetworks.filter(
     (network) => !open.includes(canonicalNetwork(network)) && !open.includes(network),
   );
   if (closed.length === 0 || !hasMonitors(conf)) return;
-  const { osds } = await cephQuery<{ osds: { cluster_addr?: string }[] }>(['osd', 'dump']);
-  const addresses = osds.flatMap((osd) => addressesIn(osd.cluster_addr ?? ''));
+  const { osds } = await cephQuery<{ osds: { public_addr?: string; cluster_addr?: string }[] }>([
+    'osd',
+    'dump',
+  ]);
+  const addresses = osds
+    .flatMap((osd) => [osd.public_addr ?? '', osd.cluster_addr ?? ''])
+    .flatMap(addressesIn);
   if (!addresses.some((address) => isInNetworks(address, closed) && !isInNetworks(address, open))) return;
   throw new RyokanError(
     'state',
     msg(
       'ceph.osdsInOldNetwork',
-    )`OSDs still use ${closed.join(', ')}, which the firewall would close. List the new network before the old one as cluster_network in /etc/pve/ceph.conf, restart the OSDs one at a time, and then remove the old network`,
+    )`OSDs still use ${closed.join(', ')}, which the firewall would close. List the new network before the old one as public_network or cluster_network in /etc/pve/ceph.conf, restart the OSDs one at a time, and then remove the old network`,
   );
 }

@@ -58,7 +58,7 @@ export const cephCore = {
   'ceph.monitorsLost':
     '/etc/pve/ceph.conf にはモニタがありませんが、このノードのコピーにはあります。「pveceph init」を実行してコピーから復元してください',
   'ceph.osdsInOldNetwork':
-    'OSD がまだ使っている {0} がファイアウォールで遮断されてしまいます。/etc/pve/ceph.conf の cluster_network で新しいネットワークを古いネットワークの前に併記し、OSD を 1 つずつ再起動してから、古いほうを削除してください',
+    'OSD がまだ使っている {0} がファイアウォールで遮断されてしまいます。/etc/pve/ceph.conf の public_network または cluster_network で新しいネットワークを古いネットワークの前に併記し、OSD を 1 つずつ再起動してから、古いほうを削除してください',
   'ceph.monitorsOutsideNetwork':
     '{0} のモニタは {1} に含まれていません。Ceph を移すには、/etc/pve/ceph.conf の public_network に両方のネットワークを書き、モニタを 1 つずつ置き換えてください',
   'ceph.networkRequired': '「cluster-network」を指定する場合は必須です',
