@@ -99,3 +99,14 @@ it('promises no recovery if Ceph would not mark all OSDs of the failed host out'
   expect(worstFailure({ ...even, outOsdCount: 1 })?.outcome).toBe('recovers');
   expect(worstFailure({ ...even, outOsdCount: 2 })?.outcome).toBe('degraded');
 });
+
+it('moves the chunks of a failed OSD to the same host even if there is a spare host', () => {
+  const hosts = hostsWith(5, 1000, 1000);
+  const shape = { size: 4, minSize: 3, dataChunks: 2, storedBytes: 2500 };
+  expect(worstFailure(layoutOf(hosts, 500, shape))).toMatchObject({
+    type: 'osd',
+    outcome: 'full',
+    fullest: 1,
+  });
+  expect(worstFailure(layoutOf(hosts, 480, { storedBytes: 1600 }))?.outcome).toBe('recovers');
+});

@@ -67,20 +67,35 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 const domainsOf = (pool: ForecastPool, osds: readonly ForecastOsd[]): Set<string> =>
   new Set(osds.flatMap(({ id }) => pool.domains.get(id) ?? []));
 
-/** Returns the fraction of one copy of the pool that each OSD holds. */
-function sharesOf(pool: ForecastPool, osds: readonly ForecastOsd[]): Map<number, number> {
+function domainWeights(pool: ForecastPool, osds: readonly ForecastOsd[]): Map<string, number> {
   const weights = new Map<string, number>();
   for (const { id, weight } of osds) {
     const domain = pool.domains.get(id);
     if (domain !== undefined) weights.set(domain, (weights.get(domain) ?? 0) + weight);
   }
+  return weights;
+}
+
+/** Returns the fraction of one copy of the pool that each of `osds` holds once the `failed` OSDs are out. */
+function sharesOf(
+  pool: ForecastPool,
+  osds: readonly ForecastOsd[],
+  failed: readonly ForecastOsd[],
+): Map<number, number> {
+  // The rule of an erasure-coded pool retries within the domain (`set_chooseleaf_tries`), which thus keeps its share.
+  const keptWeights = domainWeights(pool, pool.dataChunks > 1 ? failed : []);
+  const domains = [...domainWeights(pool, osds)].map(([domain, runningWeight]) => ({
+    domain,
+    runningWeight,
+    weight: runningWeight + (keptWeights.get(domain) ?? 0),
+  }));
   // A domain holds at most one copy, so the excess of a heavy domain goes to the lighter ones.
   const sharePerWeight = new Map<string | undefined, number>();
   let copiesLeft = pool.size;
-  let weightLeft = sum([...weights.values()]);
-  for (const [domain, weight] of [...weights].sort(([, a], [, b]) => b - a)) {
+  let weightLeft = sum(domains.map(({ weight }) => weight));
+  for (const { domain, runningWeight, weight } of domains.toSorted((a, b) => b.weight - a.weight)) {
     const share = Math.min(1, (copiesLeft * weight) / weightLeft);
-    sharePerWeight.set(domain, share / weight);
+    sharePerWeight.set(domain, share / runningWeight);
     copiesLeft -= share;
     weightLeft -= weight;
   }
@@ -89,11 +104,15 @@ function sharesOf(pool: ForecastPool, osds: readonly ForecastOsd[]): Map<number,
   );
 }
 
-/** Returns the bytes that each OSD is expected to hold if only `osds` exist. */
-export function expectedBytes({ pools }: Layout, osds: readonly ForecastOsd[]): Map<number, number> {
+/** Returns the bytes that each of `osds` is expected to hold once the `failed` OSDs are out. */
+export function expectedBytes(
+  { pools }: Layout,
+  osds: readonly ForecastOsd[],
+  failed: readonly ForecastOsd[] = [],
+): Map<number, number> {
   const bytes = new Map<number, number>();
   for (const pool of pools)
-    for (const [id, share] of sharesOf(pool, osds))
+    for (const [id, share] of sharesOf(pool, osds, failed))
       bytes.set(id, (bytes.get(id) ?? 0) + (share * pool.storedBytes) / pool.dataChunks);
   return bytes;
 }
@@ -101,10 +120,15 @@ export function expectedBytes({ pools }: Layout, osds: readonly ForecastOsd[]): 
 const runningOsds = ({ osds }: Layout): ForecastOsd[] =>
   osds.filter(({ isUp, sizeBytes, weight }) => isUp && sizeBytes > 0 && weight > 0);
 
-function spaceOn(layout: Layout, osds: readonly ForecastOsd[], before: ReadonlyMap<number, number>): Space {
-  const after = expectedBytes(layout, osds);
+function spaceOn(
+  layout: Layout,
+  osds: readonly ForecastOsd[],
+  before: ReadonlyMap<number, number>,
+  failed: readonly ForecastOsd[] = [],
+): Space {
+  const after = expectedBytes(layout, osds, failed);
   const [largest] = layout.pools.toSorted((a, b) => b.storedBytes - a.storedBytes);
-  const shares = largest && sharesOf(largest, osds);
+  const shares = largest && sharesOf(largest, osds, failed);
   let fullest = 0;
   let copyBytes = Number.POSITIVE_INFINITY;
   for (const { id, usedBytes, sizeBytes } of osds) {
@@ -184,7 +208,7 @@ export function worstFailure(layout: Layout): Failure | undefined {
   const failure = (type: Failure['type'], name: string, fails: (osd: ForecastOsd) => boolean): Failure => {
     const left = running.filter((osd) => !fails(osd));
     const failed = running.filter(fails);
-    const space = spaceOn(layout, left, before);
+    const space = spaceOn(layout, left, before, failed);
     const found = layout.pools
       .filter((pool) => domainsOf(pool, failed).size > 0)
       .map((pool) => poolOutcome(pool, layout, left));
