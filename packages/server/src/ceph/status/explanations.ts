@@ -76,11 +76,18 @@ const explanations = (): (Explanation & { readonly codes: readonly string[] })[]
     )`Add OSDs or raise the quota. To be able to delete data, raise the limit for a short time with 'ceph osd set-full-ratio 0.97', then set it back to 0.95.`,
   },
   {
-    codes: ['OSDMAP_FLAGS', 'OSD_FLAGS'],
+    codes: ['OSDMAP_FLAGS'],
     text: msg('ceph.healthFlags')`A flag changes how Ceph reacts to failures or handles requests.`,
     remedy: msg(
       'ceph.remedyFlags',
-    )`Maintenance and rolling updates clear their own noout flag when they end. Clear other flags on the Ceph page once you no longer need them.`,
+    )`Clear the flag on the Ceph page once you no longer need it. Ryokan never clears a cluster-wide flag by itself.`,
+  },
+  {
+    codes: ['OSD_FLAGS'],
+    text: msg('ceph.healthFlags')`A flag changes how Ceph reacts to failures or handles requests.`,
+    remedy: msg(
+      'ceph.remedyOsdFlags',
+    )`Maintenance and rolling updates clear their own noout flag when they end. Clear other flags with 'ceph osd unset-group FLAG NAME', using the names from 'ceph health detail'.`,
   },
   {
     codes: ['TOO_FEW_OSDS'],
@@ -144,27 +151,38 @@ const explanations = (): (Explanation & { readonly codes: readonly string[] })[]
     )`Compare the latencies of the OSDs on the Ceph page to find a slow disk, and check the Ceph network.`,
   },
   {
-    codes: ['OSD_SLOW_PING_TIME_BACK', 'OSD_SLOW_PING_TIME_FRONT', 'OSD_UNREACHABLE', 'MON_NETSPLIT'],
+    codes: ['OSD_SLOW_PING_TIME_BACK', 'OSD_SLOW_PING_TIME_FRONT', 'MON_NETSPLIT'],
     text: msg('ceph.healthNetwork')`The network between the Ceph daemons is slow or interrupted.`,
     remedy: msg(
       'ceph.remedyNetwork',
     )`Check the links, the firewall, and that the MTU is the same on all nodes and switches.`,
   },
   {
-    codes: [
-      'POOL_TOO_FEW_PGS',
-      'POOL_TOO_MANY_PGS',
-      'TOO_FEW_PGS',
-      'TOO_MANY_PGS',
-      'MANY_OBJECTS_PER_PG',
-      'POOL_PG_NUM_NOT_POWER_OF_TWO',
-    ],
+    // Despite its name, this check only compares addresses.
+    codes: ['OSD_UNREACHABLE'],
+    text: msg('ceph.healthOsdAddress')`The address of an OSD is outside Ceph's public network.`,
+    remedy: msg(
+      'ceph.remedyOsdAddress',
+    )`Correct public_network in /etc/pve/ceph.conf. Then restart the monitors and the affected OSDs one at a time.`,
+  },
+  {
+    codes: ['POOL_TOO_FEW_PGS', 'POOL_TOO_MANY_PGS', 'TOO_FEW_PGS', 'TOO_MANY_PGS', 'MANY_OBJECTS_PER_PG'],
     text: msg(
       'ceph.healthPgCount',
     )`The number of placement groups does not suit the amount of data or the number of OSDs.`,
     remedy: msg(
       'ceph.remedyPgCount',
     )`Let Ceph adjust it with 'pveceph pool set NAME --pg_autoscale_mode on'. This moves data.`,
+  },
+  {
+    // The autoscaler ignores a number that is within a factor of three of its target.
+    codes: ['POOL_PG_NUM_NOT_POWER_OF_TWO'],
+    text: msg(
+      'ceph.healthUnevenPgCount',
+    )`The number of placement groups of a pool is not a power of two, so its data is spread unevenly.`,
+    remedy: msg(
+      'ceph.remedyUnevenPgCount',
+    )`Set the nearest power of two, as in 'pveceph pool set NAME --pg_num 128'. This moves data.`,
   },
   {
     codes: ['POOL_NO_REDUNDANCY'],

@@ -31,7 +31,9 @@ export const cephHealth = {
     'OSD を追加するか、クォータを引き上げてください。データを削除するには、ceph osd set-full-ratio 0.97 で上限を一時的に引き上げ、削除後に 0.95 に戻してください。',
   'ceph.healthFlags': 'フラグによって、障害時の動作やリクエストの処理が変更されています。',
   'ceph.remedyFlags':
-    'メンテナンスとローリングアップデートが設定した noout フラグは、終了時に解除されます。その他のフラグは、不要になったら Ceph のページで解除してください。',
+    'フラグが不要になったら、Ceph のページで解除してください。クラスタ全体のフラグを Ryokan が自動的に解除することはありません。',
+  'ceph.remedyOsdFlags':
+    'メンテナンスとローリングアップデートが設定した noout フラグは、終了時に解除されます。その他のフラグは、ceph health detail で名前を確認し、ceph osd unset-group FLAG NAME で解除してください。',
   'ceph.healthTooFewOsds': 'プールのコピー数に対して、OSD の数が足りません。',
   'ceph.remedyTooFewOsds': 'pveceph osd create で、3 台以上のノードに OSD を作成してください。',
   'ceph.healthInactive':
@@ -58,9 +60,16 @@ export const cephHealth = {
   'ceph.healthNetwork': 'Ceph のデーモン間のネットワークが遅いか、切断されています。',
   'ceph.remedyNetwork':
     'リンクとファイアウォールを確認し、すべてのノードとスイッチで MTU が同じであることを確認してください。',
+  'ceph.healthOsdAddress': 'OSD のアドレスが、Ceph のパブリックネットワークの範囲外です。',
+  'ceph.remedyOsdAddress':
+    '/etc/pve/ceph.conf の public_network を修正してから、モニタと該当する OSD を 1 つずつ再起動してください。',
   'ceph.healthPgCount': '配置グループの数が、データ量または OSD の数に合っていません。',
   'ceph.remedyPgCount':
     'pveceph pool set NAME --pg_autoscale_mode on を実行すると、Ceph が自動的に調整します。調整中はデータが移動します。',
+  'ceph.healthUnevenPgCount':
+    'プールの配置グループの数が 2 のべき乗ではないため、データの分布に偏りがあります。',
+  'ceph.remedyUnevenPgCount':
+    'pveceph pool set NAME --pg_num 128 のように、最も近い 2 のべき乗を設定してください。変更するとデータが移動します。',
   'ceph.healthNoRedundancy':
     'データのコピーが 1 つしかないプールがあります。ディスクが 1 台故障すると、そのプールのデータは失われます。',
   'ceph.remedyNoRedundancy':
