@@ -1,11 +1,14 @@
 /** @module-tag safety */
 import { afterEach, expect, it, vi } from 'vitest';
 import { update } from '../../config-store/store.ts';
+import * as exec from '../../host/process/exec.ts';
+import * as systemd from '../../host/process/systemd.ts';
 import { managedNode } from '../ceph-testbed.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import { cephDocuments, purgedPath } from '../config/documents.ts';
 import * as localFiles from '../config/local-files.ts';
-import { blockerOf } from './inventory.ts';
+import * as version from '../version.ts';
+import { blockerOf, isInstallationComplete } from './inventory.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -35,3 +38,18 @@ it('blocks the setup if ceph.conf has lost the monitors of a running Ceph', asyn
 it('accepts the files of an unfinished setup and of a purged cluster', async () => {
   expect([await blockerWith(copy), await blockerWith(null, { purged: 'one\n' })]).toEqual(['', '']);
 });
+
+it.each([
+  [false, 'unpacked'],
+  [false, 'half-configured'],
+  [true, 'not-installed'],
+])(
+  'reports a complete installation as %s if all programs exist and a package is %s',
+  async (expected, state) => {
+    const services = await managedNode();
+    vi.spyOn(version, 'isCephInstalled').mockReturnValue(true);
+    vi.spyOn(systemd, 'managesMachine').mockReturnValue(true);
+    vi.spyOn(exec, 'run').mockResolvedValue({ code: 0, stdout: `installed\n${state}\n`, stderr: '' });
+    expect(await isInstallationComplete(services)).toBe(expected);
+  },
+);

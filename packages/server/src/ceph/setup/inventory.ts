@@ -10,6 +10,7 @@ import { assertDeviceNotAttached } from '../../guests/core/config/attached-devic
 import { readDirOrEmpty } from '../../host/files.ts';
 import { clockMaxErrorSeconds } from '../../host/native/helper.ts';
 import { isLabNode } from '../../host/node-settings.ts';
+import { run } from '../../host/process/exec.ts';
 import { memoryInfo } from '../../host/process/procfs.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import { interfaces } from '../../network/bridge.ts';
@@ -37,17 +38,13 @@ const netFolder = '/sys/class/net';
 
 export async function readInventory(services: CephServices): Promise<CephInventory> {
   const requestClock = Date.now();
-  const [version, addresses, disks, clockError] = await Promise.all([
+  const [version, installed, addresses, disks, clockError] = await Promise.all([
     installedCephVersion(),
+    isInstallationComplete(services),
     readAddresses(services),
     readCandidateDisks(services),
     clockMaxErrorSeconds(),
   ]);
-  const programs = ['ceph', 'ceph-mon', 'ceph-mgr', 'ceph-osd'] as const;
-  // A lab node cannot install the metadata server, and the setup itself does not need it.
-  const installed =
-    programs.every((name) => isCephInstalled(name)) &&
-    (isCephInstalled('ceph-mds') || !managesMachine(services.paths));
   const { total, available } = memoryInfo();
   return {
     ...(version ? { version: version.version } : {}),
@@ -61,6 +58,21 @@ export async function readInventory(services: CephServices): Promise<CephInvento
     disks,
     ...withTexts({ blocker: blockerOf(services, installed) }),
   };
+}
+
+/** After a failed installation, the programs can exist although dpkg has not yet created Ceph's user and folders. */
+export async function isInstallationComplete({ paths }: Pick<CephServices, 'paths'>): Promise<boolean> {
+  const programs = ['ceph', 'ceph-mon', 'ceph-mgr', 'ceph-osd'] as const;
+  if (!programs.every((name) => isCephInstalled(name))) return false;
+  // A lab node cannot install packages, and the setup itself does not need the metadata server.
+  if (!managesMachine(paths)) return true;
+  if (!isCephInstalled('ceph-mds')) return false;
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query expands the field
+  const args = ['--show', '--showformat=${db:Status-Status}\n', 'ceph-*'];
+  const { stdout } = await run('dpkg-query', args, { okCodes: [0, 1] });
+  return !stdout
+    .split('\n')
+    .some((state) => ['half-installed', 'unpacked', 'half-configured'].includes(state));
 }
 
 export function blockerOf(services: CephServices, isInstalled: boolean): AnyText | undefined {
