@@ -40,3 +40,9 @@ test("does not pass the daemon's umask to the program", async () => {
   terminal.destroy();
   expect(String(output)).toContain('0022');
 });
+
+test('stays open while the program closes and reopens its terminal, as login does', async () => {
+  const script = 'name=$(tty); exec <&- >&- 2>&-; sleep 0.2; echo reopened >"$name"';
+  const terminal = await openTerminal('/bin/sh', ['-c', script]);
+  expect((await terminal.toArray()).join('')).toContain('reopened');
+});

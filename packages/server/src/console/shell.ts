@@ -1,6 +1,8 @@
 /** Runs node login shells and container consoles, each on its own pseudoterminal. */
+import { closeSync, constants, openSync } from 'node:fs';
 import { Duplex } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
+import type { IPty } from '@lydell/node-pty';
 import { withUmask } from '../host/process/exec.ts';
 import type { ConsoleTarget } from './sessions.ts';
 import type { Resizable } from './term-protocol.ts';
@@ -16,6 +18,23 @@ export function shellTarget(user: string): ConsoleTarget {
 /** Returns a target that runs a host program on its own pseudoterminal. */
 export function programTarget(program: string, args: readonly string[]): ConsoleTarget {
   return { terminal: true, open: () => openTerminal(program, args) };
+}
+
+/**
+ * Holds a descriptor of the program's side of the pseudoterminal. The `login` of util-linux closes all of its
+ * own descriptors around vhangup(2). Without another one, a read at that moment fails with EIO, and node-pty
+ * closes the terminal.
+ */
+function keepOpenUntilExit(pty: IPty): void {
+  // The type declarations of node-pty omit this property.
+  const { ptsName } = pty as IPty & { readonly ptsName: string };
+  try {
+    const descriptor = openSync(ptsName, constants.O_RDWR | constants.O_NOCTTY);
+    pty.onExit(() => closeSync(descriptor));
+  } catch (error) {
+    pty.kill('SIGKILL');
+    throw error;
+  }
 }
 
 /**
@@ -39,6 +58,7 @@ export async function openTerminal(program: string, args: readonly string[]): Pr
   };
   // The daemon's umask would hide the files that an administrator creates, such as apt keys, from other users.
   const pty = withUmask(0o022, () => spawn(program, [...args], options));
+  keepOpenUntilExit(pty);
   let ended = false;
   /**
    * Runs `act` unless the program has exited. Catches errors, because the exit may not have been detected
