@@ -36,6 +36,13 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
   [/nat-bridge/, 'changes the network: test/integration/network/nat-bridge.test.ts'],
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
+  [/^pveceph |\/ceph\/|^pvesm set ceph/, 'needs a Ceph cluster: test/ceph'],
+  [/^pvenode acme |--acme/, 'needs an ACME server: test/integration/node/certificates.test.ts'],
+  [/^pvenode (service restart|time-sync set) /, 'needs systemd: test/lab/node-system.test.ts'],
+  [/^ryokan installer prepare-iso /, 'needs the ISO: test/lab/installer'],
+  [/^ryokan metrics add /, 'needs a metric server: test/integration/node/metrics.test.ts'],
+  [/^ryokan notification (add|test|retry) /, 'needs a server: test/integration/node/notifications.test.ts'],
+  [/-aside-/, 'names a volume of the reader'],
 ];
 
 /** Values in the guide and their replacements in the test environment. */
@@ -45,14 +52,21 @@ const substitutions: readonly (readonly [string, string])[] = [
   ['local:8', 'local:1'],
   ['fast:32', 'fast:1'],
   ['--memory 2048', '--memory 64'],
+  ['/nodes/pve1/', '/nodes/NODE/'],
 ];
 
 const vm = 'qm create 100 --name web --memory 64 --scsi0 local:1 --net0 virtio,bridge=vmbr0';
 const ct = 'pct create 101 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname db --unprivileged 1';
 const iso = 'pvesm upload local ./debian-13-netinst.iso';
+/** Returns a command that prints the first code block of a language on the installer page. */
+const installerExample = (language: string): string =>
+  `sed -n '1,/^...${language}$/d; /^\`/q; p' '${projectRoot}/docs/guide/installer.md'`;
 /** Setup commands that create what each page assumes to exist. */
 const setupCommands: Readonly<Record<string, readonly string[]>> = {
-  backup: [vm, ct],
+  backup: [vm, ct, 'openssl genrsa 3072 | openssl rsa -pubout -out master-public.pem'],
+  certificates: [
+    'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test1 -keyout privkey.pem -out fullchain.pem',
+  ],
   containers: ['pvesm add btrfs fast --path "$BTRFS" --content rootdir,images'],
   firewall: [vm],
   // Create the files that the reader would have copied from the old node.
@@ -62,8 +76,16 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     'mkdir "$IMAGES/120" && cp disk1.qcow2 "$IMAGES/120/vm-120-disk-0.qcow2"',
     `printf '%s\\n' 'memory: 64' 'scsi0: local:120/vm-120-disk-0.qcow2' 'scsi1: local-lvm:vm-120-disk-0' > 120.conf`,
   ],
+  health: [vm],
+  installer: [`${installerExample('toml')} > answer.toml`, `${installerExample('json')} > inventory.json`],
+  metrics: ['ryokan metrics add carbon --type graphite --server 127.0.0.1 --port 2003 --disable 1'],
   network: [vm, ct],
+  notifications: [
+    'pvesh create /cluster/notifications/endpoints/sendmail --name chat --mailto-user root@pam --disable 1',
+  ],
+  recovery: [vm],
   storage: [vm, iso],
+  system: [vm],
   users: [vm, ct],
   vms: [iso],
 };
@@ -103,7 +125,9 @@ async function shell(command: string): Promise<void> {
     LC_ALL: 'C.UTF-8',
   };
   const options = { cwd: folder, env, input: 'A-long-Password-1\nA-long-Password-1\n', timeout: 60_000 };
-  await run('bash', ['-c', command], options);
+  // The exit code 1 of `ryokan doctor` reports a warning, such as a guest without a backup job.
+  const okCodes = command.startsWith('ryokan doctor') ? [0, 1] : [0];
+  await run('bash', ['-c', command], { ...options, okCodes });
 }
 
 const adaptCommand = (command: string): string =>
@@ -124,6 +148,8 @@ async function cleanUp(): Promise<void> {
     await shell(`${tool} stop ${vmid}; ${tool} destroy ${vmid}`).catch(() => undefined);
   }
   for (const command of [
+    'pvenode cert delete',
+    'pvesh delete /cluster/notifications/matchers/default-matcher',
     'pvesm remove fast',
     'pvesm remove backup',
     'pvesm free local:iso/debian-13-netinst.iso',
