@@ -83,7 +83,7 @@ async function idleUsage(nodes: readonly ClusterNode[]) {
   const samples: number[][] = [];
   for (let second = 0; second < idleSeconds; second += sampleSeconds) {
     await sleep(sampleSeconds * 1000);
-    samples.push(pids.map((own) => memoryOf(own).resident / 1e6));
+    samples.push(pids.map(([daemon = 0]) => memoryOf(nodeProcesses(daemon)).resident / 1e6));
   }
   return {
     cpuPercent: pids.map((own, index) => ((cpuSeconds(own) - (before[index] ?? 0)) / idleSeconds) * 100),

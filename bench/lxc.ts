@@ -61,15 +61,11 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
     const admin = await node.admin();
     ends = await TaskEnds.open(admin, node.url);
     const bench = { node, admin, ends, note };
-    await putTemplates(bench);
+    const hasDebian = await putTemplates(bench);
+    const debian = { ostemplate: 'local:vztmpl/debian.tar.zst', rootfs: 'local:1', features: 'nesting=1' };
     return [
       await starts(bench, 'busybox', 100, { rootfs: 'local:0.1' }),
-      await starts(bench, 'Debian systemd', 101, {
-        ostemplate: 'local:vztmpl/debian.tar.zst',
-        rootfs: 'local:1',
-        features: 'nesting=1',
-      }),
-      await creations(bench),
+      ...(hasDebian ? [await starts(bench, 'Debian systemd', 101, debian), await creations(bench)] : []),
       ...(await measureBatch(bench)),
     ];
   } finally {
@@ -79,12 +75,18 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
-async function putTemplates({ node, note }: Bench): Promise<void> {
+/** Returns false if only the BusyBox template is available. */
+export async function putTemplates({ node, note }: Pick<Bench, 'node' | 'note'>): Promise<boolean> {
   const cache = join(node.dataDir, 'storage/template/cache');
   await mkdir(cache, { recursive: true });
   await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
+  if (process.env.RYOKAN_IN_DEBIAN13 === '1') {
+    note("not measured: Debian containers, because 'test debian13' has no network to build their template");
+    return false;
+  }
   note('the Debian template: minutes, when it is not in the cache');
   await copyFile(await debianTemplate(node), join(cache, 'debian.tar.zst'));
+  return true;
 }
 
 const path = ({ node }: Pick<Bench, 'node'>, vmid: number, rest = '') => `${node.path}/lxc/${vmid}${rest}`;

@@ -76,7 +76,7 @@ export async function scale({ note }: BenchContext): Promise<Measured[]> {
       {
         name: '  memory of a node with etcd',
         unit: 'MB',
-        ours: spread(processes.map((pids) => memoryOf(pids).proportional / 1e6)),
+        ours: spread(machines.map((machine) => memoryOf(processesOf(machine)).proportional / 1e6)),
       },
       { name: '  sent by a node to the others', unit: 'kB/s', ours: spread(traffic) },
       { name: '  CPU of a node, of one core', unit: '%', ours: spread([cpu]) },

@@ -34,7 +34,7 @@ export async function storage({ note }: BenchContext): Promise<Measured[]> {
     note('lists');
     const lists = await measureListing(node, admin);
     note('uploads');
-    return [copies, lists, ...(await measureUpload(node, admin))];
+    return [copies, lists, ...(await measureUpload(node, admin, ends))];
   } finally {
     ends?.close();
     await node.stop();
@@ -110,14 +110,20 @@ async function measureListing(node: TestNode, admin: ApiSession): Promise<Measur
   };
 }
 
-async function measureUpload(node: TestNode, admin: ApiSession): Promise<Measured[]> {
+/** Runs curl and waits for the task that flushes the uploaded file and moves it into the storage. */
+export async function upload(curlArgs: readonly string[], ends: Pick<TaskEnds, 'waitFor'>): Promise<void> {
+  const { stdout } = await run('curl', curlArgs);
+  await ends.waitFor((JSON.parse(stdout) as { data: string }).data);
+}
+
+async function measureUpload(node: TestNode, admin: ApiSession, ends: TaskEnds): Promise<Measured[]> {
   const iso = join(node.dataDir, 'bench.iso');
   await writeFile(iso, '');
   await truncate(iso, isoMiB * mib);
   const received = join(node.dataDir, 'received');
   const { key, cert } = await loadCertificate(join(node.dataDir, 'pki'), node.name);
   const server = createServer({ key, cert }, (request, response) => {
-    pipeline(request, createWriteStream(received)).then(() => response.end('{}'));
+    pipeline(request, createWriteStream(received, { flush: true })).then(() => response.end('{}'));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as { port: number };
@@ -132,11 +138,13 @@ async function measureUpload(node: TestNode, admin: ApiSession): Promise<Measure
         `${name}: ${value}`,
       ]);
       const curl = ['--silent', '--show-error', '--fail', '--insecure'];
-      ours.push(isoMiB / ((await timed(() => run('curl', [...curl, ...headers, ...form, url]))) / 1000));
+      ours.push(isoMiB / ((await timed(() => upload([...curl, ...headers, ...form, url], ends))) / 1000));
       memory = Math.max(memory, await gatewayMemory(node));
       raw.push(
         isoMiB / ((await timed(() => run('curl', [...curl, ...form, `https://127.0.0.1:${port}/`]))) / 1000),
       );
+      // Only the baseline would otherwise spend time on truncating an old file.
+      await rm(received);
     }
   } finally {
     server.close();

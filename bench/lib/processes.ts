@@ -22,17 +22,18 @@ export interface Memory {
   readonly proportional: number;
 }
 
-/** Returns the total memory usage of the processes in bytes. */
+/** Returns the total memory usage in bytes. Any process but the first may have exited, as short-lived helpers do. */
 export function memoryOf(pids: readonly number[]): Memory {
-  const sum = (file: string, field: string) =>
-    pids.reduce((total, pid) => total + kibibytes(`/proc/${pid}/${file}`, field) * 1024, 0);
+  const sum = (file: string, field: string) => {
+    const sizes = pids.map((pid) => kibibytes(procFile(pid, file), field));
+    if (!sizes[0]) throw new Error(`process ${pids[0]} is not running`);
+    return sizes.reduce((total, size) => total + size * 1024, 0);
+  };
   return { resident: sum('status', 'VmRSS'), proportional: sum('smaps_rollup', 'Pss') };
 }
 
-function kibibytes(file: string, field: string): number {
-  const match = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readFileSync(file, 'utf8'));
-  if (!match) throw new Error(`${file} has no ${field}`);
-  return Number(match[1]);
+function kibibytes(text: string, field: string): number {
+  return Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(text)?.[1] ?? 0);
 }
 
 /** Returns the total CPU time that the processes have used so far, in seconds. */

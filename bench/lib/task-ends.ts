@@ -62,10 +62,14 @@ export class TaskEnds {
     path: string,
     params: Record<string, string | number> = {},
   ): Promise<number> {
-    const upid = await this.#session.call<string>(verb, path, params);
+    return this.waitFor(await this.#session.call<string>(verb, path, params));
+  }
+
+  /** Like `run`, for a task that has already been started. */
+  async waitFor(upid: string): Promise<number> {
     const { at, status } =
       this.#ends.get(upid) ?? (await new Promise<End>((resolve) => this.#waiting.set(upid, resolve)));
-    if (status !== 'OK') throw new Error(`${verb} ${path}: ${status}`);
+    if (status !== 'OK') throw new Error(`${upid} ${status}`);
     return at;
   }
 

@@ -1,13 +1,22 @@
 /** Tests that the benchmarks report no target as met without measuring it. */
-import { readFile } from 'node:fs/promises';
-import { afterEach, expect, test, vi } from 'vitest';
+import { spawnSync } from 'node:child_process';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import * as exec from '@ryokan/server/host/process/exec.ts';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { assertIncrement, changeDisk } from '../../bench/lib/increment.ts';
-import { trackPeakMemory } from '../../bench/lib/processes.ts';
+import { memoryOf, trackPeakMemory } from '../../bench/lib/processes.ts';
+import { putTemplates } from '../../bench/lxc.ts';
 import { pauseOf } from '../../bench/migration.ts';
+import { upload } from '../../bench/storage.ts';
+import * as busybox from '../../test/support/images/busybox-template.ts';
+import * as debian from '../../test/support/images/debian-template.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
+import type { TestNode } from '../../test/support/node/node.ts';
 import * as monitor from '../../test/support/vm/qmp.ts';
 
-afterEach(() => void vi.restoreAllMocks());
+afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
 
 test('fails to report the peak memory of a process that was never found', () => {
   expect(() => trackPeakMemory(process.pid, 'absent').stop()).toThrow('no process');
@@ -40,4 +49,25 @@ test('accepts only a backup that read exactly the changed data as an increment',
   await check('64.00 MiB changed since the last backup');
   await expect(check('0 B changed since the last backup')).rejects.toThrow('not an increment');
   await expect(check('1.00 GiB with data')).rejects.toThrow('not an increment');
+});
+
+test('measures memory after a helper has exited, but not after the daemon has', () => {
+  const { pid: exited } = spawnSync('true');
+  expect(memoryOf([process.pid, exited]).proportional).toBeGreaterThan(0);
+  expect(() => memoryOf([exited, process.pid])).toThrow('not running');
+});
+
+test('builds no Debian template in the Debian 13 system, which has no network', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'ryokan-bench-'));
+  onTestFinished(() => rm(dataDir, { recursive: true }));
+  vi.stubEnv('RYOKAN_IN_DEBIAN13', '1');
+  vi.spyOn(busybox, 'writeBusyboxTemplate').mockResolvedValue();
+  vi.spyOn(debian, 'debianTemplate').mockRejectedValue(new Error('no network'));
+  expect(await putTemplates({ node: { dataDir } as TestNode, note: () => {} })).toBe(false);
+});
+
+test('fails an upload whose task fails after the response', async () => {
+  vi.spyOn(exec, 'run').mockResolvedValue({ stdout: '{"data":"UPID:a"}' } as exec.RunResult);
+  const waitFor = (upid: string) => Promise.reject(new Error(`${upid} failed`));
+  await expect(upload([], { waitFor })).rejects.toThrow('UPID:a failed');
 });
