@@ -133,9 +133,10 @@ export class DebianMachine {
         ...['-smp', '1'],
         ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd')],
         // KVM on an emulated CPU is the slowest way to run guests, so only the test of KVM loads it.
+        // On a busy host, udev misses systemd's timeout for disks, and the boot would end in emergency mode.
         ...[
           '-append',
-          'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 norandmaps modprobe.blacklist=kvm_amd',
+          'root=/dev/vda rw console=ttyS0 mitigations=off init_on_alloc=0 norandmaps modprobe.blacklist=kvm_amd systemd.default_device_timeout_sec=1200',
         ],
         ...disk(join(image, 'root.ext4')),
         ...disk(packages),
