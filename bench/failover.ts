@@ -27,7 +27,7 @@ export const failover = ({ note }: BenchContext): Promise<Measured[]> =>
     note(`starting ${vmids.length} HA guests`);
     const model = await startHaGuests(lab, victim, survivor);
     const script = { model, count: vmids.length, prefix: lab.inNetworkOf(observer) };
-    const [ours, raw]: [number[], number[]] = [[], []];
+    const [first, ours, raw]: [number[], number[], number[]] = [[], [], []];
     for (let round = 0; round < rounds; round++) {
       note(`round ${round + 1} of ${rounds}`);
       if (!survivor.isOn) await survivor.start();
@@ -35,7 +35,9 @@ export const failover = ({ note }: BenchContext): Promise<Measured[]> =>
       raw.push((await timeStartScript(script)) / 1000);
       const cutAt = Date.now();
       await victim.cutPower();
-      await waitForStarts(lab, survivor, cutAt);
+      await waitForStarts(lab, survivor, cutAt, 1);
+      first.push((Date.now() - cutAt) / 1000);
+      await waitForStarts(lab, survivor, cutAt, vmids.length);
       ours.push((Date.now() - cutAt) / 1000);
       [victim, survivor] = [survivor, victim];
     }
@@ -49,6 +51,7 @@ export const failover = ({ note }: BenchContext): Promise<Measured[]> =>
         comparison: asDifference(overhead, 's', 1),
         target: { text: `at most ${maxOverheadSeconds} s on top`, met: overhead <= maxOverheadSeconds },
       },
+      { name: '  until the first one has started', unit: 's', ours: spread(first) },
     ];
   });
 
@@ -65,7 +68,7 @@ async function startHaGuests(lab: Lab, host: LabNode, standby: LabNode): Promise
     nodes: `${host.name},${standby.name}`,
     strict: 1,
   });
-  await waitForStarts(lab, host, 0);
+  await waitForStarts(lab, host, 0, vmids.length);
   return {
     ...(await lab.captureCommand(host, firstVmid)),
     vmid: firstVmid,
@@ -84,13 +87,13 @@ const waitForGuard = (node: LabNode) =>
     },
   );
 
-async function waitForStarts({ root }: Lab, node: LabNode, sinceMs: number): Promise<void> {
+async function waitForStarts({ root }: Lab, node: LabNode, sinceMs: number, count: number): Promise<void> {
   const query = { typefilter: 'qmstart', statusfilter: 'ok', since: Math.floor(sinceMs / 1000), limit: 500 };
   await waitFor(
     async () => {
       const tasks = await root.get<{ id: string }[]>(`/nodes/${node.name}/tasks`, query);
-      return new Set(tasks.map(({ id }) => id)).size === vmids.length;
+      return new Set(tasks.map(({ id }) => id)).size >= count;
     },
-    { timeout: 120, every: 250, what: `the starts of all guests on ${node.name}` },
+    { timeout: 120, every: 250, what: `the starts of ${count} guests on ${node.name}` },
   );
 }

@@ -71,7 +71,7 @@ export async function scale({ note }: BenchContext): Promise<Measured[]> {
         name: `oldest row of /cluster/resources, ${count} nodes, ${guests} guests`,
         unit: 's',
         ours: age,
-        target: { text: `at most ${maxAgeSeconds} s`, met: age.max <= maxAgeSeconds },
+        target: { text: `at most ${maxAgeSeconds} s in every sample`, met: age.max <= maxAgeSeconds },
       },
       {
         name: '  memory of a node with etcd',
