@@ -10,7 +10,6 @@ import { withCephLock } from '../lock.ts';
 import { deletePool } from '../pools/destroy.ts';
 import { disposablePools } from '../pools/manager-pool.ts';
 import { assertSafe } from '../safety/ask.ts';
-import { releaseOsd } from '../safety/holds.ts';
 import type { OsdMap } from '../status/ceph-output.ts';
 import { backendOf, withDiskLock } from './backends.ts';
 import {
@@ -73,10 +72,7 @@ export async function destroyOsd(
         );
       if (found.kind !== 'remote') await stopOsdForGood(id, task);
       assertHeld();
-      if (found.kind !== 'leftover') {
-        await purgeOsd(id, task);
-        await releaseOsd(services.store, id).catch((error: unknown) => task.warn(textOf(error)));
-      }
+      if (found.kind !== 'leftover') await purgeOsd(services, id, task);
       if (found.isLast)
         await removeManagerPool(services, task).catch((error: unknown) => task.warn(textOf(error)));
       if (found.kind === 'remote' && found.host?.children?.length === 1) await removeHost(found.host, task);

@@ -52,6 +52,14 @@ it('does not apply the holds of a dead node to a new OSD with the ID of a destro
   expect(heldDaemons(record)).toEqual([osdMap.osdDaemon(2)]);
 });
 
+it('releases the holds of an OSD in the step that a replacement shares with a destruction', async () => {
+  const { services, task } = await nodeWith([], {});
+  const daemons = [osdMap.osdDaemon(0)];
+  await placeHold(services.store, { id: 'a/stop', node: 'a', reason: 'stop', daemons, noout: true });
+  await remove.purgeOsd(services, 0, task);
+  expect(heldDaemons(readHolds(services.store))).toEqual([]);
+});
+
 it('activates the current OSD if the disk of a former one with the same ID has returned', async () => {
   const { services, task, activate } = await nodeWith(['former', 'current'], {});
   vi.spyOn(osdMap, 'osdFolder').mockReturnValue('/nonexistent');

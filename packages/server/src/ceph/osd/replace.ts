@@ -152,7 +152,7 @@ async function removeOldOsd(
       // A daemon that was killed has not told the monitors.
       await cephChange(['osd', 'down', `osd.${id}`], { signal });
       assertHeld();
-      await purgeOsd(id, task);
+      await purgeOsd(services, id, task);
       return true;
     });
     if (mayErase) await eraseOsd(services, record.oldUuid, true, task);
