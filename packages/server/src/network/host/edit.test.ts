@@ -280,6 +280,17 @@ test('marks the ports of an Open vSwitch bridge as OVSPort and unmarks them on r
   expect(findDefinition(left, 'eno2')).toMatchObject({ type: 'OVSPort' });
 });
 
+test('rejects a VLAN ID that contradicts the name, unless the file already has it', () => {
+  const fields = { type: 'vlan', 'vlan-id': 8 } as const;
+  const refusal = expect.objectContaining({ errors: { 'vlan-id': expect.stringContaining('VLAN ID 7') } });
+  const change = (text: string) =>
+    edited(text, (file) => changeInterface(file, 'eno1.7', fields, undefined, false));
+  const stanza = 'iface eno1.7 inet manual\n';
+  expect(() => edited(sample, (file) => addInterface(file, 'eno1.7', fields))).toThrow(refusal);
+  expect(() => change(stanza)).toThrow(refusal);
+  expect(change(`${stanza}\tvlan-raw-device eno1\n\tvlan-id 8\n`)).toContain('vlan-id 8');
+});
+
 test('rejects incomplete VLANs and overlong interface names', () => {
   const add = (iface: string, fields: object) => () =>
     edited(sample, (file) => addInterface(file, iface, fields));

@@ -211,11 +211,24 @@ function setFields(file: InterfacesFile, iface: string, type: InterfaceType, fie
   }
   if (fields.mtu !== undefined)
     setOption(file, iface, type.startsWith('OVS') ? 'ovs_mtu' : 'mtu', fields.mtu?.toString() ?? '');
-  const id = fields['vlan-id'];
-  if (id !== undefined && !/\.\d+$/.test(iface)) setOption(file, iface, 'vlan-id', id?.toString() ?? '');
+  if (fields['vlan-id'] !== undefined) setVlanId(file, iface, fields['vlan-id']);
   setVlanAware(file, iface, fields);
   setOvsOptions(file, iface, fields);
   if (fields.autostart !== undefined) file.setAuto(iface, fields.autostart === true);
+}
+
+/** A name such as `eno1.5` implies the ID, so the file needs no option for it. */
+function setVlanId(file: InterfacesFile, iface: string, id: number | null): void {
+  const idInName = /\.(\d+)$/.exec(iface)?.[1];
+  if (idInName === undefined) return setOption(file, iface, 'vlan-id', id?.toString() ?? '');
+  if (id === null || id === Number(idInName)) return;
+  // A handwritten stanza can override the name, and clients send back the ID that they have read.
+  if (definitionsIn(file).some((other) => other.iface === iface && other['vlan-id'] === id)) return;
+  throw new ParameterError({
+    'vlan-id': msg(
+      'network.vlanIdInName',
+    )`the name '${iface}' implies the VLAN ID ${idInName}. Use another name for VLAN ${id}`,
+  });
 }
 
 const listFields = new Set<OptionField>(['bridge_ports', 'slaves', 'ovs_ports', 'ovs_bonds', 'bridge_vids']);

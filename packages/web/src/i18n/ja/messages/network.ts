@@ -51,6 +51,7 @@ export const network = {
   'network.ifaceMissing': 'インターフェースは存在しません。',
   'network.nameTooLong': 'ネットワークインターフェースの名前は {0} 文字以内で指定してください',
   'network.vlanNoDevice': 'VLAN が使うインターフェースを指定してください',
+  'network.vlanIdInName': '名前「{0}」は VLAN ID {1} を表します。VLAN {2} には別の名前を使用してください',
   'network.vlanNoId': 'VLAN ID を指定してください',
   'network.badVlanId': '{0}: {1} は VLAN ID ではありません。1 から 4094 までを指定してください。',
   'network.noOpenVSwitch':
