@@ -96,7 +96,7 @@ test('migrates a VM, puts it under HA, and shows its recovery after a node failu
   const row = page.getByRole('row').filter({ hasText: 'web' });
   // Both the current state and the requested state must be "Started".
   const isStarted = () => row.getByText('Started', { exact: true }).nth(1).waitFor({ timeout: 30_000 });
-  await row.getByText('pve2').waitFor({ timeout: 30_000 });
+  await row.getByText('pve2', { exact: true }).waitFor({ timeout: 30_000 });
   // Wait until the guest is shown as started. Before that, the guest may be running without a guard, and the
   // cluster could not prove that it has stopped after a node failure.
   await isStarted();
@@ -106,7 +106,7 @@ test('migrates a VM, puts it under HA, and shows its recovery after a node failu
   await row.getByText('Fencing').waitFor({ timeout: 30_000 });
   await screenshot(page, 'ha/3-fencing');
   await row
-    .getByText(/pve[13]/)
+    .getByText(/^pve[13]$/)
     .waitFor({ timeout: 30_000 })
     .catch(async (cause: unknown) => {
       const status = await first.cli(['ha-manager', 'status']);
