@@ -61,6 +61,8 @@ const maxLayoutShift = 0.05;
 /** English test data that is expected to stay untranslated. */
 const data =
   /nothing installed yet|Shop front|Shop and its database|good day|email profile|Apache HTTP Server|QEMU (USB )?Tablet|root@pam|admin@pve|Google Chrome|VirtIO|Linux|Windows|Debian|AMD |Intel/;
+/** Product names, certificate names and the subjects of sent notifications are the same in every language. */
+const verbatim = /^(Proxmox VE [\d.]+|Proxmox Backup Server|Ceph RBD|\/O=.*|Health: .*)$/;
 
 /**
  * Waits until the page has a heading, has finished loading and has had no DOM changes for 200 ms. Gives up
@@ -261,7 +263,8 @@ async function faultsOf(page: Page, variant: Variant, english: ReadonlySet<strin
       variant.locale === 'ja-JP' &&
       english.has(line) &&
       /[a-z]{2,} [a-z]{2,}/i.test(line) &&
-      !data.test(line)
+      !data.test(line) &&
+      !verbatim.test(line)
     )
       faults.push(`not translated: ${line}`);
   }

@@ -22,21 +22,22 @@ type NodeParts = Pick<Services, 'paths' | 'membership'>;
 
 const nodeUnit = 'ryokan.service';
 
+const firewall = msg('system.builtInFirewall')`Ryokan: firewall`;
 /** Descriptions of the services that are part of Ryokan. All other names are units of the host. */
-const builtIn: Partial<Record<ServiceName, string>> = {
-  corosync: 'Ryokan: cluster communication (etcd)',
-  'proxmox-firewall': 'Ryokan: firewall',
-  'pve-cluster': 'Ryokan: configuration store',
-  'pve-firewall': 'Ryokan: firewall',
-  'pve-ha-crm': 'Ryokan: HA manager',
-  'pve-ha-lrm': 'Ryokan: HA agent',
-  pvedaemon: 'Ryokan: API daemon',
-  'pvefw-logger': 'Ryokan: firewall log',
-  pveproxy: 'Ryokan: web gateway',
-  pvescheduler: 'Ryokan: job scheduler',
-  pvestatd: 'Ryokan: status and metrics',
-  qmeventd: 'Ryokan: VM monitor',
-  spiceproxy: 'Ryokan: SPICE proxy',
+const builtIn: Partial<Record<ServiceName, AnyText>> = {
+  corosync: msg('system.builtInCluster')`Ryokan: cluster communication (etcd)`,
+  'proxmox-firewall': firewall,
+  'pve-cluster': msg('system.builtInStore')`Ryokan: configuration store`,
+  'pve-firewall': firewall,
+  'pve-ha-crm': msg('system.builtInHaManager')`Ryokan: HA manager`,
+  'pve-ha-lrm': msg('system.builtInHaAgent')`Ryokan: HA agent`,
+  pvedaemon: msg('system.builtInDaemon')`Ryokan: API daemon`,
+  'pvefw-logger': msg('system.builtInFirewallLog')`Ryokan: firewall log`,
+  pveproxy: msg('system.builtInGateway')`Ryokan: web gateway`,
+  pvescheduler: msg('system.builtInScheduler')`Ryokan: job scheduler`,
+  pvestatd: msg('system.builtInStatus')`Ryokan: status and metrics`,
+  qmeventd: msg('system.builtInVmMonitor')`Ryokan: VM monitor`,
+  spiceproxy: msg('system.builtInSpice')`Ryokan: SPICE proxy`,
 };
 
 const unitOf = (name: ServiceName): string =>
@@ -69,14 +70,12 @@ function hostState({ paths }: NodeParts, name: ServiceName, unit: UnitState | un
 /** The daemon that answers is running, with or without systemd. Only a cluster has cluster communication. */
 function builtInState({ membership }: NodeParts, name: ServiceName, unit: UnitState | undefined) {
   const isRunning = name !== 'corosync' || membership.members !== undefined;
-  const unavailable = restartBlocker(name);
   return {
-    desc: builtIn[name] ?? name,
+    ...withTexts({ desc: builtIn[name] ?? name, unavailable: restartBlocker(name) }),
     state: isRunning ? 'running' : 'dead',
     'active-state': isRunning ? 'active' : 'inactive',
     'unit-state': unit && runsAsService() ? unit.unitState : 'unknown',
     'built-in': 1 as const,
-    ...(unavailable === undefined ? {} : withTexts({ unavailable })),
   };
 }
 

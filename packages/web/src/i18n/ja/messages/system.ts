@@ -1,5 +1,17 @@
 /** Japanese messages about the services, time and power of a node. */
 export const system = {
+  'system.builtInCluster': 'Ryokan: クラスタ通信 (etcd)',
+  'system.builtInDaemon': 'Ryokan: API デーモン',
+  'system.builtInFirewall': 'Ryokan: ファイアウォール',
+  'system.builtInFirewallLog': 'Ryokan: ファイアウォールのログ',
+  'system.builtInGateway': 'Ryokan: Web ゲートウェイ',
+  'system.builtInHaAgent': 'Ryokan: HA エージェント',
+  'system.builtInHaManager': 'Ryokan: HA マネージャ',
+  'system.builtInScheduler': 'Ryokan: ジョブスケジューラ',
+  'system.builtInSpice': 'Ryokan: SPICE プロキシ',
+  'system.builtInStatus': 'Ryokan: 状態とメトリクス',
+  'system.builtInStore': 'Ryokan: 設定ストア',
+  'system.builtInVmMonitor': 'Ryokan: VM の監視',
   'system.chronyIgnoresSources':
     'chrony は時刻サーバの設定を読み込みません。/etc/chrony/chrony.conf に「sourcedir /etc/chrony/sources.d」の行を追加してください。',
   'system.clusterService':

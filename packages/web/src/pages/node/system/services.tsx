@@ -97,7 +97,7 @@ export function ServicesPanel({ node, mayEdit }: SystemPanelProps) {
                 title: t('system.description'),
                 width: '50%',
                 wide: true,
-                render: ({ desc }) => desc,
+                render: (row) => localized(textIn(row, 'desc') ?? ''),
               },
             ]}
             {...(mayEdit ? { menu: { nameOf: ({ service }: Row) => service, entries } } : {})}
