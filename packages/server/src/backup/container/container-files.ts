@@ -1,4 +1,4 @@
-/** Reads files from a container backup. Every request scans the entire archive, which also verifies it. */
+/** Reads files from a container backup. Every file restore request scans the entire archive, which also verifies it. */
 
 import { ftruncate, write } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -15,8 +15,9 @@ import { filesUnreadable, noSuchFile } from '../files/image-program.ts';
 import type { FileBrowser, PathInBackup } from '../strategy.ts';
 import { configFolder } from './archived-config.ts';
 import type { FileEntry } from './pxar/file-entry.ts';
+import { readPxar } from './pxar/reader.ts';
 import { readTar, type TarMember } from './pxar/tar-reader.ts';
-import { storedFiles } from './stored-files.ts';
+import { openPxar, storedFiles } from './stored-files.ts';
 import { TarPipe } from './tar-pipe.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
@@ -135,26 +136,44 @@ class LinksByTarget {
 const configFiles = [`${configFolder}/pct.conf`, `${configFolder}/pct.fw`];
 
 /** Calls `visit` for each of the container's files. The config in the archive is not one of them. */
-export async function scan(
+async function visitFiles<Member extends Pick<TarMember, 'entry'>>(
+  members: AsyncIterable<Member>,
+  signal: AbortSignal,
+  visit: (member: Member) => Promise<void> | void,
+): Promise<void> {
+  // The directory of the config is held back until it turns out to have files of the container.
+  let heldFolder: Member | undefined;
+  for await (const member of members) {
+    signal.throwIfAborted();
+    const { path } = member.entry;
+    if (path.split('/').includes('..')) throw new Error('the archive has an impossible file name');
+    if (path === configFolder) heldFolder = member;
+    if (path === configFolder || configFiles.includes(path)) continue;
+    if (heldFolder && isWithin(path, configFolder)) {
+      await visit(heldFolder);
+      heldFolder = undefined;
+    }
+    await visit(member);
+    // Reaching the next member of a tar archive means reading all data of this one.
+    signal.throwIfAborted();
+  }
+}
+
+/** Visits the metadata of the files. Their contents are skipped, and thus not verified, if the format allows it. */
+export async function scanEntries(
+  location: PathInBackup,
+  visit: (member: Pick<TarMember, 'entry'>) => void,
+): Promise<void> {
+  const { backup, signal } = location;
+  const pxar = typeof backup === 'string' ? undefined : await openPxar(backup);
+  await (pxar ? visitFiles(readPxar(...pxar), signal, visit) : scan(location, visit));
+}
+
+async function scan(
   { backup, signal }: PathInBackup,
   visit: (member: TarMember) => Promise<void> | void,
 ): Promise<void> {
-  const work = async (bytes: ByteReader) => {
-    // The directory of the config is held back until it turns out to have files of the container.
-    let heldFolder: TarMember | undefined;
-    for await (const member of readTar(bytes, true)) {
-      signal.throwIfAborted();
-      const { path } = member.entry;
-      if (path.split('/').includes('..')) throw new Error('the archive has an impossible file name');
-      if (path === configFolder) heldFolder = member;
-      if (path === configFolder || configFiles.includes(path)) continue;
-      if (heldFolder && isWithin(path, configFolder)) {
-        await visit(heldFolder);
-        heldFolder = undefined;
-      }
-      await visit(member);
-    }
-  };
+  const work = (bytes: ByteReader) => visitFiles(readTar(bytes, true), signal, visit);
   try {
     if (typeof backup === 'string') await readArchiveFile(backup, signal, work);
     else await work(new ByteReader(storedFiles(backup)));

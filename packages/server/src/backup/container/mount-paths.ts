@@ -8,7 +8,7 @@ import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { BackupSource } from '../restore/source.ts';
 import { excludeFileName } from './changes/pxar-exclude.ts';
-import { scan } from './container-files.ts';
+import { scanEntries } from './container-files.ts';
 
 /** Maximum number of symbolic links in one path, as in the kernel. */
 const maxSymlinks = 40;
@@ -36,7 +36,8 @@ export async function findMounts(
   const links = new Map<string, string>();
   const foldersWithFiles = new Set<string>();
   const seenAll = new AbortController();
-  await scan({ backup, place: '', signal: AbortSignal.any([signal, seenAll.signal]) }, ({ entry }) => {
+  const location = { backup, place: '', signal: AbortSignal.any([signal, seenAll.signal]) };
+  await scanEntries(location, ({ entry }) => {
     const path = `/${entry.path}`;
     if (entry.type === 'symlink') links.set(path, entry.link);
     // Directories and the file with the patterns remain in a backup from which all data is excluded.

@@ -5,14 +5,21 @@ import { StoredStream } from '../../storage/datastore/stored-stream.ts';
 import { readStream } from '../../storage/datastore/stream.ts';
 import { pxarAsTar } from './pxar/reader.ts';
 
+const readIndex = async (backup: StoredBackup, name: string) => DynamicIndex.decode(await backup.index(name));
+
+/** Returns undefined for a backup from an earlier version, which contains a tar archive instead of pxar. */
+export async function openPxar(
+  backup: StoredBackup,
+): Promise<[archive: StoredStream, contents?: StoredStream] | undefined> {
+  const has = (name: string) => backup.files.some(({ filename }) => filename === name);
+  const stream = async (name: string) => new StoredStream(backup, await readIndex(backup, name));
+  if (has('root.tar.didx')) return undefined;
+  if (has('root.mpxar.didx')) return [await stream('root.mpxar.didx'), await stream('root.ppxar.didx')];
+  return [await stream('root.pxar.didx')];
+}
+
 /** Returns the files of a deduplicated backup as a tar stream. */
 export async function* storedFiles(backup: StoredBackup): AsyncGenerator<Buffer> {
-  const has = (name: string) => backup.files.some(({ filename }) => filename === name);
-  const index = async (name: string) => DynamicIndex.decode(await backup.index(name));
-  const stream = async (name: string) => new StoredStream(backup, await index(name));
-  // Backups from earlier versions contain a tar archive instead of pxar.
-  if (has('root.tar.didx')) yield* readStream(backup, await index('root.tar.didx'));
-  else if (has('root.mpxar.didx'))
-    yield* pxarAsTar(await stream('root.mpxar.didx'), await stream('root.ppxar.didx'));
-  else yield* pxarAsTar(await stream('root.pxar.didx'));
+  const pxar = await openPxar(backup);
+  yield* pxar ? pxarAsTar(...pxar) : readStream(backup, await readIndex(backup, 'root.tar.didx'));
 }
