@@ -25,12 +25,14 @@ let fault: { match: string; status: number; body: string } | undefined;
 /** Number of DELETE requests that succeed before the others are refused. */
 let allowedDeletions = 0;
 let beforeChunkList: (() => Promise<void>) | undefined;
+let beforeIndexRead: ((key: string) => unknown) | undefined;
 
 beforeEach(async () => {
   objects.clear();
   allowedDeletions = Number.POSITIVE_INFINITY;
   fault = undefined;
   beforeChunkList = undefined;
+  beforeIndexRead = undefined;
   server = createServer(async (request, response) => {
     const parts: Buffer[] = [];
     for await (const part of request) parts.push(part as Buffer);
@@ -43,6 +45,7 @@ beforeEach(async () => {
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
     if (url.searchParams.get('prefix')?.endsWith('.chunks/')) await beforeChunkList?.();
     if (url.searchParams.get('list-type') === '2') return response.end(listResponse(url.searchParams));
+    if (request.method === 'GET' && key.endsWith('.didx')) await beforeIndexRead?.(key);
     if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
     if (request.method === 'DELETE') objects.delete(key);
     const found = objects.get(key);
@@ -116,6 +119,24 @@ test('garbage collection removes only unreferenced chunks, and none while a back
   const [found] = await store.list();
   expect(found).toMatchObject({ name: second.name, time: 1001 });
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
+});
+
+test('garbage collection skips a backup that is removed meanwhile, but stops at an index that is lost', async () => {
+  const store = datastore();
+  const create = async (content: string) => {
+    const backup = await backUp(store, [content]);
+    await backup.finish();
+    return backup.name;
+  };
+  const [first, second, third] = [await create('one'), await create('two'), await create('three')];
+  await create('kept');
+  await store.remove(first);
+  beforeIndexRead = (key) => key.includes(second) && store.remove(second);
+  expect(await store.collect()).toMatchObject({ chunks: 2 });
+  await store.remove(third);
+  beforeIndexRead = (key) => objects.delete(key);
+  await expect(store.collect()).rejects.toThrow('damaged');
+  expect(chunks()).toBe(2);
 });
 
 test('only the undo of an interrupted backup removes its leftovers and frees its chunks', async () => {

@@ -5,6 +5,7 @@ import { unusableIndex } from '../damage.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
 import { DigestSet } from '../digest-set.ts';
 import { activityOf, heartbeatFile } from '../heartbeat.ts';
+import { manifestFile } from '../manifest.ts';
 import { parseSnapshotName } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
@@ -54,8 +55,8 @@ export async function collectBucketGarbage(
     signal?.throwIfAborted();
     const { key } = indexes[number] as StoredObject;
     const index = await client.get(key);
-    if (!index) throw unusableIndex(key);
-    used.addIndex(key, index);
+    if (index) used.addIndex(key, index);
+    else if (!(await isBackupRemoved(bucket, key))) throw unusableIndex(key);
   });
   for await (const page of client.listPages(prefix + chunksFolder))
     await mapConcurrent(page.length, maxConcurrentRequests, async (number) => {
@@ -69,6 +70,20 @@ export async function collectBucketGarbage(
       result.bytes += size;
     });
   return result;
+}
+
+/**
+ * Returns true if the backup of an index was removed after it was listed, which does not need the lock. A removal
+ * deletes the manifest first, so a missing index next to a manifest is damage.
+ */
+async function isBackupRemoved(
+  { client, prefix, backups }: CollectedBucket,
+  indexKey: string,
+): Promise<boolean> {
+  const folder = posix.dirname(indexKey);
+  if (!backups.has(folder.slice(prefix.length))) return false;
+  const remaining = await client.list(`${folder}/`);
+  return !remaining.some(({ key }) => key === indexKey || key === `${folder}/${manifestFile}`);
 }
 
 async function readActivity(
