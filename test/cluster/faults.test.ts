@@ -72,6 +72,14 @@ async function round(fault: Fault, log: string[]): Promise<void> {
   if (found.length > 0) throw new Error(formatViolations(found, 0));
 }
 
+// A short run draws only some faults, and a signal that reaches no process would pass unnoticed.
+test.each(['daemon', 'gateway', 'etcd'] as const)(
+  'the faults find the %s process of each node',
+  (program) => {
+    for (const node of cluster.nodes) expect(new Victim(node, folder).processes(program)).not.toEqual([]);
+  },
+);
+
 test(
   `the cluster stays consistent through ${seconds} s of faults (seed ${seed})`,
   async () => {
@@ -82,7 +90,8 @@ test(
       if (faults.length === 0)
         faults = faultsFor(victims, random, isLong ? 30 : 6).filter(({ name }) => faultFilter.test(name));
       const fault = faults.pop() as Fault;
-      await round(fault, log).catch((error: unknown) => {
+      await round(fault, log).catch(async (error: unknown) => {
+        await clients.stop();
         throw new Error(`${fault.name}: ${String(error)}\n${log.slice(-12).join('\n')}`, { cause: error });
       });
     }

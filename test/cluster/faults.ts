@@ -136,7 +136,8 @@ export class Victim {
  */
 const runsProgram = (pid: number, program: Program): boolean =>
   commandLine(pid)
-    .slice(0, 3)
+    .filter((word) => !word.startsWith('-'))
+    .slice(0, 2)
     .some((word) => programs[program].test(word));
 
 /**
