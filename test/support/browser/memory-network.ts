@@ -8,6 +8,12 @@ import { InterfacesFile } from '../../../packages/server/src/network/interfaces-
 
 export type MemoryNetwork = Awaited<ReturnType<typeof serveNetwork>>;
 
+/** Converts a form value to the type that the API's validation passes to the editing code. */
+function parseField(key: string, value: string): boolean | number | string {
+  if (key === 'autostart' || key === 'bridge_vlan_aware') return value === '1';
+  return key === 'vlan-id' || key === 'mtu' ? Number(value) : value;
+}
+
 export async function serveNetwork(page: Page, content: string) {
   const file = InterfacesFile.parse(content);
   await page.route(/\/json\/nodes\/pve1\/network(?:\/[\w.]+)?$/, (route) => {
@@ -15,10 +21,7 @@ export async function serveNetwork(page: Page, content: string) {
     if (request.method() === 'GET')
       return route.fulfill({ json: { data: networkRows([], definitionsIn(file), undefined) } });
     const params = new URLSearchParams(request.postData() ?? '');
-    const isSwitch = (key: string) => key === 'autostart' || key === 'bridge_vlan_aware';
-    const fields = Object.fromEntries(
-      [...params].map(([key, value]) => [key, isSwitch(key) ? value === '1' : value]),
-    );
+    const fields = Object.fromEntries([...params].map(([key, value]) => [key, parseField(key, value)]));
     const iface = params.get('iface') ?? request.url().split('/').at(-1) ?? '';
     if (request.method() === 'POST') addInterface(file, iface, fields);
     else changeInterface(file, iface, fields, params.get('delete') ?? undefined, true);

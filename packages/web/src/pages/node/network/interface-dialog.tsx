@@ -69,7 +69,7 @@ export function InterfaceDialog(props: {
         string
       >,
   );
-  // The server ignores the VLAN ID of an interface whose name contains one, such as `eno1.20`.
+  // A name such as `eno1.20` implies the VLAN ID, and the server refuses any other.
   const idInName = type === 'vlan' ? /\.(\d+)$/.exec(iface)?.[1] : undefined;
   const values = idInName && !entry ? { ...entered, 'vlan-id': idInName } : entered;
   const [dhcp, setDhcp] = useState(entry?.method === 'dhcp');
