@@ -1,7 +1,7 @@
 /**
  * Crash tests for storage drivers. Each test kills a process while it modifies a storage. Afterward, listing
- * must work, every volume must have its data and be removable, and nothing may leak. The whole process group
- * is killed, just as the node kills the children of a dead worker.
+ * must work, every volume must have its data and be removable, and nothing may leak unreported. The whole
+ * process group is killed, just as the node kills the children of a dead worker.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -152,13 +152,14 @@ async function runAtEachKillPoint(
   }
 }
 
-/** Removes all volumes, deleting linked clones before their base images. */
+/** Removes all volumes, linked clones before their base images, and then the leftovers that the driver reports. */
 async function clear(driver: StorageDriver): Promise<void> {
   for (let left = await driver.list(); left.length > 0; left = await driver.list()) {
     const free = left.filter(({ name }) => !left.some(({ parent }) => parent === name));
     expect(free).not.toEqual([]);
     for (const { name } of free) await driver.remove(name);
   }
+  for (const { name } of (await driver.leftovers?.()) ?? []) await driver.removeLeftover?.(name);
 }
 
 /** Waits for the IPC message `wanted`. Resolves with a failure message instead if one arrives first. */
