@@ -142,6 +142,10 @@ describe('md mirror', () => {
       const machine = machines.md;
       await bootNode(machine, { skipsNode: true });
       expect(await machine.run('mokutil --sb-state; findmnt -n -o FSTYPE /')).toBe('SecureBoot enabled\nxfs');
+      // Without the USB controller of the installation, one card has moved into the other's PCI slot.
+      expect(await machine.run('dmesg | grep -o "renamed from [a-z]*"')).toBe(
+        'renamed from eth\nrenamed from eth',
+      );
       for (const card of [0, 1]) {
         await machine.setLink(card, false);
         await waitFor(() => lab.network.namespace.pings(addressOf(2)), {

@@ -42,13 +42,26 @@ export async function configureGrub(machine: Machine, plan: Plan): Promise<void>
 }
 
 /**
- * The ready initramfs lacks only the array's line in mdadm.conf, and building a new one would take longer than the rest
- * of the installation. The kernel unpacks concatenated archives in order, so an appended file replaces the earlier one.
+ * Returns the paths that the ready initramfs lacks, relative to the root. Without the link files, udev would first name
+ * the interfaces after their PCI slots. Once the slots have changed, such a name can block another card's pinned name.
  */
-async function addArrayToInitramfs({ run, target }: Machine): Promise<void> {
+function missingInInitramfs({ files, mirror }: Plan): string[] {
+  return [
+    ...(mirror ? ['etc/mdadm/mdadm.conf'] : []),
+    // The kernel does not create parent directories.
+    ...['etc/systemd', 'etc/systemd/network'],
+    ...files.filter(({ path }) => path.endsWith('.link')).map(({ path }) => path.slice(1)),
+  ];
+}
+
+/**
+ * Building a new initramfs would take longer than the rest of the installation. The kernel unpacks concatenated
+ * archives in order, so an appended file replaces the earlier one.
+ */
+async function appendToInitramfs({ run, target }: Machine, paths: readonly string[]): Promise<void> {
   const { stdout } = await run('cpio', ['--create', '--format=newc', '--quiet'], {
     cwd: target,
-    input: 'etc/mdadm/mdadm.conf\n',
+    input: `${paths.join('\n')}\n`,
     onLine: () => {},
   });
   const folder = join(target, 'boot');
@@ -61,7 +74,7 @@ export async function installBootLoaders(
   plan: Plan,
   fileSystems: readonly CreatedFileSystem[],
 ): Promise<void> {
-  if (plan.mirror) await addArrayToInitramfs(machine);
+  await appendToInitramfs(machine, missingInInitramfs(plan));
   for (const { path } of biosDisks(plan)) await inTarget(machine, 'grub-install', ['--target=i386-pc', path]);
   const uuids = fileSystems.filter(({ type }) => type === 'vfat').map(({ uuid }) => `${uuid}\n`);
   await writeInTarget(machine, '/etc/ryokan/boot-partitions', uuids.join(''));

@@ -237,11 +237,18 @@ describe('install', () => {
     expect(programs.slice(0, 5)).toEqual(['mdadm', 'udevadm', 'wipefs', 'dd', 'vgcreate']);
   });
 
-  it('appends the configuration of an md mirror to the ready initramfs', async () => {
-    const { start, target } = prepare(mirrors.md ?? ext4);
+  it.each([
+    ['the configuration of an md mirror', mirrors.md ?? ext4, /etc\/mdadm\/mdadm\.conf\n/],
+    [
+      'the pinned interface names',
+      ext4,
+      /etc\/systemd\netc\/systemd\/network\n(\S+\/50-ryokan-\w+\.link\n)+$/,
+    ],
+  ])('appends %s to the ready initramfs', async (_, setup, files) => {
+    const { start, target } = prepare(setup);
     await start();
     const appended = readFileSync(join(target, 'boot/initrd.img-6')).subarray('ready'.length);
-    expect(String(gunzipSync(appended))).toBe('archive of etc/mdadm/mdadm.conf\n');
+    expect(String(gunzipSync(appended))).toMatch(files);
   });
 
   it('exports the ZFS pool and leaves its GUID for the first boot', async () => {
