@@ -1,6 +1,7 @@
 /**
  * Three machines become a cluster without a keystroke. An installation takes minutes, so each machine has other
  * hardware, another layout and another source of its answer. Before that, the two mirrors lose a disk.
+ * The three machines need two free cores. On less, etcd misses its timeouts and the last node cannot join.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -203,8 +203,10 @@ export async function bootNode(machine: TestMachine, options: BootOptions = {}):
 }
 
 export async function waitForUnits(machine: TestMachine): Promise<void> {
-  const waitForBoot =
-    'systemctl is-system-running --wait >/dev/null || systemctl --failed --plain --no-legend';
+  const waitForBoot = `systemctl is-system-running --wait >/dev/null ||
+    systemctl --failed --plain --no-legend | while read -r unit rest; do
+      echo "$unit $rest"; journalctl --boot --lines 20 --unit "$unit"
+    done`;
   const failed = await machine.run(waitForBoot, 3600);
   if (failed !== '') throw new Error(`units have failed:\n${failed}`);
 }
