@@ -44,7 +44,8 @@ export const suites: readonly Suite[] = [
   },
   // Each of these files runs a Ceph cluster that keeps two cores busy for minutes.
   { name: 'ceph', include: ['test/ceph/'], needsRoot: true, isSerial: true },
-  { name: 'lab', include: ['test/lab/'], needsRoot: true },
+  // Emulated machines that share a core miss the timeouts of systemd and etcd.
+  { name: 'lab', include: ['test/lab/'], needsRoot: true, isSerial: true },
   {
     name: 'cluster',
     include: ['test/cluster/'],
