@@ -1,4 +1,6 @@
 /** Serves the network API of a mock node from an interfaces file in memory, with the server's own editing code. */
+import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
+import { requireValid } from '@ryokan/api/validate.ts';
 import type { Page } from 'playwright-core';
 import { definitionsIn } from '../../../packages/server/src/network/host/definition.ts';
 import { addInterface, changeInterface } from '../../../packages/server/src/network/host/edit.ts';
@@ -8,23 +10,20 @@ import { InterfacesFile } from '../../../packages/server/src/network/interfaces-
 
 export type MemoryNetwork = Awaited<ReturnType<typeof serveNetwork>>;
 
-/** Converts a form value to the type that the API's validation passes to the editing code. */
-function parseField(key: string, value: string): boolean | number | string {
-  if (key === 'autostart' || key === 'bridge_vlan_aware') return value === '1';
-  return key === 'vlan-id' || key === 'mtu' ? Number(value) : value;
-}
-
 export async function serveNetwork(page: Page, content: string) {
   const file = InterfacesFile.parse(content);
   await page.route(/\/json\/nodes\/pve1\/network(?:\/[\w.]+)?$/, (route) => {
     const request = route.request();
     if (request.method() === 'GET')
       return route.fulfill({ json: { data: networkRows([], definitionsIn(file), undefined) } });
-    const params = new URLSearchParams(request.postData() ?? '');
-    const fields = Object.fromEntries([...params].map(([key, value]) => [key, parseField(key, value)]));
-    const iface = params.get('iface') ?? request.url().split('/').at(-1) ?? '';
-    if (request.method() === 'POST') addInterface(file, iface, fields);
-    else changeInterface(file, iface, fields, params.get('delete') ?? undefined, true);
+    const form = { node: 'pve1', ...Object.fromEntries(new URLSearchParams(request.postData() ?? '')) };
+    if (request.method() === 'POST') {
+      const fields = requireValid(nodeNetworkCreate.params, form);
+      addInterface(file, fields.iface, fields);
+    } else {
+      const fields = requireValid(nodeNetworkSet.params, { ...form, iface: request.url().split('/').at(-1) });
+      changeInterface(file, fields.iface, fields, fields.delete, true);
+    }
     return route.fulfill({ json: { data: null } });
   });
   return {
