@@ -18,20 +18,31 @@ import {
 import { testCacheDir } from '../../../test/support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../../test/support/images/tiny-guest.ts';
 import { waitFor } from '../../../test/support/node/wait.ts';
+import {
+  mountSparseFileSystem,
+  type SparseFileSystem,
+} from '../../../test/support/storage/sparse-file-system.ts';
 import { qmp } from '../../../test/support/vm/qmp.ts';
 import * as containerWizard from '../src/forms/wizard/container/draft.ts';
 import * as vmWizard from '../src/forms/wizard/vm/draft.ts';
 
 const [vm, container] = [100, 101];
+let fileSystem: SparseFileSystem;
 let lab: ContainerLab;
 
 beforeAll(async () => {
-  lab = await openContainerLab('bkw', { natBridge: true, controlGroups: true });
+  // The node refuses the wizard's 32 GiB disk unless that much space is free, although the test writes little.
+  fileSystem = await mountSparseFileSystem('ext4', '64G');
+  const dataDir = join(fileSystem.path, 'node');
+  lab = await openContainerLab('bkw', { natBridge: true, controlGroups: true, dataDir });
   const folder = join(lab.node.dataDir, 'storage/template/iso');
   await mkdir(folder, { recursive: true });
   await copyFile((await buildTinyGuest(testCacheDir())).iso, join(folder, 'tiny.iso'));
 });
-afterAll(() => lab?.close());
+afterAll(async () => {
+  await lab?.close();
+  await fileSystem?.remove();
+});
 
 /** Sets only what the wizards ask for or preselect: the VMID, the medium, the password, the storage and the bridge. */
 async function createGuests(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Test fixture for containers: a node with a busybox template, and helpers to operate its containers. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { controlGroupName } from '../../../packages/server/src/host/process/cgroup-name.ts';
@@ -9,6 +9,7 @@ import { writeBusyboxTemplate } from '../images/busybox-template.ts';
 import type { ApiSession } from '../node/api-session.ts';
 import { type NodeOptions, startNode, type TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
+import { mountSparseFileSystem } from '../storage/sparse-file-system.ts';
 
 export const busyboxTemplate = 'local:vztmpl/busybox.tar.gz';
 
@@ -134,7 +135,7 @@ export class ContainerLab {
  */
 export async function openContainerLab(
   name: string,
-  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'env'> = { natBridge: true },
+  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'env' | 'dataDir'> = { natBridge: true },
 ): Promise<ContainerLab> {
   const node = await startNode({ ...options, name });
   const folder = join(node.dataDir, 'storage/template/cache');
@@ -145,25 +146,5 @@ export async function openContainerLab(
   return lab;
 }
 
-/**
- * Mounts a btrfs file system on a loop device, for tests that need volume snapshots. Call this before opening
- * the lab, because a node with its own network namespace does not see later mounts. Remove the file system
- * after closing the lab. `size` uses the syntax of truncate(1).
- */
-export async function mountBtrfs(
-  size = '1500M',
-): Promise<{ readonly path: string; remove(): Promise<void> }> {
-  const folder = await mkdtemp('/tmp/ryokan-btrfs-');
-  const [path, image] = [join(folder, 'pool'), join(folder, 'pool.img')];
-  await mkdir(path);
-  await run('truncate', ['--size', size, image]);
-  await run('mkfs.btrfs', ['-q', image]);
-  await run('mount', ['-o', 'loop', image, path]);
-  return {
-    path,
-    remove: async () => {
-      await run('umount', [path]);
-      await rm(folder, { recursive: true });
-    },
-  };
-}
+/** Mounts a file system for tests that need volume snapshots. Call this before opening the lab. */
+export const mountBtrfs = (size = '1500M') => mountSparseFileSystem('btrfs', size);
