@@ -104,6 +104,11 @@ describe('parseAnswer', () => {
       `${toml}[cluster]\naddress = "192.0.2.1"\ntoken = "${'a'.repeat(48)}"`,
       /fingerprint/,
     ],
+    [
+      'a pinned name that the kernel also assigns',
+      `${toml}[network.interface-name-pinning]\nenabled = true\nmapping."52:54:00:00:00:01" = "eth1"`,
+      /kernel can give 'eth1' to another card/,
+    ],
   ])('names the cause for %s, without showing a secret', (_, text, cause) => {
     expect(refusalOf(parse(text))).toMatch(cause);
     expect(JSON.stringify(parse(text))).not.toMatch(/correct|12345678/);
