@@ -185,6 +185,14 @@ const waitForContainer = () =>
     what: 'a reply from the container',
   });
 
+test('rebuilds the initramfs when asked to pin names that are pinned', { timeout: hourMs }, async () => {
+  await root.run('POST', `${path}/network/pinned-names`, {}, 1800);
+  // lsinitramfs does not list the copy that the installer has appended.
+  expect(await machine.run('lsinitramfs /boot/initrd.img-* | grep ryokan', 300)).toContain(
+    '50-ryokan-nic0.link',
+  );
+});
+
 test('refuses to erase the node when the ISO boots again', { timeout: hourMs }, async () => {
   await machine.shutDown();
   const before = (await stat(machine.diskFile('SYSTEM'))).mtimeMs;

@@ -3,7 +3,8 @@
  * an interface such as eno1, and the config would refer to a name that no longer exists.
  */
 import { existsSync } from 'node:fs';
-import { readTextIfPresent } from '../../host/files.ts';
+import { rm } from 'node:fs/promises';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 
@@ -22,6 +23,9 @@ export interface Link {
 export const linkFileName = (name: string): string => `systemd/network/50-ryokan-${name}.link`;
 
 const fileOf = (name: string): string => systemFile(linkFileName(name));
+
+/** This file exists while the initramfs is out of date, so that a failed or interrupted rebuild is retried. */
+const rebuildMarker = (): string => systemFile('systemd/network/.ryokan-initramfs-outdated');
 
 /**
  * Returns a systemd.link(5) file. Matching on the type excludes bridges and VLANs, which share their port's
@@ -59,22 +63,53 @@ const isRandom = (name: string): boolean =>
 /** Returns true for an SR-IOV virtual function, which is created dynamically and has no stable address. */
 const isVirtual = (name: string): boolean => existsSync(`/sys/class/net/${name}/device/physfn`);
 
-/** Pins the current names of all physical interfaces. Resolves with the newly pinned names. */
-export async function pinNames(): Promise<string[]> {
+/**
+ * Pins the current names of all physical interfaces. Resolves with the newly pinned names. `alwaysRebuild`
+ * updates the initramfs even if no link file changes.
+ */
+export async function pinNames({ alwaysRebuild = false } = {}): Promise<string[]> {
   const { stdout } = await run('ip', ['-json', 'link']);
   const links = (JSON.parse(stdout) as Link[]).filter(
     ({ ifname }) => existsSync(`/sys/class/net/${ifname}/device`) && !isVirtual(ifname) && !isRandom(ifname),
   );
-  const written: string[] = [];
-  for (const [name, mac] of pinnable(links)) {
+  if (alwaysRebuild) await writeSystemFile(rebuildMarker(), '');
+  return applyPins(pinnable(links), rebuildInitramfs);
+}
+
+/** Writes the link files for `pins`, which maps names to MAC addresses. Resolves with the changed names. */
+export async function applyPins(
+  pins: ReadonlyMap<string, string>,
+  rebuild: () => Promise<void>,
+): Promise<string[]> {
+  const changed: string[] = [];
+  for (const [name, mac] of pins) {
     const text = linkFile(name, mac);
-    if (readTextIfPresent(fileOf(name)) === text) continue;
+    // udev applies only the first matching file, so the pin of a former name could undo a rename.
+    const formerNames = namesPinnedTo(mac).filter((other) => other !== name);
+    if (formerNames.length === 0 && readTextIfPresent(fileOf(name)) === text) continue;
+    await writeSystemFile(rebuildMarker(), '');
     await writeSystemFile(fileOf(name), text);
-    written.push(name);
+    for (const former of formerNames) await rm(fileOf(former), { force: true });
+    changed.push(name);
   }
-  // Update the initramfs. If an interface's driver loads from the initramfs, the link files in the initramfs
-  // determine the interface's name.
-  if (written.length > 0 && existsSync('/usr/sbin/update-initramfs'))
-    await run('update-initramfs', ['-u'], { timeout: 600_000 });
-  return written;
+  if (existsSync(rebuildMarker())) {
+    await rebuild();
+    await rm(rebuildMarker(), { force: true });
+  }
+  return changed;
+}
+
+/** Ignores files with any other content than `linkFile` returns, because the user has edited those. */
+const namesPinnedTo = (mac: string): string[] =>
+  readDirOrEmpty(systemFile('systemd/network'))
+    .flatMap((file) => /^50-ryokan-(.+)\.link$/.exec(file)?.[1] ?? [])
+    .filter((name) => readTextIfPresent(fileOf(name)) === linkFile(name, mac));
+
+/**
+ * If an interface's driver loads from the initramfs, the link files in the initramfs determine the
+ * interface's name. That includes the initramfs of a fallback kernel.
+ */
+async function rebuildInitramfs(): Promise<void> {
+  if (existsSync('/usr/sbin/update-initramfs'))
+    await run('update-initramfs', ['-u', '-k', 'all'], { timeout: 1_800_000 });
 }

@@ -78,7 +78,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   table.onTask(nodeNetworkPin, {
     plan: () => void skipInDryRun('ties the names of the network interfaces to their MAC addresses'),
     async run(_params, task) {
-      const names = await pinNames();
+      const names = await pinNames({ alwaysRebuild: true });
       task.log(
         names.length === 0
           ? msg('network.alreadyPinned')`The names of all physical network interfaces are pinned already.`

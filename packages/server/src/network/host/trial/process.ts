@@ -63,9 +63,9 @@ export async function runTrial(folder: string): Promise<void> {
   } finally {
     releasePidFile(files.pid);
   }
-  // Pin the interface names that the confirmed config refers to. Ignore errors, because the trial has already
-  // succeeded.
-  if (readTrial(folder)?.phase === 'kept') await pinNames().catch(() => []);
+  // Pin the interface names that the confirmed config refers to. The trial has already succeeded, so an error
+  // only ends this process and is written to its log.
+  if (readTrial(folder)?.phase === 'kept') await pinNames();
 }
 
 class Trial {
