@@ -36,7 +36,7 @@ export const suites: readonly Suite[] = [
       'test/stress/',
       'packages/web/test/',
       // The other cluster tests take minutes each.
-      ...['ceph', 'failover', 'faults', 'forced-leave', 'history', 'invariants'].map(
+      ...['acknowledgements', 'ceph', 'failover', 'faults', 'forced-leave', 'history', 'invariants'].map(
         (name) => `test/cluster/${name}.test.ts`,
       ),
     ],

@@ -2,10 +2,10 @@
  * Follows the guests through /proc and their acknowledgements, without asking the product. It checks that no guest
  * runs on two nodes and keeps each guest's ledger.
  */
-import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { WrittenRecord } from '../../support/vm/record-guest.ts';
-import { parseRecordLines } from './disks.ts';
+import { AcknowledgementReader } from './acknowledgements.ts';
 import { type GuestPlan, guests } from './guests.ts';
 import type { Host } from './host.ts';
 import { Ledger } from './ledger.ts';
@@ -49,26 +49,11 @@ function findInstances(node: string, pid: number): Instance[] {
   return childrenOf(pid).flatMap((child) => findInstances(node, child));
 }
 
-function readFrom(path: string, offset: number): Buffer {
-  let descriptor: number | undefined;
-  try {
-    descriptor = openSync(path, 'r');
-    const bytes = Buffer.alloc(Math.max(0, fstatSync(descriptor).size - offset));
-    return bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, offset));
-  } catch {
-    // The guest has not acknowledged anything yet, or it has just stopped.
-    return Buffer.alloc(0);
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
-  }
-}
-
 export class Observer {
   readonly violations = new Set<string>();
   #instances: Instance[] = [];
   readonly #ledgers = new Map(guests.map(({ vmid }) => [vmid, new Ledger()]));
-  /** How much of each file of acknowledgements has been read. */
-  readonly #offsets = new Map<string, number>();
+  readonly #reader = new AcknowledgementReader();
   /** The nodes on which each guest was seen since `forgetVisits`. */
   readonly #visits = new Map<number, Set<string>>();
   readonly #timer = setInterval(() => this.poll(), pollIntervalMs);
@@ -138,27 +123,8 @@ export class Observer {
   }
 
   #newRecords(guest: GuestPlan, instances: readonly Instance[]): WrittenRecord[] {
-    if (guest.type === 'lxc')
-      return instances.flatMap(({ pid }) => {
-        const bytes = this.#consume(
-          `/proc/${pid}/root/dev/acknowledged`,
-          (unread) => unread.lastIndexOf('\n') + 1,
-        );
-        return parseRecordLines(bytes.toString());
-      });
-    const bytes = this.#consume(this.reportsOf(guest), ({ length }) => length - (length % 8));
-    return Array.from({ length: bytes.length / 8 }, (_, index) => ({
-      number: bytes.readUInt32LE(index * 8),
-      boot: bytes.readUInt32LE(index * 8 + 4),
-    }));
-  }
-
-  /** Returns the unread part of a file, up to the length that `complete` returns for it. */
-  #consume(path: string, complete: (unread: Buffer) => number): Buffer {
-    const offset = this.#offsets.get(path) ?? 0;
-    const unread = readFrom(path, offset);
-    const length = complete(unread);
-    this.#offsets.set(path, offset + length);
-    return unread.subarray(0, length);
+    return guest.type === 'lxc'
+      ? instances.flatMap(({ pid }) => this.#reader.readContainer(`/proc/${pid}/root/dev/acknowledged`))
+      : this.#reader.readVm(this.reportsOf(guest));
   }
 }
