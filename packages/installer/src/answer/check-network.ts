@@ -133,8 +133,8 @@ function* pinningProblems(mapping: Readonly<Record<string, string>>): Iterable<P
     else if (/^eth\d+$/.test(name))
       yield problem(
         field,
-        `The kernel can give '${name}' to another card at boot. Use a name such as nic0.`,
-        `「${name}」は、起動時にカーネルが別のカードに割り当てることがあります。nic0 などの名前を指定してください。`,
+        `The kernel can give '${name}' to another interface at boot. Use a name such as nic0.`,
+        `「${name}」は、起動時にカーネルが別のインターフェースに割り当てることがあります。nic0 などの名前を指定してください。`,
       );
     else if (names.indexOf(name) < index)
       yield problem(field, `'${name}' is given twice.`, `「${name}」が重複しています。`);

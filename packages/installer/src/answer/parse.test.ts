@@ -107,7 +107,7 @@ describe('parseAnswer', () => {
     [
       'a pinned name that the kernel also assigns',
       `${toml}[network.interface-name-pinning]\nenabled = true\nmapping."52:54:00:00:00:01" = "eth1"`,
-      /kernel can give 'eth1' to another card/,
+      /kernel can give 'eth1' to another interface/,
     ],
   ])('names the cause for %s, without showing a secret', (_, text, cause) => {
     expect(refusalOf(parse(text))).toMatch(cause);
