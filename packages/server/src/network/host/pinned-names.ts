@@ -110,6 +110,7 @@ const namesPinnedTo = (mac: string): string[] =>
  * interface's name. That includes the initramfs of a fallback kernel.
  */
 async function rebuildInitramfs(): Promise<void> {
-  if (existsSync('/usr/sbin/update-initramfs'))
+  // A test node has its own /etc and must not change the boot files of the host.
+  if (process.env.RYOKAN_ETC === undefined && existsSync('/usr/sbin/update-initramfs'))
     await run('update-initramfs', ['-u', '-k', 'all'], { timeout: 1_800_000 });
 }
