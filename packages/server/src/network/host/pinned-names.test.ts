@@ -1,6 +1,7 @@
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { applyPins, linkFile, linkFileName, pinnable } from './pinned-names.ts';
 
@@ -54,6 +55,20 @@ describe('applyPins', () => {
     expect(await pin({ lan0: first })).toEqual(['lan0']);
     expect(files()).toEqual(['50-ryokan-eno2.link', '50-ryokan-lan0.link']);
     expect(rebuild).toHaveBeenCalledTimes(2);
+  });
+
+  test('waits for a running rebuild and then rebuilds with the new pins', async () => {
+    const events: string[] = [];
+    let later: Promise<unknown> | undefined;
+    rebuild.mockImplementation(async () => {
+      events.push('start');
+      later ??= pin({ eno2: second });
+      await sleep(200);
+      events.push('end');
+    });
+    await pin({ eno1: first });
+    await later;
+    expect(events).toEqual(['start', 'end', 'start', 'end']);
   });
 
   test('pins two cards that have swapped their names', async () => {

@@ -2,10 +2,12 @@
  * Pins the names of physical interfaces to their MAC addresses. Otherwise a new card or kernel could rename
  * an interface such as eno1, and the config would refer to a name that no longer exists.
  */
-import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
+import { existsSync, readdirSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readTextIfPresent } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
+import { claimPidFile, readPidFile, releasePidFile } from '../../host/process/pidfile.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 
 /**
@@ -72,15 +74,32 @@ export async function pinNames({ alwaysRebuild = false } = {}): Promise<string[]
   const links = (JSON.parse(stdout) as Link[]).filter(
     ({ ifname }) => existsSync(`/sys/class/net/${ifname}/device`) && !isVirtual(ifname) && !isRandom(ifname),
   );
-  if (alwaysRebuild) await writeSystemFile(rebuildMarker(), '');
-  return applyPins(pinnable(links), rebuildInitramfs);
+  return applyPins(pinnable(links), rebuildInitramfs, alwaysRebuild);
 }
 
 /** Writes the link files for `pins`, which maps names to MAC addresses. Resolves with the changed names. */
 export async function applyPins(
   pins: ReadonlyMap<string, string>,
   rebuild: () => Promise<void>,
+  alwaysRebuild = false,
 ): Promise<string[]> {
+  await mkdir(systemFile('systemd/network'), { recursive: true });
+  // Concurrent rebuilds would write the same image. Reading first also detects a holder in this process.
+  const lock = systemFile('systemd/network/.ryokan-pins.pid');
+  while (readPidFile(lock) || claimPidFile(lock)) await sleep(200);
+  try {
+    const changed = await writeLinkFiles(pins);
+    if (alwaysRebuild || existsSync(rebuildMarker())) {
+      await rebuild();
+      await rm(rebuildMarker(), { force: true });
+    }
+    return changed;
+  } finally {
+    releasePidFile(lock);
+  }
+}
+
+async function writeLinkFiles(pins: ReadonlyMap<string, string>): Promise<string[]> {
   const changed: string[] = [];
   for (const [name, mac] of pins) {
     const text = linkFile(name, mac);
@@ -92,16 +111,12 @@ export async function applyPins(
     for (const former of formerNames) await rm(fileOf(former), { force: true });
     changed.push(name);
   }
-  if (existsSync(rebuildMarker())) {
-    await rebuild();
-    await rm(rebuildMarker(), { force: true });
-  }
   return changed;
 }
 
-/** Ignores files with any other content than `linkFile` returns, because the user has edited those. */
+/** Ignores files that differ from the output of `linkFile`, because the user has edited them. */
 const namesPinnedTo = (mac: string): string[] =>
-  readDirOrEmpty(systemFile('systemd/network'))
+  readdirSync(systemFile('systemd/network'))
     .flatMap((file) => /^50-ryokan-(.+)\.link$/.exec(file)?.[1] ?? [])
     .filter((name) => readTextIfPresent(fileOf(name)) === linkFile(name, mac));
 
