@@ -8,6 +8,7 @@ import { inProject } from '../checkout.ts';
 import type { Job } from './jobs.ts';
 import type { ResultRecord } from './result-store.ts';
 import { durationsFile } from './source-tree.ts';
+import { slowUnitSeconds } from './tiers.ts';
 
 export const durationName = ({ file, form }: Pick<Job, 'file' | 'form'>): string =>
   form === 'long' ? `${file} (long)` : file;
@@ -34,9 +35,10 @@ export function writeDurations(jobs: readonly Job[], history: readonly ResultRec
   const committed = readDurations();
   const recorded = recordedSeconds(history);
   const durations: Record<string, number> = {};
-  for (const job of jobs.filter(({ suite }) => suite.name !== 'unit')) {
+  for (const job of jobs) {
     const seconds = recorded(job) ?? committed[durationName(job)];
-    if (seconds !== undefined) durations[durationName(job)] = Math.ceil(seconds);
+    if (seconds === undefined || (job.suite.name === 'unit' && seconds < slowUnitSeconds)) continue;
+    durations[durationName(job)] = Math.ceil(seconds);
   }
   writeFileSync(inProject(durationsFile), `${JSON.stringify(durations, null, 2)}\n`);
   printLine(`${durationsFile} lists ${Object.keys(durations).length} durations`);

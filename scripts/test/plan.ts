@@ -6,7 +6,7 @@ import { type Limits, maxConcurrentRuns } from './run-jobs.ts';
 import { selectJobs } from './select-tests.ts';
 import { hashOf } from './source-tree.ts';
 import { printList } from './test-results.ts';
-import { safetyInvariants } from './tiers.ts';
+import { safetyFiles } from './tiers.ts';
 
 export interface Plan {
   /** These jobs run however long they take. */
@@ -63,8 +63,9 @@ export function planCi(jobs: readonly Job[], isChanged: (job: Job) => boolean, s
   const without = (all: readonly Job[], taken: readonly Job[]) => all.filter((job) => !taken.includes(job));
   const quick = selectJobs(['quick'], jobs);
   const candidates = without(jobs, quick).filter(({ form }) => form !== 'long');
-  const safetyFiles = Object.values(safetyInvariants).flat();
-  const required = candidates.filter(({ file }) => safetyFiles.includes(file));
+  const required = candidates.filter(
+    ({ suite, file }) => suite.name === 'unit' || safetyFiles.includes(file),
+  );
   const rotation = without(candidates, required).sort((a, b) =>
     hashOf(seed, a.file) < hashOf(seed, b.file) ? -1 : 1,
   );

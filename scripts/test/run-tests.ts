@@ -31,7 +31,8 @@ import { selectJobs } from './select-tests.ts';
 import { SourceTree } from './source-tree.ts';
 import { isSettled, printStatus } from './status.ts';
 import { integrationPackages, nodePackages } from './system-packages.ts';
-import { type FinalResult, printTestSummary } from './test-results.ts';
+import { type FinalResult, failIfSkipped, printTestSummary } from './test-results.ts';
+import { safetyFiles } from './tiers.ts';
 
 export async function runTests(args: string[]): Promise<number> {
   const debian13 = args[0] === 'debian13' ? parseDebian13Request(args.slice(1)) : undefined;
@@ -63,7 +64,8 @@ export async function runTests(args: string[]): Promise<number> {
   }
   // .ci/run has run the quick tier before this command, and its closing line covers both.
   const earlier = store.countsSince(request.startedAtMs, command === 'ci' ? selectJobs(['quick'], jobs) : []);
-  return printTestSummary(await runPlan(plan, request, tree, debian13), earlier);
+  const results = await runPlan(plan, request, tree, debian13);
+  return printTestSummary(command === 'ci' ? failIfSkipped(results, safetyFiles) : results, earlier);
 }
 
 async function planRun(
@@ -126,12 +128,14 @@ async function runPlan(
   const planned = [...plan.required, ...plan.optional];
   const skipped = planned.flatMap((job) => {
     const reason = obstacleTo(job);
-    return reason ? { name: labelOf(job), reason } : [];
+    return reason
+      ? { file: job.file, passed: [], failed: [], skipped: [{ name: labelOf(job), reason }] }
+      : [];
   });
   const jobs = planned.filter((job) => !obstacleTo(job));
   const needsBuild = jobs.some(({ suite }) => suite.needsRoot);
-  await preparePackages(needsBuild);
-  if (needsBuild) await build();
+  const packages = preparePackages(needsBuild);
+  await Promise.all([packages, needsBuild && build({ packages })]);
   const files = jobs.flatMap(({ system, file }) => (system === 'debian13' ? file : []));
   const debian13 = files.length > 0 ? await debian13Launcher(additions, files) : launchOnHost;
   const { results, omitted } = await runJobs(jobs, {
@@ -144,7 +148,7 @@ async function runPlan(
     limitsOf: (job) => (plan.optional.includes(job) ? limitsOf(request) : {}),
   });
   printOmitted([...omitted, ...plan.omitted]);
-  return [...results, { passed: [], failed: [], skipped }];
+  return [...results, ...skipped];
 }
 
 const isRoot = () => process.getuid?.() === 0;

@@ -102,6 +102,10 @@ describe('planCi', () => {
     ).toEqual([]);
   });
 
+  test('always runs every unit test', () => {
+    expect([...optional, ...omitted].filter(({ suite }) => suite.name === 'unit')).toEqual([]);
+  });
+
   test('either runs a job once or lists it as omitted', () => {
     expect([...quick, ...required, ...optional, ...omitted].map(labelOf).sort()).toEqual(
       jobs.map(labelOf).sort(),
@@ -184,15 +188,15 @@ describe('parseRequest', () => {
 });
 
 describe('selectJobs', () => {
-  test('selects the unit tests and the quick tier by default', () => {
+  test('selects the fast unit tests and the quick tier by default', () => {
     const { unit, integration = [], ...others } = select();
-    expect(unit).toEqual(select('unit').unit);
+    expect([unit, select('remaining').unit].flat().sort()).toEqual(select('unit').unit?.toSorted());
     expect(integration.toSorted()).toEqual(quickFiles.toSorted());
     expect(others).toEqual({});
   });
 
   test("selects exactly the integration tests outside the quick tier for 'remaining'", () => {
-    const { integration = [], ...others } = select('remaining');
+    const { integration = [], unit: _, ...others } = select('remaining');
     expect([...integration, ...quickFiles].sort()).toEqual(select('integration').integration?.toSorted());
     expect(others).toEqual({});
   });

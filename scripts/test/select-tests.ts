@@ -4,13 +4,16 @@ import { Problem } from '@ryokan/admin/terminal.ts';
 import { projectRoot } from '../checkout.ts';
 import type { Job } from './jobs.ts';
 import { areas, isInPaths, suites } from './suites.ts';
-import { quickFiles } from './tiers.ts';
+import { quickFiles, slowUnitSeconds } from './tiers.ts';
 
 type Selector = (job: Job) => boolean;
 
+const isQuick: Selector = ({ suite, file, seconds }) =>
+  suite.name === 'unit' ? seconds < slowUnitSeconds : quickFiles.includes(file);
+
 const tiers: Readonly<Record<string, Selector>> = {
-  quick: ({ suite, file }) => suite.name === 'unit' || quickFiles.includes(file),
-  remaining: ({ suite, file }) => suite.name === 'integration' && !quickFiles.includes(file),
+  quick: isQuick,
+  remaining: (job) => ['unit', 'integration'].includes(job.suite.name) && !isQuick(job),
   release: () => true,
 };
 

@@ -26,7 +26,7 @@ export const suites: readonly Suite[] = [
       'scripts/',
     ],
     needsRoot: false,
-    defaultSeconds: 0.5,
+    defaultSeconds: 0.4,
   },
   {
     name: 'integration',

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { type FinalResult, mergeRetry, printTestSummary } from './test-results.ts';
+import { type FinalResult, failIfSkipped, mergeRetry, printTestSummary } from './test-results.ts';
 
 const result = (parts: Partial<FinalResult>): FinalResult => ({
   passed: [],
@@ -60,4 +60,14 @@ describe('printTestSummary', () => {
     expect(printTestSummary([result({ skipped })])).toBe(1);
     expect(output).toContain('No test ran.');
   });
+});
+
+test('fails a required file whose tests were all skipped', () => {
+  const skipped = [{ name: 'joins', reason: 'etcd is missing' }];
+  const results = [
+    { file: 'join', passed: [], failed: [], skipped },
+    { file: 'leave', passed: ['leaves'], failed: [], skipped },
+    { file: 'optional', passed: [], failed: [], skipped },
+  ];
+  expect(failIfSkipped(results, ['join', 'leave']).map(({ failed }) => failed.length)).toEqual([1, 0, 0]);
 });

@@ -49,6 +49,14 @@ export function mergeRetry(first: FileResult, retry: FileResult): FinalResult {
   };
 }
 
+/** Counts each of the `required` files in which no test ran as a failure. */
+export const failIfSkipped = (results: readonly FinalResult[], required: readonly string[]): FinalResult[] =>
+  results.map((result) => {
+    const { file = '', passed, failed, flaky = [] } = result;
+    if (!required.includes(file) || passed.length + failed.length + flaky.length > 0) return result;
+    return { ...result, failed: [`${file}: no test of this safety invariant ran; see the reasons above`] };
+  });
+
 /**
  * Prints the summary and returns the exit code. A run in which no test ran counts as a failure. `earlier` holds the
  * counts of a preceding run that belong in the totals.

@@ -10,22 +10,21 @@ const cluster = (...names: string[]) => names.map((name) => `test/cluster/${name
  */
 export const quickFiles: readonly string[] = [
   'test/browser/first-vm.test.ts',
-  ...integration('access', 'permission-matrix', 'realms'),
   ...integration('backup', 'archives'),
-  ...integration('clients', 'extensions', 'javascript'),
-  ...integration('cluster', 'forwarded-calls'),
-  ...integration('containers', 'lifecycle', 'unpack'),
-  ...integration('network', 'firewall-guard', 'nat-bridge'),
-  ...integration('node', 'old-data', 'tasks'),
+  ...integration('containers', 'lifecycle'),
+  ...integration('network', 'nat-bridge'),
   ...integration('storage', 'dir', 'streams'),
-  ...integration('vm', 'clone', 'e2e-cli', 'lifecycle'),
+  ...integration('vm', 'e2e-cli'),
 ];
 
 /**
- * Limit for the summed durations of `quickFiles`. Two run at a time, which leaves seven of the ten minutes for
+ * Limit for the summed durations of `quickFiles`. Two run at a time, which leaves eight of the ten minutes for
  * installing packages, the build, the test images and the unit tests.
  */
-export const quickBudgetSeconds = 360;
+export const quickBudgetSeconds = 200;
+
+/** The few unit files that take this long need half of the suite's time. CI runs them after the quick tier. */
+export const slowUnitSeconds = 4;
 
 /** The files with which CI tests each safety invariant on every change, in their short form if they have one. */
 export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
@@ -64,3 +63,5 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
     ...integration('cluster', 'format3-upgrade'),
   ],
 };
+
+export const safetyFiles: readonly string[] = Object.values(safetyInvariants).flat();
