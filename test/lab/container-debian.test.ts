@@ -50,7 +50,6 @@ test('a container created from the template boots without failed units', async (
     nameserver: '192.0.2.53',
     timezone: 'Asia/Tokyo',
     password,
-    features: 'nesting=1',
     'ssh-public-keys': 'ssh-ed25519 AAAA me',
   });
   expect(await lab.config(100)).toMatchObject({ ostype: 'debian', arch: 'amd64', unprivileged: 1 });

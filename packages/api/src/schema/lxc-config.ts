@@ -81,7 +81,10 @@ allowLaterMembers(lxcNetFields);
 export type LxcNet = Static<typeof lxcNetFields>;
 
 export const featureFields = Type.Object({
-  nesting: flag('Allow nested containers: exposes /proc and /sys as needed.', { default: false }),
+  nesting: flag(
+    'Allow nested containers: exposes /proc and /sys as needed. Enabled for a new unprivileged container with systemd unless specified.',
+    { default: false },
+  ),
   keyctl: flag('Allow the keyctl system call, which Docker needs; unprivileged containers only.', {
     default: false,
   }),

@@ -23,6 +23,7 @@ import { volumeOf } from '../config-change.ts';
 import { idRanges } from '../ids.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { detectSystem } from '../setup/detect.ts';
+import { defaultFeatures } from '../setup/nesting.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
@@ -182,9 +183,15 @@ async function populateVolumes(
     // A restore may remove the replaced volumes next, so the files must be on disk.
     if (restores) return flushVolumes(root);
     if (program) applyImageProgram(values, program);
-    const found = detectSystem(new ContainerTree(root, ids));
+    const tree = new ContainerTree(root, ids);
+    const found = detectSystem(tree);
     values.ostype ??= found.ostype;
     values.arch ??= found.arch ?? 'amd64';
+    const features = defaultFeatures(tree, requireLxcConfig(values, vmid));
+    if (features !== undefined) {
+      values.features = features;
+      context.log(msg('lxc.nestingEnabled')`features: enabled nesting, which systemd in this template needs`);
+    }
     const config = requireLxcConfig(values, vmid);
     const { password, sshKeys } = options;
     await runContainerSetup({

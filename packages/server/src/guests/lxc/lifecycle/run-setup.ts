@@ -5,7 +5,9 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { IdRange } from '../../../host/process/user-namespace.ts';
 import { defaultHostname, type LxcConfig } from '../config.ts';
 import { parseNetDevice } from '../net-device.ts';
+import { nestingWarning } from '../setup/nesting.ts';
 import { type SetUpOptions, setUpContainer } from '../setup/setup.ts';
+import { ContainerTree } from '../setup/tree.ts';
 
 export interface ContainerSetupRequest {
   readonly vmid: number;
@@ -45,6 +47,8 @@ export async function runContainerSetup(options: ContainerSetupRequest): Promise
     ...omitUndefined({ password, sshKeys, origin, onNoLogin }),
     log,
   });
+  const warning = nestingWarning(new ContainerTree(root, ids), config, vmid);
+  if (warning) log(warning);
 }
 
 /** Returns the object without its undefined values. */

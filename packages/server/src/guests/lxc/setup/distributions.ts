@@ -1,6 +1,7 @@
 /** Selects the setup steps for each distribution. */
 import { consoleLogins } from './console.ts';
 import type { OsType } from './detect.ts';
+import { skipKernelUnits } from './kernel-units.ts';
 import { hostnameFile, hostsFile, resolvConf, timezone } from './names.ts';
 import { ifcfg } from './network/ifcfg.ts';
 import { ifupdown } from './network/ifupdown.ts';
@@ -14,7 +15,15 @@ import type { ContainerTree } from './tree.ts';
 /** Returns the setup steps in order. `unmanaged` systems have none. */
 export function distributionOf(ostype: OsType, tree: ContainerTree): readonly Step[] {
   if (ostype === 'unmanaged') return [];
-  return [hostnameFile, hostsFile, resolvConf, timezone, networkOf(ostype, tree), consoleLogins];
+  return [
+    hostnameFile,
+    hostsFile,
+    resolvConf,
+    timezone,
+    networkOf(ostype, tree),
+    consoleLogins,
+    skipKernelUnits,
+  ];
 }
 
 /**

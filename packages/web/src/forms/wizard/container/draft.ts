@@ -218,7 +218,8 @@ export function createParams(draft: ContainerDraft): Record<string, string> {
     ['hostname', draft.hostname.trim()],
     ['tags', draft.tags.trim()],
     ['unprivileged', draft.unprivileged ? '1' : '0'],
-    ['features', draft.nesting ? 'nesting=1' : ''],
+    // Without an explicit 0, the node would enable nesting for an unprivileged container with systemd.
+    ['features', draft.nesting || draft.unprivileged ? `nesting=${Number(draft.nesting)}` : ''],
     ['password', draft.password],
     ['ssh-public-keys', keyLines(draft.sshKeys).join('\n')],
     ['rootfs', rootText(withAllowedQuota(draft.rootfs))],

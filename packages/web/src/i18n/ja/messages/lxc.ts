@@ -141,6 +141,11 @@ export const lxc = {
     'コンテナのディスクが小さすぎて、イメージ「{0}」を展開できません。より大きいディスクを指定してください。',
   'lxc.noBubblewrap':
     'テンプレートはサンドボックス内で展開するため、bubblewrap が必要です。apt install bubblewrap でインストールしてください。',
+  'lxc.nestingEnabled': 'features: このテンプレートの systemd に必要なため、ネストを有効にしました。',
+  'lxc.needsNesting':
+    "警告: ネストが無効なため、CT {0} の systemd ユニットが失敗することがあります。次回の起動から有効にするには、次のコマンドを実行してください: pct set {1} --features '{2}'",
+  'lxc.privilegedNeedsNesting':
+    '警告: ネストが無効なため、CT {0} の systemd ユニットが失敗することがあります。特権コンテナで nesting=1 にするとノードの /proc と /sys にアクセスできてしまうため、非特権コンテナをおすすめします。',
   'lxc.featuresRootOnly': 'nesting 以外の features を変更できるのは root だけです。',
   'lxc.privilegedFeatures': '特権コンテナの features を変更できるのは root だけです。',
   'lxc.createdNotStarted': 'CT {0} を作成しましたが、起動できませんでした: {1}',
