@@ -174,6 +174,10 @@ export const hostpciFields = Type.Object({
       description: 'Bind the device to vfio-pci, or keep its current driver.',
     }),
   ),
+  force: flag(
+    'Take the device even if the node uses its disks or network interfaces. Only root can set this (extension).',
+    { default: false },
+  ),
   pcie: flag('Attach the device as PCI Express (q35 only).', { default: false }),
   'x-vga': flag('Use the device as the primary GPU of the guest.', { default: false }),
   'legacy-igd': flag('Legacy mode of Intel graphics.', { default: false }),

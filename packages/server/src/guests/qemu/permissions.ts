@@ -73,7 +73,10 @@ function privilegeFor(key: string, text: string | undefined): Privilege | 'root'
   if (/^serial\d+$/.test(key)) return text === undefined || text === 'socket' ? 'VM.Config.HWType' : 'root';
   if (/^usb\d+$/.test(key))
     return text !== undefined && isSpiceUsb(text) ? 'VM.Config.HWType' : passthroughPrivilege(key, text);
-  if (/^hostpci\d+$/.test(key)) return passthroughPrivilege(key, text);
+  if (/^hostpci\d+$/.test(key))
+    return readPropertyString(hostpciFields, text ?? '').value?.force
+      ? 'root'
+      : passthroughPrivilege(key, text);
   // The host's hardware RNG is slow, and a single guest could exhaust it.
   if (key === 'rng0') return text?.includes('/dev/hwrng') ? 'root' : 'VM.Config.HWType';
   if (/^virtiofs\d+$/.test(key)) return 'VM.Config.Disk';

@@ -86,6 +86,14 @@ export function groupMembers(group: number, sys = defaultSys): string[] {
     .sort();
 }
 
+/** Returns the addresses of the enabled SR-IOV virtual functions of a device. */
+export function virtualFunctions(address: string, sys = defaultSys): string[] {
+  const folder = deviceFolder(address, sys);
+  return readDirOrEmpty(folder)
+    .filter((name) => name.startsWith('virtfn'))
+    .flatMap((name) => linkTargetName(join(folder, name)) ?? []);
+}
+
 export function mediatedTypes(address: string, sys = defaultSys): MediatedType[] {
   const folder = join(deviceFolder(address, sys), 'mdev_supported_types');
   return readDirOrEmpty(folder).map((type) => {
@@ -105,7 +113,7 @@ export function deviceFolder(address: string, sys = defaultSys): string {
 }
 
 /** Returns the base name of a symlink's target. */
-function linkTargetName(path: string): string | undefined {
+export function linkTargetName(path: string): string | undefined {
   try {
     return basename(readlinkSync(path));
   } catch {

@@ -108,6 +108,12 @@ export const devices = {
   'pci.pcie': 'PCI Express',
   'pci.pcieHelp': 'Presents the device as a PCI Express device. Recommended for GPUs.',
   'pci.pcieNeedsQ35': 'Requires the machine type q35.',
+  'pci.force': 'Take even if the node uses it',
+  'pci.forceHelp':
+    'The node loses the disks and network interfaces of this device, which can cause data loss. Only root@pam can set this.',
+  'pci.legacyIgd': 'Legacy mode of Intel graphics',
+  'pci.legacyIgdHelp':
+    'Shows the boot screen on a connected monitor. Requires the machine type i440fx and no emulated display.',
   'pci.primary': 'Primary GPU',
   'pci.rombar': 'ROM-Bar',
   'pci.romfile': 'ROM file',

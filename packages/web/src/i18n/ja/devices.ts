@@ -109,6 +109,12 @@ export const devices = {
   'pci.pcie': 'PCI Express デバイス',
   'pci.pcieHelp': 'PCI Express デバイスとしてゲストに接続します。GPU の場合に推奨します。',
   'pci.pcieNeedsQ35': 'マシンタイプ q35 が必要です。',
+  'pci.force': 'ノードが使用中でも割り当てる',
+  'pci.forceHelp':
+    'このデバイスのディスクやネットワークインターフェースがノードから切り離され、データが失われるおそれがあります。設定できるのは root@pam だけです。',
+  'pci.legacyIgd': 'Intel 内蔵グラフィックスのレガシーモード',
+  'pci.legacyIgdHelp':
+    '接続したモニタに起動画面を表示します。マシンタイプを i440fx にし、ディスプレイをなしにする必要があります。',
   'pci.primary': 'プライマリ GPU',
   'pci.rombar': 'ROM-Bar を有効化',
   'pci.romfile': 'ROM ファイル',

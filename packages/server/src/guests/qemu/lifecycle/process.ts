@@ -2,7 +2,6 @@
 import { readdirSync } from 'node:fs';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { removeFiles } from '../../../host/files.ts';
-import { removeMediatedDevices } from '../../../host/hardware/pci-binding.ts';
 import { readTail } from '../../../host/line-file.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
@@ -11,9 +10,9 @@ import { commandLine, processStat } from '../../../host/process/procfs.ts';
 import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 import { forgetGuest } from '../../../network/firewall/guard.ts';
 import { removeTap } from '../../../network/tap.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
 import { qemuProgram } from '../qemu-facts.ts';
-import { releaseHugepages } from '../resources/hugepages.ts';
-import { releasePci } from '../resources/pci-reservation.ts';
+import { releaseHostResources } from '../resources/resource-locks.ts';
 import { stopTpm, swtpmProgram } from '../resources/tpm-process.ts';
 import { olderVirtiofsdProgram, stopVirtiofs, virtiofsdProgram } from '../resources/virtiofs-process.ts';
 import { qemuRunPaths } from '../run-paths.ts';
@@ -52,17 +51,15 @@ export function vmidsWithPidFile(paths: DataPaths): number[] {
  * Removes everything that an exited QEMU leaves behind, including sockets, PID file, tap devices, firewall
  * rules, cgroup, and the TPM and virtiofs helpers. Idempotent.
  */
-export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid: number): Promise<void> {
+export async function cleanUpAfter({ paths, settings, locks }: GuestServices, vmid: number): Promise<void> {
   const run = qemuRunPaths(paths, vmid);
   const taps = new RegExp(`^tap${vmid}i\\d+$`);
   for (const name of readdirSync('/sys/class/net')) if (taps.test(name)) await removeTap(name, paths.root);
   forgetGuest(paths, vmid);
-  guestCgroup(vmid, controlGroup).remove();
+  guestCgroup(vmid, settings.controlGroup).remove();
   await stopTpm(paths, vmid);
   await stopVirtiofs(paths, vmid);
-  releaseHugepages(paths, vmid);
-  releasePci(paths, vmid);
-  removeMediatedDevices(vmid);
+  await releaseHostResources({ locks, paths }, vmid);
   removeFiles([
     run.qmp,
     run.event,

@@ -32,5 +32,5 @@ export const vmRuntime: GuestRuntime = {
     }
   },
   stopHookFile: (paths, vmid) => qemuRunPaths(paths, vmid).hook,
-  cleanUpAfter: ({ paths, settings }, vmid) => cleanUpAfter(paths, settings.controlGroup, vmid),
+  cleanUpAfter,
 };

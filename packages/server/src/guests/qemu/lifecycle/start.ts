@@ -40,6 +40,7 @@ import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { activateDisks } from '../qmp/migration-job.ts';
+import { withHugepagesLock } from '../resources/resource-locks.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { dropBitmaps, restoreBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { loadState, savedStateOf, withStateAdvice } from '../saved-state/load.ts';
@@ -102,39 +103,42 @@ export async function startVm(
   else await preStart(services, vmid, context);
   context.undo('guest.clean-up', { vmid });
   if (!incoming) await fenceBeforeStart(services, vmConfigRules, vmid);
-  const gathered = await prepareQemuHost({
-    services,
-    vmid,
-    config,
-    user,
-    context,
-    isIncoming: incoming !== undefined,
-  });
-  const host = { ...gathered, ...hardware };
   const failWithAdvice = (error: unknown): never => {
     throw state ? withStateAdvice(error, vmid, snapshotState !== undefined) : error;
   };
-  const { args, notes } = commandLine(config, host, failWithAdvice);
-  for (const note of [...notes, ...describeIgnoredVmMembers(config)]) context.log(note);
-  const cgroup = guestCgroup(vmid, services.settings.controlGroup);
-  for (const warning of cgroup.apply(config)) context.warn(warning);
-  const logStart = logSize(qemuRunPaths(services.paths, vmid).log);
-  const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
-  const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
-  const locksMemory = host.locksMemory === true;
-  const qemu = launchQemu(services, vmid, args, { user, guard, key, locksMemory }, context);
-  const pid = await qemu.spawned.catch((cause: Error) => {
-    throw new RyokanError('failed', msg('qemu.notRun')`failed to run ${qemuProgram}: ${cause.message}`, {
-      cause,
+  const qmp = await withHugepagesLock({ services, config, context }, async () => {
+    const gathered = await prepareQemuHost({
+      services,
+      vmid,
+      config,
+      user,
+      context,
+      isIncoming: incoming !== undefined,
     });
+    const host = { ...gathered, ...hardware };
+    const { args, notes } = commandLine(config, host, failWithAdvice);
+    for (const note of [...notes, ...describeIgnoredVmMembers(config)]) context.log(note);
+    const cgroup = guestCgroup(vmid, services.settings.controlGroup);
+    for (const warning of cgroup.apply(config)) context.warn(warning);
+    const logStart = logSize(qemuRunPaths(services.paths, vmid).log);
+    const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
+    const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
+    const locksMemory = host.locksMemory === true;
+    const qemu = launchQemu(services, vmid, args, { user, guard, key, locksMemory }, context);
+    const pid = await qemu.spawned.catch((cause: Error) => {
+      throw new RyokanError('failed', msg('qemu.notRun')`failed to run ${qemuProgram}: ${cause.message}`, {
+        cause,
+      });
+    });
+    if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
+    for (const warning of cgroup.addProcess(pid)) context.warn(warning);
+    const timeout = options.timeout ?? defaultStartTimeoutMs;
+    const [client] = await Promise.all([
+      waitForQmp(services, vmid, qemu, timeout, logStart, context),
+      incoming?.prepare?.(),
+    ]);
+    return client;
   });
-  if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
-  for (const warning of cgroup.addProcess(pid)) context.warn(warning);
-  const timeout = options.timeout ?? defaultStartTimeoutMs;
-  const [qmp] = await Promise.all([
-    waitForQmp(services, vmid, qemu, timeout, logStart, context),
-    incoming?.prepare?.(),
-  ]);
   try {
     if (incoming) {
       const resumes = await incoming.receive(qmp);

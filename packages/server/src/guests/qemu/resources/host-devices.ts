@@ -9,7 +9,13 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { qemuHostpciKeys, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { hostpciFields, type QemuHostpci, usbFields } from '@ryokan/api/schema/qemu-options.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
-import { pciDevice, pciFunctions } from '../../../host/hardware/pci.ts';
+import {
+  groupMembers,
+  mediatedTypes,
+  pciDevice,
+  pciFunctions,
+  virtualFunctions,
+} from '../../../host/hardware/pci.ts';
 import {
   assertIommuGroupAvailable,
   bindToVfio,
@@ -21,18 +27,17 @@ import {
   requirePassthroughDevice,
   vfioDriver,
 } from '../../../host/hardware/pci-binding.ts';
+import { guestLockName } from '../../../tasks/locks.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { pciEntries, pciProblems, requireMapping, usbEntries, usbProblems } from '../../core/mappings.ts';
-import { invalidConfigError } from '../command-line/context.ts';
 import type { QemuHost, ResolvedPci } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import { runningVms } from '../lifecycle/process.ts';
+import { isRunning } from '../lifecycle/process.ts';
 import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { type GrantAccess, grantAccessTo, grantUsbAccess } from './device-ownership.ts';
-import { reservedPci, reservePci } from './pci-reservation.ts';
-
-/** Lock that serializes device selection across concurrent VM starts. */
-const pciSelectionLock = 'pci-devices';
+import { hostUses } from './pci-host-use.ts';
+import { releasePci, reservedPci, reservePci, vmidsWithPciReservation } from './pci-reservation.ts';
+import { withPciLock } from './resource-locks.ts';
 
 /**
  * Resolves the `hostpciN` keys to devices on this node and takes them over for the VM. Runs during VM start.
@@ -41,38 +46,63 @@ export async function hostPci(
   start: VmStartContext,
   host: PciHost = realPciHost,
 ): Promise<Partial<QemuHost>> {
+  const found = await reservePciDevices(start, host);
+  if (found.length === 0) return {};
+  const resolved: Record<string, ResolvedPci> = {};
+  for (const selection of found) resolved[selection.key] = await claimPciDevice(start, selection, host);
+  return { pciDevices: resolved, locksMemory: true };
+}
+
+/** Selects and reserves the VM's devices atomically. No device is taken from its driver unless all are usable. */
+export async function reservePciDevices(start: VmStartContext, host: PciHost): Promise<Chosen[]> {
   const wanted = qemuHostpciKeys.flatMap((key, index) => {
     const device = optionOf(start.config, key, hostpciFields);
     return device ? [{ key, index, device }] : [];
   });
-  if (wanted.length === 0) return {};
-  const { services, vmid } = start;
-  const found = await services.locks.with(pciSelectionLock, async () => {
-    const taken = takenByOthers(start);
-    const chosen = wanted.map((request) => ({
-      ...request,
-      addresses: selectPciFunctions(start, request.key, request.device, taken, host),
-    }));
-    reservePci(
-      services.paths,
-      vmid,
-      Object.fromEntries(chosen.flatMap((selection) => reservationOf(selection, host))),
-    );
+  if (wanted.length === 0) return [];
+  const { services, vmid, context } = start;
+  const reserve = async () => {
+    const taken = takenByOthers(start, host);
+    const chosen: Chosen[] = [];
+    for (const { key, index, device } of wanted) {
+      const addresses = await selectPciFunctions(start, key, device, taken, host);
+      // Creating a mediated device is what reserves it.
+      const mdevPath =
+        device.mdev && createMediatedDevice(addresses[0] ?? '', device.mdev, mediatedUuid(vmid, index), host);
+      chosen.push({ key, device, addresses, mdevPath });
+    }
+    const reservation = Object.fromEntries(chosen.flatMap((selection) => reservationOf(selection, host)));
+    const passed = new Set(Object.keys(reservation));
+    for (const address of passed)
+      assertIommuGroupAvailable(requirePassthroughDevice(address, host).iommuGroup, passed, host);
+    reservePci(services.paths, vmid, reservation);
     return chosen;
-  });
-  const passed = new Set(found.flatMap(({ addresses }) => addresses));
-  const resolved: Record<string, ResolvedPci> = {};
-  for (const selection of found)
-    resolved[selection.key] = await claimPciDevice(start, selection, passed, host);
-  return { pciDevices: resolved, locksMemory: true };
+  };
+  return withPciLock(services, reserve, context.signal);
 }
 
-/** Returns the PCI functions reserved by other running VMs, mapped to their VMIDs. */
-function takenByOthers({ services, vmid }: VmStartContext): Map<string, number> {
+/**
+ * Returns the PCI functions that other VMs have reserved, mapped to their VMIDs. This includes the rest of each
+ * IOMMU group, because only one process can open a group.
+ */
+function takenByOthers(
+  { services: { paths, locks }, vmid }: VmStartContext,
+  host: PciHost,
+): Map<string, number> {
   const taken = new Map<string, number>();
-  for (const other of runningVms(services.paths)) {
+  for (const other of vmidsWithPciReservation(paths)) {
     if (other === vmid) continue;
-    for (const address of Object.keys(reservedPci(services.paths, other))) taken.set(address, other);
+    // A starting VM has no process yet. It holds its lock until it has one, so the lock is checked first.
+    if (locks.holder(guestLockName('qemu', other)) === undefined && !isRunning(paths, other)) {
+      // The cleanup of that VM is still due, and would otherwise take the device from its next user.
+      releasePci(paths, other, host);
+      continue;
+    }
+    for (const address of Object.keys(reservedPci(paths, other))) {
+      const group = pciDevice(address, host.sys)?.iommuGroup;
+      for (const member of [address, ...(group === undefined ? [] : groupMembers(group, host.sys))])
+        taken.set(member, other);
+    }
   }
   return taken;
 }
@@ -81,10 +111,7 @@ function takenByOthers({ services, vmid }: VmStartContext): Map<string, number> 
  * Returns each PCI function with the host driver to rebind when the function is released. Returns nothing for
  * a mediated device, because the parent device stays bound to its driver.
  */
-function reservationOf(
-  { device, addresses }: Omit<Chosen, 'index'>,
-  host: PciHost,
-): [string, string | null][] {
+function reservationOf({ device, addresses }: Chosen, host: PciHost): [string, string | null][] {
   if (device.mdev !== undefined) return [];
   return addresses.map((address) => {
     const driver = device.driver === 'keep' ? undefined : pciDevice(address, host.sys)?.driver;
@@ -96,25 +123,21 @@ function reservationOf(
  * Returns the full addresses of the PCI functions for one config key. If a mapping lists several devices, the
  * first free one is used.
  */
-function selectPciFunctions(
+async function selectPciFunctions(
   { services, vmid }: VmStartContext,
   key: string,
   device: QemuHostpci,
   taken: Map<string, number>,
   host: PciHost,
-): string[] {
+): Promise<string[]> {
   const { candidates, problems } = pciCandidates(services, device, host);
   for (const addresses of candidates) {
-    const used = addresses.find((address) => taken.has(address));
-    if (addresses.length > 0 && used === undefined) {
+    const problem = await whyUnavailable(services, device, addresses, taken, host);
+    if (problem === undefined) {
       if (device.mdev === undefined) for (const address of addresses) taken.set(address, vmid);
       return addresses;
     }
-    problems.push(
-      used === undefined
-        ? msg('mapping.noPciAt')`no PCI device at ${device.host ?? ''}`
-        : msg('mapping.pciInUse')`${used} is in use by VM ${taken.get(used) ?? ''}`,
-    );
+    problems.push(problem);
   }
   const what =
     device.mapping === undefined ? (device.host ?? '') : msg('mapping.named')`mapping '${device.mapping}'`;
@@ -125,6 +148,39 @@ function selectPciFunctions(
       context: { key },
     },
   );
+}
+
+/** Returns the reason why the PCI functions cannot be taken at present, if there is one. */
+async function whyUnavailable(
+  { paths }: GuestServices,
+  device: QemuHostpci,
+  addresses: readonly string[],
+  taken: ReadonlyMap<string, number>,
+  host: PciHost,
+): Promise<AnyText | undefined> {
+  const [first] = addresses;
+  if (first === undefined) return msg('mapping.noPciAt')`no PCI device at ${device.host ?? ''}`;
+  const unbinds = device.mdev === undefined && device.driver !== 'keep';
+  const rebound = unbinds
+    ? addresses.filter((address) => pciDevice(address, host.sys)?.driver !== vfioDriver)
+    : [];
+  // Unbinding a physical function removes its virtual functions.
+  const removed = rebound.flatMap((address) => virtualFunctions(address, host.sys));
+  const used = [...addresses, ...removed].find((address) => taken.has(address));
+  if (used !== undefined) return msg('mapping.pciInUse')`${used} is in use by VM ${taken.get(used) ?? ''}`;
+  if (mediatedTypes(first, host.sys).some(({ type, available }) => type === device.mdev && available === 0))
+    return msg('pci.mediatedExhausted')`${first} has no free mediated device of type '${device.mdev ?? ''}'`;
+  if (device.force) return undefined;
+  for (const address of [...rebound, ...removed]) {
+    // A missing IOMMU is reported first, because force=1 would not help then.
+    requirePassthroughDevice(address, host);
+    const uses = await hostUses(paths, address, host.sys);
+    if (uses.length > 0)
+      return msg(
+        'pci.usedByNode',
+      )`${address} is in use by the node (${joinTexts(uses, ', ')}). Release it first, or add force=1 to the option to take it anyway, which can cause data loss`;
+  }
+  return undefined;
 }
 
 /**
@@ -168,34 +224,23 @@ const functionsOf = (text: string, host: PciHost): string[] =>
 
 interface Chosen {
   readonly key: string;
-  readonly index: number;
+  readonly mdevPath: string | undefined;
   readonly device: QemuHostpci;
   readonly addresses: readonly string[];
 }
 
 async function claimPciDevice(
-  { vmid, user }: VmStartContext,
-  { key, index, device, addresses }: Chosen,
-  passed: ReadonlySet<string>,
+  { user }: VmStartContext,
+  { device, addresses, mdevPath }: Chosen,
   host: PciHost,
 ): Promise<ResolvedPci> {
-  if (device.mdev !== undefined) {
-    const [parent] = addresses;
-    if (parent === undefined) throw invalidConfigError(key, 'mdev needs a device');
-    const mdevPath = createMediatedDevice(parent, device.mdev, mediatedUuid(vmid, index), host);
+  if (mdevPath !== undefined) {
     grantVfioGroupAccess(basename(readlinkSync(join(mdevPath, 'iommu_group'))), user.uid);
     return { functions: [], mdevPath };
   }
-  const groups = new Set<number>();
-  for (const address of addresses) {
-    groups.add(requirePassthroughDevice(address, host).iommuGroup);
-    if (device.driver === 'keep') continue;
-    await bindToVfio(address, host);
-  }
-  for (const group of groups) {
-    assertIommuGroupAvailable(group, passed, host);
-    grantVfioGroupAccess(String(group), user.uid);
-  }
+  if (device.driver !== 'keep') for (const address of addresses) await bindToVfio(address, host);
+  for (const address of addresses)
+    grantVfioGroupAccess(String(requirePassthroughDevice(address, host).iommuGroup), user.uid);
   return { functions: addresses };
 }
 

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -31,9 +31,25 @@ it('allocates nothing if enough pages are free and never releases pages in use',
   expect(total()).toBe('6');
 });
 
-it('rolls back earlier allocations when one NUMA node has no huge pages', () => {
+function addNumaNode(): void {
+  const folder = join(sys, 'devices/system/node/node0/hugepages');
+  mkdirSync(folder, { recursive: true });
+  symlinkSync(pool(), join(folder, 'hugepages-2048kB'));
+}
+
+it('does not count the pages of a NUMA node again for memory from any node', () => {
+  addNumaNode();
   const needs = new Map<number | undefined, number>([
-    [undefined, 64],
+    [undefined, 8],
+    [0, 8],
+  ]);
+  expect(allocateHugepages(2, needs, sys)).toEqual([{ size: 2, count: 4 }]);
+});
+
+it('rolls back earlier allocations when one NUMA node has no huge pages', () => {
+  addNumaNode();
+  const needs = new Map<number | undefined, number>([
+    [0, 64],
     [1, 64],
   ]);
   expect(() => allocateHugepages(2, needs, sys)).toThrow(/does not support huge pages of 2 MiB/);

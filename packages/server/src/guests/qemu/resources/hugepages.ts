@@ -40,25 +40,20 @@ export interface AllocatedHugepages {
   readonly count: number;
 }
 
-/** Lock that serializes allocations. Without it, two VMs starting at once would count the same free pages. */
-const allocationLock = 'hugepages';
 const mountFolder = '/run/ryokan-hugepages';
 /** Returns the hugetlbfs mount point for a page size. */
 export const hugepagesFolder = (size: PageSize): string => join(mountFolder, `${size * 1024}kB`);
 /** File system type that statfs(2) reports for hugetlbfs. */
 const hugetlbfsMagic = 0x958458f6;
 
-/** Allocates the huge pages that the config requests. Runs during VM start. */
+/** Allocates the huge pages that the config requests. Runs during VM start, within `withHugepagesLock`. */
 export async function hugepages(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { config, services, vmid, context } = start;
   if (config.hugepages === undefined) return {};
   const needs = memoryByNode(start);
-  const taken = await services.locks.with(allocationLock, async () => {
-    const pages = allocateFirstAvailableSize(candidatePageSizes(config.hugepages ?? 'any', needs), needs);
-    const file = qemuRunPaths(services.paths, vmid).hugepages;
-    if (!config.keephugepages) recreateFile(file, JSON.stringify(pages.added), 0o600);
-    return pages;
-  });
+  const taken = allocateFirstAvailableSize(candidatePageSizes(config.hugepages, needs), needs);
+  if (!config.keephugepages)
+    recreateFile(qemuRunPaths(services.paths, vmid).hugepages, JSON.stringify(taken.added), 0o600);
   for (const { count } of taken.added)
     context.log(
       msg('qemu.hugepagesTaken')`allocated ${count} additional huge pages of ${taken.size} MiB on the node`,
@@ -124,8 +119,11 @@ function allocateFirstAvailableSize(
  */
 export function allocateHugepages(size: PageSize, needs: MemoryPerNode, sys = '/sys'): AllocatedHugepages[] {
   const added: AllocatedHugepages[] = [];
+  // The system-wide pool includes the pools of the NUMA nodes, so it comes last and must cover their pages too.
+  const pools = [...needs].filter(([node]) => node !== undefined);
+  if (needs.has(undefined)) pools.push([undefined, [...needs.values()].reduce((sum, mib) => sum + mib, 0)]);
   try {
-    for (const [node, mib] of needs) {
+    for (const [node, mib] of pools) {
       const count = growPool(size, node, mib / size, sys);
       if (count > 0) added.push({ size, count, ...(node === undefined ? {} : { node }) });
     }

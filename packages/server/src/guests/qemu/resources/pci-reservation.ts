@@ -2,7 +2,7 @@
  * Records the PCI functions that a VM has reserved in a file in the run directory. The file is read when
  * other VMs start and when this VM exits.
  */
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { recreateFile } from '../../../host/files.ts';
 import { type PciHost, realPciHost, restoreDriver } from '../../../host/hardware/pci-binding.ts';
@@ -26,6 +26,11 @@ const reservationFile = defineStateFile<PciReservation, string>({
 export function reservedPci(paths: DataPaths, vmid: number): PciReservation {
   return reservationFile.read(qemuRunPaths(paths, vmid).hostpci) ?? {};
 }
+
+export const vmidsWithPciReservation = (paths: DataPaths): number[] =>
+  readdirSync(paths.qemuRun)
+    .flatMap((name) => /^(\d+)\.hostpci$/.exec(name)?.[1] ?? [])
+    .map(Number);
 
 /**
  * Rebinds the VM's PCI functions to their previous drivers. Idempotent, and safe to call for a VM without a

@@ -142,6 +142,7 @@ export const qemu = {
   'qemu.fileSystemsFrozen': 'ゲストのファイルシステム {0} 個を凍結しました',
   'qemu.copyNotFrozen': '{0}。コピーはクラッシュコンシステントです。',
   'qemu.usbMissing': '{0}: {1} がノードに接続されていません。接続するとゲストに渡されます。',
+  'qemu.waitsForHugepages': 'ほかの VM がヒュージページを確保するまで待機しています。',
   'qemu.hugepagesTaken': 'ノードで {1} MiB のヒュージページを {0} 個追加で割り当てました',
   'qemu.copyingSource': '{0}: 「{1}」をコピーしています ({2})',
   'qemu.stoppingInstead': '{0} 強制停止します',

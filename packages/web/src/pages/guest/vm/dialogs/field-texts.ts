@@ -142,6 +142,8 @@ export const usbFieldTexts: FieldTextsByName = { usb3: { label: 'usb.usb3' } };
 
 export const pciFieldTexts: FieldTextsByName = {
   pcie: { label: 'pci.pcie', help: 'pci.pcieHelp' },
+  force: { label: 'pci.force', help: 'pci.forceHelp' },
+  'legacy-igd': { label: 'pci.legacyIgd', help: 'pci.legacyIgdHelp' },
   'x-vga': { label: 'pci.primary' },
   rombar: { label: 'pci.rombar' },
   driver: { label: 'pci.driver', names: { vfio: 'vfio-pci' }, choices: { keep: 'pci.driverKeep' } },

@@ -145,7 +145,7 @@ export function PciDialog(props: DeviceDialogProps) {
         <SchemaFields
           fields={hostpciFields}
           words={pciFieldTexts}
-          names={['driver', 'romfile', 'vendor-id', 'device-id']}
+          names={['driver', 'romfile', 'vendor-id', 'device-id', 'legacy-igd', 'force']}
           values={values}
           onChange={setValues}
         />
