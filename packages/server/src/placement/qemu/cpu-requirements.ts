@@ -38,7 +38,7 @@ export async function cpuRequirements(
   const wanted = neededCpu(args, running !== undefined);
   if (!wanted) return undefined;
   const name = `${wanted.accelerator} ${wanted.cpu}`;
-  const flags = flagsCache.get(name) ?? flagsOfCpu(wanted.cpu, wanted.accelerator);
+  const flags = flagsCache.get(name) ?? comparableFlags(wanted.cpu, wanted.accelerator);
   flagsCache.set(name, flags);
   flags.catch(() => flagsCache.delete(name));
   return { accelerator: wanted.accelerator, flags: await flags };
@@ -59,4 +59,15 @@ export function neededCpu(
   const isHostModel = /^(?:host|max)(?:,|$)/.test(cpu);
   const constrainsTarget = isHostModel ? isRunning : accelerator === 'kvm';
   return constrainsTarget ? { accelerator, cpu } : undefined;
+}
+
+/**
+ * A node reports the flags of the CPU type `host`, which omits these even if the node supports them. Every EPYC
+ * type has topoext. See `no_autoenable_flags` and `unmigratable_flags` in QEMU's target/i386/cpu.c.
+ */
+const unreportedFlags = ['topoext', 'kvm-hint-dedicated', 'invtsc'];
+
+/** Returns the flags of a CPU that a target node must report. QEMU checks the others when it starts there. */
+export async function comparableFlags(cpu: string, accelerator: Accelerator): Promise<string[]> {
+  return (await flagsOfCpu(cpu, accelerator)).filter((flag) => !unreportedFlags.includes(flag));
 }

@@ -51,6 +51,7 @@ export function flagDescription(name: string): string | undefined {
 /** Timeout for QEMU's response to the CPU model query. */
 const queryTimeoutMs = 10_000;
 
+const cacheVersion = 2;
 const flagCache = defineStateFile<{ stamp?: string; flags?: string[] }, string>({
   path: (path) => path,
   schema: Type.Object({}),
@@ -64,10 +65,11 @@ const flagCache = defineStateFile<{ stamp?: string; flags?: string[] }, string>(
 async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerator): Promise<string[]> {
   const cacheFile = join(paths.run, `qemu-cpu-flags-${accelerator}.json`);
   const { mtimeMs, size } = statSync(qemuProgram);
-  const stamp = `${mtimeMs} ${size} ${readTextIfPresent('/proc/sys/kernel/osrelease')?.trim() ?? ''}`;
+  const stamp = `${cacheVersion} ${mtimeMs} ${size} ${readTextIfPresent('/proc/sys/kernel/osrelease')?.trim() ?? ''}`;
   const cached = flagCache.read(cacheFile) ?? {};
   if (cached.stamp === stamp && cached.flags) return cached.flags;
-  const flags = await flagsOfCpu(accelerator === 'kvm' ? 'host' : 'max', accelerator);
+  // KVM always offers topoext, but `host` omits it. Nodes of earlier releases require it of a migration target.
+  const flags = await flagsOfCpu(accelerator === 'kvm' ? 'host,topoext=on' : 'max', accelerator);
   await flagCache.write(cacheFile, { stamp, flags });
   return flags;
 }
