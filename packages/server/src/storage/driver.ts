@@ -52,6 +52,8 @@ export interface StorageCapabilities {
   readonly resize: boolean;
   /** True if QEMU may open images with O_DIRECT, bypassing the host page cache. */
   readonly directIo: boolean;
+  /** Set if io_uring can hang on this storage, always or with the page cache. Disks then use it only on request. */
+  readonly avoidIoUring?: 'always' | 'cached' | undefined;
   /** True if volumes are thin-provisioned, so that space is used on write rather than on allocation. */
   readonly thin: boolean;
   /** True if the changes between two snapshots of a volume can be sent, as needed for replication. */

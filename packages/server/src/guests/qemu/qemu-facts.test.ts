@@ -13,9 +13,13 @@ function releaseOf(version: string) {
   return { major, minor, micro };
 }
 
-function asyncIoOf(options: string, support: Parameters<typeof imageNodes>[3]): string {
+function asyncIoOf(
+  options: string,
+  support: Parameters<typeof imageNodes>[3],
+  avoidIoUring?: 'always' | 'cached',
+): string {
   const [drive] = configuredDrives(requireQemuConfig({ scsi0: `local:100/a.raw${options}` }, 100));
-  const volume = { source: { driver: 'file', filename: '/a.raw' }, format: 'raw' } as const;
+  const volume = { source: { driver: 'file', filename: '/a.raw' }, format: 'raw', avoidIoUring } as const;
   return (imageNodes(drive!, volume, { format: 'format', file: 'file' }, support).file as { aio: string })
     .aio;
 }
@@ -33,6 +37,16 @@ test('knows the releases of QEMU that hang with io_uring', () => {
 test('still uses io_uring on such a release if the disk asks for it', () => {
   expect(asyncIoOf(',aio=io_uring', 'on-request')).toBe('io_uring');
   expect(asyncIoOf('', 'on-request')).toBe('threads');
+});
+
+test.each([
+  ['always', '', 'native'],
+  ['always', ',cache=writeback', 'threads'],
+  ['always', ',aio=io_uring', 'io_uring'],
+  ['cached', '', 'io_uring'],
+  ['cached', ',cache=writethrough', 'threads'],
+] as const)("with avoidIoUring=%s, a disk with '%s' uses %s", (avoid, options, expected) => {
+  expect(asyncIoOf(options, 'default', avoid)).toBe(expected);
 });
 
 test('the installed QEMU reads past the end of an image file in the default mode', async () => {

@@ -124,6 +124,7 @@ class CephPool implements FlatBackend {
       independentClones: [],
       resize: true,
       directIo: true,
+      avoidIoUring: this.usesKrbd ? 'cached' : undefined,
       thin: true,
       incrementalSend: false,
     };

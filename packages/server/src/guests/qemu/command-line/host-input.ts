@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuCpu } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { QemuBlockSource } from '../../../storage/driver.ts';
+import type { QemuBlockSource, StorageCapabilities } from '../../../storage/driver.ts';
 
 /** Describes how QEMU opens a volume. */
 export interface ResolvedVolume {
@@ -22,6 +22,7 @@ export interface ResolvedVolume {
   readonly readOnly?: boolean;
   /** False if the storage does not support O_DIRECT, in which case the host's page cache is used. */
   readonly directIo?: boolean;
+  readonly avoidIoUring?: StorageCapabilities['avoidIoUring'];
   /** True if the file's size rules out O_DIRECT at present. The page cache is used, even with `aio=native`. */
   readonly isMisaligned?: boolean;
   /** False if the volume is not a SCSI disk and so cannot handle SCSI passthrough (`scsiblock`). */

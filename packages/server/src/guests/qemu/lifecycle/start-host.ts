@@ -160,6 +160,7 @@ async function locateVolume(services: GuestServices, drive: DriveValue): Promise
     format,
     ...(format === 'luks' ? { keyId: keyId(volume.vmid ?? 0) } : {}),
     ...(capabilities.directIo ? {} : { directIo: false }),
+    avoidIoUring: capabilities.avoidIoUring,
     ...(isCdrom(drive) ? { readOnly: true } : await layersOf(services, drive.file, format)),
   };
 }

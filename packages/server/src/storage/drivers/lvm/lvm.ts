@@ -101,6 +101,7 @@ export class VolumeGroup implements FlatBackend {
       independentClones: [],
       resize: true,
       directIo: true,
+      avoidIoUring: 'always',
       thin: false,
       incrementalSend: false,
     };

@@ -58,7 +58,10 @@ class NetworkFolder implements StorageDriver {
     const properties = { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' };
     const folder = { ...config, type: 'dir', properties };
     this.names = createDirDriver(folder, { backupKeys: keysOf(host) });
-    this.capabilities = this.names.capabilities;
+    this.capabilities = {
+      ...this.names.capabilities,
+      avoidIoUring: config.type === 'cifs' ? 'always' : undefined,
+    };
     if (this.names.datastore) this.datastore = this.names.datastore;
     this.process = new FolderProcess(folder);
     if (this.names.layers) this.layers = remoteLayers(this.process);

@@ -187,7 +187,9 @@ function asyncIo(
   }
   if (aio === 'io_uring' && ioUring === 'none')
     throw notSupported(drive.key, msg('qemu.noIoUring')`io_uring is not available on this node`);
-  return aio ?? (ioUring === 'default' ? 'io_uring' : 'threads');
+  if (aio !== undefined) return aio;
+  if (ioUring !== 'default' || (volume.avoidIoUring && !direct)) return 'threads';
+  return volume.avoidIoUring === 'always' ? 'native' : 'io_uring';
 }
 
 function detectZeroes(drive: ConfiguredDrive): NodeOptions {
