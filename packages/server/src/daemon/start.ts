@@ -43,6 +43,7 @@ import { recordEvents } from '../node/logs/event-recorder.ts';
 import { reviseRestoredDocuments } from '../node/restore/documents.ts';
 import { keepReplacedKeys } from '../node/restore/keys.ts';
 import { correctRestoredOwners } from '../node/restore/owners.ts';
+import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
 import { superviseClusterUpdate } from '../node/updates/rolling/supervisor.ts';
 import { Outbox } from '../notifications/outbox.ts';
@@ -118,6 +119,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromComponent('space reserve', daemon.space),
     fromStarter('config backups', () => backUpDaily(paths, log)),
     fromStarter('event log', () => recordEvents(store, services.eventLog, log)),
+    fromStarter('KSM', () => startKsmControl(services)),
     fromStarter('login watch', () => closeStreamsOnRevocation(services)),
 
     // The membership service starts etcd, which recovery needs. None of the next four services waits for the

@@ -27,6 +27,12 @@ const fields = {
       description: 'Target memory usage of the node for automatic ballooning, in percent.',
     }),
   ),
+  ksm: Optional(
+    Enum(['off', 'auto', 'on'], {
+      description:
+        'Merge identical memory pages of VMs (KSM); auto does so from 75% memory usage. Default: leave the setting of the host unchanged (extension).',
+    }),
+  ),
   description: Optional(
     Type.String({ confidential: true, maxLength: 65536, description: 'Notes on the node.' }),
   ),
@@ -55,6 +61,7 @@ export const nodeConfigGet = defineMethod({
           ...acmeDomainKeys,
           'ballooning-target',
           'description',
+          'ksm',
           'startall-onboot-delay',
           'wakeonlan',
         ],

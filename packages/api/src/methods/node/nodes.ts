@@ -75,6 +75,7 @@ export const nodeStatus = defineMethod({
     uptime: Type.Integer(),
     loadavg: Type.Array(Type.String()),
     memory: Type.Object({ total: Bytes(), used: Bytes(), free: Bytes(), available: Bytes() }),
+    ksm: Type.Optional(Type.Object({ shared: Bytes('Memory saved by merging identical pages.') })),
     swap: Type.Object({ total: Bytes(), used: Bytes(), free: Bytes() }),
     rootfs: Type.Object({ total: Bytes(), used: Bytes(), free: Bytes(), avail: Bytes() }),
     cpuinfo: Type.Object({

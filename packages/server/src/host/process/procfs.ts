@@ -85,23 +85,31 @@ export interface MemoryInfo {
   readonly swapFree: number;
   /** Memory shared through kernel same-page merging (KSM), or 0 if the kernel lacks it. */
   readonly ksmShared: number;
+  /** Size of the ZFS cache (ARC), or 0 without ZFS. */
+  readonly arcSize: number;
 }
 
-export function memoryInfo(): MemoryInfo {
+export function memoryInfo(proc = '/proc'): MemoryInfo {
   const values = new Map<string, number>();
-  for (const line of readFileSync('/proc/meminfo', 'utf8').split('\n')) {
+  for (const line of readFileSync(`${proc}/meminfo`, 'utf8').split('\n')) {
     const match = /^(\w+):\s+(\d+) kB$/.exec(line);
     if (match?.[1]) values.set(match[1], Number(match[2]) * 1024);
   }
   const value = (name: string) => values.get(name) ?? 0;
   const ksm = Number(readTextIfPresent('/sys/kernel/mm/ksm/pages_sharing') ?? 0) * pageSize;
+  const arcstats = readTextIfPresent(`${proc}/spl/kstat/zfs/arcstats`) ?? '';
+  const arc = (name: string) =>
+    Number(new RegExp(`^${name}\\s+\\d+\\s+(\\d+)$`, 'm').exec(arcstats)?.[1] ?? 0);
+  // MemAvailable omits the ARC, although ZFS shrinks it to its minimum when memory is needed.
+  const reclaimableArc = Math.max(0, arc('size') - arc('c_min'));
   return {
     total: value('MemTotal'),
     free: value('MemFree'),
-    available: value('MemAvailable'),
+    available: Math.min(value('MemTotal'), value('MemAvailable') + reclaimableArc),
     swapTotal: value('SwapTotal'),
     swapFree: value('SwapFree'),
     ksmShared: ksm,
+    arcSize: arc('size'),
   };
 }
 

@@ -1,6 +1,5 @@
 /** Reads the values that a node reports about itself. */
 import { existsSync, readFileSync, statfsSync } from 'node:fs';
-import { readTextIfPresent } from '../../host/files.ts';
 import { loadAverage, type Traffic, uptime } from '../../host/process/procfs.ts';
 import type { NodeSample } from '../sampler.ts';
 import type { Values } from './snapshot.ts';
@@ -8,7 +7,6 @@ import type { Values } from './snapshot.ts';
 export function nodeValues(sample: NodeSample, cpus: number, traffic: ReadonlyMap<string, Traffic>): Values {
   const [avg1, avg5, avg15] = loadAverage();
   const { memory } = sample;
-  const arcstats = readTextIfPresent('/proc/spl/kstat/zfs/arcstats') ?? '';
   const nics = [...traffic].map(([name, { received, sent }]) => {
     const isPhysical = !/^(?:tap|veth)\d/.test(name) && existsSync(`/sys/class/net/${name}/device`);
     return [name, { receive: received, transmit: sent, type: isPhysical ? 'physical' : 'virtual' }];
@@ -25,7 +23,7 @@ export function nodeValues(sample: NodeSample, cpus: number, traffic: ReadonlyMa
       swaptotal: memory.swapTotal,
       swapfree: memory.swapFree,
       swapused: memory.swapTotal - memory.swapFree,
-      arcsize: Number(/^size\s+\d+\s+(\d+)$/m.exec(arcstats)?.[1] ?? 0),
+      arcsize: memory.arcSize,
     },
     blockstat: rootFileSystem(),
     nics: Object.fromEntries(nics),

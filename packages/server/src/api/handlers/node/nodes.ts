@@ -74,6 +74,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
         free: memory.free,
         available: memory.available,
       },
+      ksm: { shared: memory.ksmShared },
       swap: { total: memory.swapTotal, free: memory.swapFree, used: memory.swapTotal - memory.swapFree },
       rootfs: { total: root.total, free: root.free, avail: root.available, used: root.total - root.free },
       cpuinfo: {

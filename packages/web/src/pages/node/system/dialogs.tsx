@@ -1,4 +1,4 @@
-/** Dialogs that edit the time, name resolution and wake-on-LAN settings of a node. */
+/** Dialogs that edit the time, name resolution, KSM and wake-on-LAN settings of a node. */
 
 import type { Method, ResultOf } from '@ryokan/api/method.ts';
 import { nodeDns, nodeDnsSet, nodeHosts, nodeHostsSet } from '@ryokan/api/methods/network/node-network.ts';
@@ -10,7 +10,7 @@ import { type ReactNode, useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
-import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
+import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { timeZoneNames } from './time-zones.ts';
@@ -214,6 +214,39 @@ export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof n
           mono
         />
       ))}
+    </SettingsDialog>
+  );
+}
+
+export const ksmLabels = {
+  unset: 'system.ksmUnset',
+  off: 'system.ksmOff',
+  auto: 'system.ksmAuto',
+  on: 'system.ksmOn',
+} as const;
+
+export function KsmDialog({ node, present, onClose }: DialogProps<typeof nodeConfigGet>) {
+  const t = useT();
+  const [mode, setMode] = useState<keyof typeof ksmLabels>(present.ksm ?? 'unset');
+  return (
+    <SettingsDialog
+      title={t('system.ksm')}
+      ready
+      method={nodeConfigSet}
+      save={() =>
+        api.call(nodeConfigSet, { node, ...(mode === 'unset' ? { delete: 'ksm' } : { ksm: mode }) })
+      }
+      shownBy={nodeConfigGet}
+      onClose={onClose}
+    >
+      <SelectField
+        id="system-ksm"
+        label={t('system.ksmMode')}
+        help={t('system.ksmHelp')}
+        value={mode}
+        onChange={(value) => setMode(value as keyof typeof ksmLabels)}
+        choices={Object.entries(ksmLabels).map(([value, label]) => ({ value, label: t(label) }))}
+      />
     </SettingsDialog>
   );
 }

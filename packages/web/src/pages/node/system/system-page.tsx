@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { nodeDns, nodeHosts } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
-import { nodeTime } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeStatus, nodeTime } from '@ryokan/api/methods/node/nodes.ts';
 import { nodeServices, nodeTimeSync, nodeWatchdog } from '@ryokan/api/methods/node/system.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { type ReactNode, useState } from 'react';
@@ -13,8 +13,17 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
 import type { NodeTabProps } from '../node-page.tsx';
-import { DnsDialog, HostsDialog, TimeSyncDialog, TimeZoneDialog, WakeOnLanDialog } from './dialogs.tsx';
+import {
+  DnsDialog,
+  HostsDialog,
+  KsmDialog,
+  ksmLabels,
+  TimeSyncDialog,
+  TimeZoneDialog,
+  WakeOnLanDialog,
+} from './dialogs.tsx';
 import { ServicesPanel } from './services.tsx';
 import './system.css';
 
@@ -42,6 +51,7 @@ export default function SystemPage({ node }: NodeTabProps) {
       <TimeSyncPanel {...props} />
       <DnsPanel {...props} />
       {auditsAll ? <PowerPanel node={node} mayEdit={can('/', 'Sys.Modify')} /> : null}
+      {auditsAll ? <KsmPanel node={node} mayEdit={can('/', 'Sys.Modify')} /> : null}
       {auditsAll ? <HostsPanel {...props} /> : null}
       <ServicesPanel {...props} />
     </div>
@@ -201,6 +211,32 @@ function PowerPanel({ node, mayEdit }: SystemPanelProps) {
             rows={[
               [t('system.wakeOnLan'), wakeonlan ?? t('system.notSet')],
               watchdog && [t('system.watchdogName'), watchdogText],
+            ]}
+          />
+        )}
+      </Loaded>
+    </EditablePanel>
+  );
+}
+
+function KsmPanel({ node, mayEdit }: SystemPanelProps) {
+  const t = useT();
+  const format = useFormat();
+  const query = useCall(nodeConfigGet, { node });
+  const shared = useCall(nodeStatus, { node }).data?.ksm?.shared;
+  const { data } = query;
+  return (
+    <EditablePanel
+      title={t('system.ksm')}
+      wide
+      dialog={mayEdit && data && ((close) => <KsmDialog node={node} present={data} onClose={close} />)}
+    >
+      <Loaded answer={query}>
+        {({ ksm }) => (
+          <Facts
+            rows={[
+              [t('system.ksmMode'), t(ksmLabels[ksm ?? 'unset'])],
+              [t('system.ksmShared'), shared === undefined ? '–' : format.bytes(shared)],
             ]}
           />
         )}
