@@ -1,5 +1,6 @@
 /** Calls an API method with the parsed parameters and prints the response. */
 import { resolve } from 'node:path';
+import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
@@ -33,6 +34,7 @@ export async function runMethod(
   if (spec.words === 'vzdump' && rest.stdout === '1') return backUpToStdout(session, params, path, rest);
   if (spec.words === 'vzdump recovery-key' && rest['dry-run'] !== '1')
     await confirmKeyReplacement(session, path);
+  if (spec.words === 'qm enroll-efi-keys' && rest['dry-run'] !== '1') await confirmEnrollment(session);
   const response = await session.api.call(method.verb, path, rest);
   const { data } = response;
   printNotes(session, response);
@@ -56,6 +58,13 @@ async function confirmKeyReplacement({ api, system }: Session, path: string): Pr
     'A node recovery key already exists. It will not decrypt the copies that are made from now on.\nReplace it (yes/no)? ',
   );
   if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('The node recovery key was not changed');
+}
+
+/** Asks only a user at a terminal. A script gets the warning in the task log. */
+async function confirmEnrollment({ system }: Session): Promise<void> {
+  if (!system.askLine || !system.stdoutIsTerminal) return;
+  const answer = await system.askLine(`${bitLockerWarning}\nEnroll the certificates (yes/no)? `);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('The EFI disk was not changed');
 }
 
 /** Implements `vzdump --stdout`. The task writes the archive to a FIFO, and its log goes to stderr. */

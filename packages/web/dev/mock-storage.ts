@@ -82,6 +82,7 @@ export const storageRoutes: readonly Route[] = [
         ).filter((volume) => !content || volume.content === content),
       ),
   ],
+  ['GET /nodes/([^/]+)/storage/([^/]+)/iso-info', () => ok({ system: 'unknown' })],
   ['PUT /nodes/([^/]+)/storage/([^/]+)/content/(.+)', () => ok()],
   [
     'DELETE /nodes/([^/]+)/storage/([^/]+)/content/(.+)',

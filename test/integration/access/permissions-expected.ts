@@ -69,6 +69,7 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   'nodes.replication.status': { status: 403, reason: checkedInHandler },
   'nodes.replication.log': { status: 403, reason: checkedInHandler },
   'storage.content.info': { status: 403, reason: checkedInHandler },
+  'storage.iso-info': { status: 403, reason: checkedInHandler },
   'storage.import-metadata': { status: 403, reason: checkedInHandler },
   'storage.volumePath': { status: 403, reason: checkedInHandler },
   'tasks.index': { status: 403, reason: checkedInHandler },

@@ -7,10 +7,10 @@
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { sevenZip } from '../../../packages/server/src/backup/files/file-system.ts';
 import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
+import { sevenZip } from '../../../packages/server/src/storage/uploads/seven-zip.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';

@@ -127,3 +127,14 @@ test('allocates huge pages on start and releases them on stop', async () => {
   await waitForFileRemoval('the list of pages', 'hugepages');
   expect(pages()).toBe(before);
 });
+
+test('gives each of several parallel starts its own huge pages', async () => {
+  const vmids = [310, 311, 312];
+  const onAll = (action: string) =>
+    Promise.allSettled(vmids.map((vmid) => admin.run('POST', `${node.path}/qemu/${vmid}/status/${action}`)));
+  for (const vmid of vmids) await admin.run('POST', `${node.path}/qemu`, { vmid, memory: 16, freeze: 1 });
+  for (const vmid of vmids) await node.cli('qm', 'set', String(vmid), '--hugepages', '2');
+  const started = await onAll('start');
+  await onAll('stop');
+  expect(started.filter(({ status }) => status === 'rejected')).toEqual([]);
+});

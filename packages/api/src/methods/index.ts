@@ -63,6 +63,7 @@ export * from './qemu/qemu.ts';
 export * from './qemu/qemu-agent.ts';
 export * from './qemu/qemu-cloudinit.ts';
 export * from './qemu/qemu-copy.ts';
+export * from './qemu/qemu-firmware.ts';
 export * from './migration/qemu-migration.ts';
 export * from './qemu/qemu-snapshots.ts';
 export * from './migration/remote-migration.ts';

@@ -159,7 +159,8 @@ export const efidiskFields = Type.Object({
   'ms-cert': Optional(
     Enum(['2011', '2023', '2023w', '2023k'], {
       default: '2011',
-      description: 'Microsoft certificates on the volume, for information.',
+      description:
+        'Microsoft certificates on the volume. A new disk with keys gets 2023k unless you specify 2011. Changing the value does not enroll any.',
     }),
   ),
 });

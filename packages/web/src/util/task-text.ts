@@ -22,6 +22,7 @@ const texts: Readonly<Record<string, Key>> = {
   qmdelsnapshot: 'task.qmdelsnapshot',
   qmrollback: 'task.qmrollback',
   qmclone: 'task.qmclone',
+  qmenrollkeys: 'task.qmenrollkeys',
   qmtemplate: 'task.qmtemplate',
   qmarrive: 'task.qmarrive',
   qmigrate: 'task.qmigrate',

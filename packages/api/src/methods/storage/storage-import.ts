@@ -3,7 +3,7 @@
  * Proxmox VE config files.
  */
 import { defineMethod } from '../../method.ts';
-import { Bytes, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+import { Bytes, Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
@@ -49,6 +49,31 @@ export const importMetadata = defineMethod({
   returns: ImportMetadata,
   permission: { user: 'all' },
   proxyTo: 'node',
+});
+
+export const isoInfo = defineMethod({
+  id: 'storage.iso-info',
+  verb: 'GET',
+  path: '/nodes/{node}/storage/{storage}/iso-info',
+  description: 'Operating system on an ISO image, recognized by its content.',
+  params: Type.Object({
+    node: Node(),
+    storage: StorageId(),
+    volume: Type.String({ description: 'Volume ID, or volume name in the storage: iso/setup.iso.' }),
+  }),
+  returns: Type.Object({
+    system: Enum(['windows', 'linux', 'virtio-drivers', 'unknown']),
+    ostype: Optional(
+      Enum(['l26', 'win11', 'win10', 'win8', 'win7'], {
+        description: 'Value for the VM option, if the version is known.',
+      }),
+    ),
+    build: Optional(Type.Integer({ description: 'Build number of Windows Setup.' })),
+  }),
+  permission: { user: 'all' },
+  proxyTo: 'node',
+  extension: true,
+  cli: { command: 'pvesm iso-info', args: ['storage', 'volume'] },
 });
 
 export const hostImportMetadata = defineMethod({

@@ -11,6 +11,7 @@ import { snapshotJobCreate, snapshotJobUpdate } from '@ryokan/api/methods/guests
 import { lxcConfigSet, lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuConfigSet, qemuConfigSetAsync, qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { windowsDiskNotes } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { calendarEventProblem, nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { startObstacles } from '@ryokan/api/start-obstacles.ts';
@@ -47,6 +48,7 @@ export function withNotes(services: Services, method: Method, params: Params, re
   try {
     notes = [
       ...guestNotes(services, method, params),
+      ...(method.id === qemuCreate.id ? windowsDiskNotes(params) : []),
       ...nodeNotes(services, method, params),
       ...jobNotes(services, method, params),
       ...snapshotJobNotes(services, method, params),

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../host/process/exec.ts';
+import { sevenZip } from '../../storage/uploads/seven-zip.ts';
 import { strategyFor } from '../strategies.ts';
 import { saveBackupPath } from './backup-files.ts';
-import { sevenZip } from './file-system.ts';
 
 test.each([false, true])('adds the warning about a file system to the archive (tar: %s)', async (asTar) => {
   const spool = await mkdtemp(join(tmpdir(), 'ryokan-download-'));

@@ -2,9 +2,9 @@
  * Reads files from a guest's file system by running 7-Zip in a sandbox, so that the host kernel never mounts
  * data written by a guest.
  */
-import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { sevenZip } from '../../storage/uploads/seven-zip.ts';
 import { decodeName, parentOf } from '../../util/file-name.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
 import { noSuchFile, runOnImage } from './image-program.ts';
@@ -33,9 +33,6 @@ export interface FileMetadata {
 
 /** Returns the metadata for a path relative to an extracted directory, such as `/ssh/key`, or '' for the directory. */
 export type MetadataLookup = (path: string) => FileMetadata | undefined;
-
-/** Debian 13 has no `7zz`, and its /usr/bin/7z is a shell script, which cannot run in the sandbox. */
-export const sevenZip = (): string => (existsSync('/usr/lib/7zip/7z') ? '/usr/lib/7zip/7z' : '/usr/bin/7zz');
 
 /** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
 const noStreams = '-sns-';

@@ -25,6 +25,7 @@ import {
   refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
+import { updateCertificates } from './firmware/certificate-update.ts';
 import { createEfiDisk, withSupportedEfiType } from './firmware/efi-disk.ts';
 import { importVolume } from './import-disk.ts';
 
@@ -123,7 +124,13 @@ async function createVolume(
         )`efidisk0: using efitype=4m, the only firmware available for this machine type`,
       );
     const created = await createEfiDisk(services, vmid, fitting, request.storage, format, onStaged, onPlaced);
-    return { ...withoutFormat(fitting), file: created.volid, size: formatSize(created.size) };
+    const disk: DriveValue = {
+      ...withoutFormat(fitting),
+      file: created.volid,
+      size: formatSize(created.size),
+    };
+    const getsCertificates = disk['pre-enrolled-keys'] && disk['ms-cert'] !== '2011';
+    return getsCertificates ? (await updateCertificates(services, disk, context)).drive : disk;
   }
   const size = key === 'tpmstate0' ? tpmBytes : Math.round(request.gib * 1024 ** 3);
   if (size <= 0)

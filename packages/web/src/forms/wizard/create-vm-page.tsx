@@ -10,7 +10,7 @@ import { CpuStep, MemoryStep } from './vm/step-cpu-memory.tsx';
 import { DisksStep } from './vm/step-disks.tsx';
 import { GeneralStep } from './vm/step-general.tsx';
 import { NetworkStep } from './vm/step-network.tsx';
-import { OsStep, useNewestIso } from './vm/step-os.tsx';
+import { OsStep, useDetectedSystem, useNewestIso } from './vm/step-os.tsx';
 import { SystemStep } from './vm/step-system.tsx';
 import { useWizard, vmModel } from './vm/vm-model.ts';
 import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
@@ -54,6 +54,7 @@ function Defaults() {
   useFirstBridge(useWizard());
   useFirstStorage();
   useNewestIso();
+  useDetectedSystem();
   const { draft, change } = useWizard();
   const ioThreadDefault = useIoThreadDefault(draft.node);
   const isOutdated = draft.ioThreadDefault !== ioThreadDefault;

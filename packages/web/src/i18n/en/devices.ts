@@ -49,6 +49,10 @@ export const devices = {
   'disk.reassign': 'Reassign owner',
   'disk.reassignHelp':
     'The disk is moved to the other guest with all its data. Stop both guests or detach the disk first.',
+  'disk.enrollKeys': 'Update Secure Boot certificates',
+  'disk.enrollSubmit': 'Enroll certificates',
+  'disk.enrollHelp':
+    'Adds the Microsoft certificates of 2023, which new boot loaders need. Existing keys and boot entries are kept.',
   'disk.reassignMenu': 'Reassign owner…',
   'disk.reassignNobody': 'There is no other guest of the same type on this node.',
   'disk.reassignTitle': 'Reassign disk: {{key}}',

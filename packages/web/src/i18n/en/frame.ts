@@ -191,6 +191,7 @@ export const frame = {
   'task.qmstart': 'VM {{id}} – Start',
   'task.qmstop': 'VM {{id}} – Stop',
   'task.qmsuspend': 'VM {{id}} – Pause',
+  'task.qmenrollkeys': 'VM {{id}} – Update Secure Boot certificates',
   'task.qmtemplate': 'VM {{id}} – Convert to template',
   'task.resize': '{{id}} – Resize disk',
   'task.running': 'Running',

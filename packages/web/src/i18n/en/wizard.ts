@@ -71,6 +71,12 @@ export const wizard = {
   'wizard.vmid': 'VMID',
   'wizard.willNotStart': 'The guest stays stopped.',
   'wizard.willStart': 'The console opens after the start.',
+  'wizard.driverIso': 'VirtIO driver CD',
+  'wizard.noDriverIso': 'No driver CD',
+  'wizard.driverIsoHelp':
+    'With virtio-win.iso from the Fedora project, the VM gets faster VirtIO disks and network devices.',
+  'wizard.driverIsoSteps':
+    'When Windows Setup asks for a disk, load the drivers in the folders vioscsi and NetKVM of this CD. After the installation, run virtio-win-guest-tools.exe.',
   'wizard.windowsHelp': 'Uses SATA and Intel E1000E, which Windows supports without additional drivers.',
   'wizard.createWithDefaults': 'Create with defaults',
 } as const;

@@ -52,6 +52,10 @@ export const devices = {
   'disk.reassign': '所有者を変更',
   'disk.reassignHelp':
     'ディスクは、データごと別のゲストに移ります。先に両方のゲストを停止するか、ディスクを切り離してください。',
+  'disk.enrollKeys': 'セキュアブート証明書を更新',
+  'disk.enrollSubmit': '証明書を登録',
+  'disk.enrollHelp':
+    '新しいブートローダに必要な Microsoft の 2023 年版の証明書を追加します。既存のキーと起動エントリはそのまま残ります。',
   'disk.reassignMenu': '所有者を変更…',
   'disk.reassignNobody': 'このノードに、同じ種類のほかのゲストはありません。',
   'disk.reassignTitle': 'ディスクの所有者を変更: {{key}}',

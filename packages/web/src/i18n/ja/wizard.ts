@@ -72,6 +72,12 @@ export const wizard = {
   'wizard.vmid': 'VMID',
   'wizard.willNotStart': 'ゲストは停止したままです。',
   'wizard.willStart': '起動後にコンソールが開きます。',
+  'wizard.driverIso': 'VirtIO ドライバ CD',
+  'wizard.noDriverIso': 'ドライバ CD なし',
+  'wizard.driverIsoHelp':
+    'Fedora プロジェクトの virtio-win.iso を選択すると、より高速な VirtIO のディスクとネットワークデバイスを使用します。',
+  'wizard.driverIsoSteps':
+    'Windows セットアップのディスク選択画面で、この CD の vioscsi フォルダと NetKVM フォルダからドライバを読み込んでください。インストール後に virtio-win-guest-tools.exe を実行します。',
   'wizard.windowsHelp': '追加のドライバなしで Windows が対応する SATA と Intel E1000E を使用します。',
   'wizard.createWithDefaults': '既定値で作成',
 } as const;

@@ -13,6 +13,7 @@ import {
   qemuResume,
   qemuSuspend,
 } from '@ryokan/api/methods/qemu/qemu.ts';
+import { qemuEnrollEfiKeys } from '@ryokan/api/methods/qemu/qemu-firmware.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
@@ -28,6 +29,7 @@ import { withLockedGuest } from '../../../guests/guest.ts';
 import { syncGuestClock } from '../../../guests/qemu/agent/clock.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { settleDiskSwitch } from '../../../guests/qemu/copy/copy-undos.ts';
+import { enrollEfiKeys, requireWritableEfiDisk } from '../../../guests/qemu/firmware/enroll-keys.ts';
 import { createVm, newDiskKeys, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
 import { requireRunningVm, resetVm, resumeVm, suspendVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { authorizeVmConfigChange, authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
@@ -54,6 +56,12 @@ export function qemuTaskHandlers(table: HandlerTable, services: Services): void 
 
 function lifecycleHandlers(table: HandlerTable, services: Services): void {
   const { store, settings, paths } = services;
+  table.onTask(qemuEnrollEfiKeys, {
+    async check({ vmid }) {
+      requireWritableEfiDisk(services, vmid);
+    },
+    run: ({ vmid }, task) => enrollEfiKeys(services, vmid, task.user, task),
+  });
   table.onTask(qemuCreate, {
     async check(params, call) {
       const change = parseVmConfigChange(params);

@@ -5,6 +5,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   hostImportMetadata,
   importMetadata,
+  isoInfo,
   lxcImportConfig,
   qemuImportConfig,
 } from '@ryokan/api/methods/storage/storage-import.ts';
@@ -12,6 +13,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
 import type { Services } from '../../../node/services.ts';
+import { detectIsoSystem } from '../../../storage/images/iso-system.ts';
 import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -32,6 +34,16 @@ export function storageImportHandlers(table: HandlerTable, services: Services): 
       );
     }
     return describeImport({ path: await manager.path(volid), source: volid }, call.signal);
+  });
+
+  table.on(isoInfo, async (params, call) => {
+    const { storage, volid } = volumeIdOf(params);
+    authorizeStorageView(call, storage);
+    const volume = await manager.info(volid);
+    authorizeVolumeRead(call, { ...volume, storage });
+    const { localPath } = (await manager.driver(storage)).capabilities;
+    if (volume.content !== 'iso' || !localPath) return { system: 'unknown' as const };
+    return detectIsoSystem(await manager.path(volid), call.signal);
   });
 
   table.on(hostImportMetadata, async ({ path }, call) => {

@@ -40,6 +40,13 @@ function commandLine(properties: Record<string, string>, host: Partial<QemuHost>
   return qemuCommandLine(config, { ...exampleHost(config), ...host });
 }
 
+it('places legacy Intel graphics at 00:02.0 and leaves 00:1f.0 free', () => {
+  const pciDevices = { hostpci0: { functions: ['0000:00:02.0'] } };
+  const args = commandLine({ vga: 'none', hostpci0: '00:02.0,legacy-igd=1' }, { pciDevices });
+  expect(args).toContain('vfio-pci,host=0000:00:02.0,id=hostpci0,bus=pci.0,addr=0x2');
+  expect(args.join(' ')).not.toContain('bus=pci.0,addr=0x1f');
+});
+
 describe('errors for invalid or unsupported configs', () => {
   const disk = 'local:100/vm-100-disk-0.qcow2';
   const mac = 'virtio=BC:24:11:00:00:01';
@@ -106,7 +113,11 @@ describe('errors for invalid or unsupported configs', () => {
       { addressBits: 33 },
     ],
     [{ hostpci0: '01:00.0,pcie=1' }, 'parameter: hostpci0: pcie=1 requires machine: q35'],
-    [{ hostpci0: '01:00.0,legacy-igd=1' }, 'unsupported: hostpci0: legacy mode'],
+    [
+      { hostpci0: '01:00.0,legacy-igd=1' },
+      'parameter: hostpci0: legacy-igd=1 requires',
+      { pciDevices: { hostpci0: { functions: ['0000:01:00.0'] } } },
+    ],
     [
       { hostpci0: '01:00.0,romfile=../../var/lib/ryokan/storage/images/101/vm-101-disk-0.raw' },
       'parameter: hostpci0: romfile is the name of a file in /usr/share/kvm',

@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { efidiskFields } from '@ryokan/api/schema/qemu-drive.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
@@ -50,4 +50,15 @@ export function warnIfSecureBootIsOff(
       'qemu.secureBootOff',
     )`Secure Boot is off although efidisk0 has enrolled keys, because the firmware of this node supports it only with the machine type q35. Set 'machine' to q35`,
   );
+}
+
+/** These are not task warnings, because the VM still boots and clients such as Terraform would fail on one. */
+export function certificateNotes(config: QemuConfig, vmid: number): Text[] {
+  const disk = config.bios === 'ovmf' ? optionOf(config, 'efidisk0', efidiskFields) : undefined;
+  if (!disk?.['pre-enrolled-keys'] || disk['ms-cert'] === '2023k') return [];
+  return [
+    msg(
+      'qemu.certificatesOld',
+    )`efidisk0 may lack Microsoft's Secure Boot certificates of 2023, which new boot loaders need. Suspend BitLocker if the VM uses it, shut the VM down and run 'qm enroll-efi-keys ${vmid}'`,
+  ];
 }

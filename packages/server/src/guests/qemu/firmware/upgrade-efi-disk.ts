@@ -19,15 +19,7 @@ import { referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
 import { type DriveValue, formatDrive, refersToVolume, salvageDrive } from '../drive-value.ts';
 import { createEfiDisk, hasLegacyFirmware } from './efi-disk.ts';
-
-/**
- * Layout of an OVMF variable image: EFI_FIRMWARE_VOLUME_HEADER, VARIABLE_STORE_HEADER (a GUID, then the size),
- * and the variables. Both firmware sizes store variables in the same format, and erased flash reads as 0xff.
- */
-const storeOffset = 72;
-const storeSizeOffset = storeOffset + 16;
-const variablesOffset = storeOffset + 28;
-const storeEnd = { '2m': 0xe000, '4m': 0x4_00_00 } as const;
+import { storeEnd, storeOffset, storeSizeOffset, variablesOffset } from './variable-store.ts';
 
 /**
  * Returns the variable store `target` with the variables of `source` in place of its own. Returns undefined

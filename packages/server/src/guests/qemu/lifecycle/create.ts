@@ -9,6 +9,7 @@ import {
   qemuVolumeKeys,
 } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { ConfigChange } from '../../core/config/config-change.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
@@ -24,6 +25,7 @@ import { pinMachine } from '../command-line/machine-pin.ts';
 import { volumeOf } from '../config-change.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, newVolumeRequest, parseDrive } from '../drive-value.ts';
+import { needsRandomSource } from '../firmware/network-boot.ts';
 import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
@@ -51,6 +53,10 @@ export async function createVm(
     context.signal.throwIfAborted();
   }
   values.boot ??= defaultBoot(values);
+  if (needsRandomSource({ ...values, ...given })) {
+    values.rng0 = 'source=/dev/urandom';
+    context.log(msg('qemu.rngAdded')`rng0: added a random source, which UEFI network boot needs`);
+  }
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
 }

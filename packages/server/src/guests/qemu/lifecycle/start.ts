@@ -34,7 +34,8 @@ import { applyPending, droppedVolumes, referencesVolume } from '../config-change
 import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
-import { warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
+import { networkBootNotes } from '../firmware/network-boot.ts';
+import { certificateNotes, warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
 import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
@@ -95,7 +96,11 @@ export async function startVm(
   const config = incoming ? stored : await withAvailableMedia(services, vmid, stored, context, isHaStart);
   assertEnoughMemory(config, vmid);
   assertFirmwareInstalled(config);
-  if (!hardware) warnIfSecureBootIsOff(config, context);
+  if (!hardware) {
+    warnIfSecureBootIsOff(config, context);
+    for (const note of [...certificateNotes(config, vmid), ...networkBootNotes(config, vmid)])
+      context.log(note);
+  }
   const user = guestAccount();
   // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
   await handleGuestExit(services, vmRuntime, vmid, context);

@@ -1,3 +1,4 @@
+import { windowsDiskNotes } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { describe, expect, it } from 'vitest';
 import {
   commandOf,
@@ -9,6 +10,8 @@ import {
   emptyDraft,
   problemsOf,
   stepOf,
+  withDetectedSystem,
+  withDriverIso,
   withIso,
   withOsType,
 } from './draft.ts';
@@ -151,6 +154,33 @@ describe('withOsType', () => {
     const chosen: Draft = { ...ready, disks: [{ ...defaultDisk, bus: 'virtio' }], memory: '512' };
     const windows = withOsType(chosen, 'win11');
     expect([windows.disks[0]?.bus, windows.memory]).toEqual(['virtio', '512']);
+  });
+});
+
+describe('Windows', () => {
+  const windows = withOsType(ready, 'win11');
+  it('gets a disk of 64 GiB, and a note if the user has chosen less', () => {
+    expect(windows.disks[0]?.size).toBe('64');
+    expect(windowsDiskNotes(createParams(windows))).toEqual([]);
+    expect(withOsType(windows, 'l26').disks).toEqual(ready.disks);
+    const small = withOsType({ ...ready, disks: [{ ...defaultDisk, size: '40' }] }, 'win11');
+    expect(String(windowsDiskNotes(createParams(small)))).toContain('has 40 GiB');
+  });
+  it('gets VirtIO devices together with the driver CD', () => {
+    const draft = withDriverIso(windows, 'local:iso/virtio-win.iso');
+    expect(createParams(withOsType(draft, 'win10'))).toMatchObject({
+      ide0: 'local:iso/virtio-win.iso,media=cdrom',
+      net0: 'virtio,bridge=vmbr0',
+      boot: 'order=scsi0;ide2;net0',
+    });
+    expect(withDriverIso(draft, '')).toEqual(windows);
+    expect(createParams(withOsType(draft, 'l26'))).not.toHaveProperty('ide0');
+  });
+  it('is selected by the content of the image unless the user has chosen a type', () => {
+    expect(withDetectedSystem(ready, { system: 'windows' })).toEqual(windows);
+    expect(withDetectedSystem(windows, { system: 'windows', ostype: 'win10' }).ostype).toBe('win10');
+    expect(withDetectedSystem(windows, { system: 'unknown' })).toBe(windows);
+    expect(withDetectedSystem({ ...ready, ostypeChosen: true }, { system: 'windows' }).ostype).toBe('l26');
   });
 });
 

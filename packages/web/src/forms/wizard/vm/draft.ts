@@ -3,14 +3,18 @@
  * and validation errors. The module is pure so that it can be tested without a browser. Numbers are stored as
  * the strings that the user typed.
  */
+
+import type { ResultOf } from '@ryokan/api/method.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { windowsDiskGib } from '@ryokan/api/methods/qemu/windows-advice.ts';
+import type { isoInfo } from '@ryokan/api/methods/storage/storage-import.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { formProblems, missing, sizeProblem } from '../../problems.ts';
 import { commandLine } from '../command-line.ts';
 import type { GuestDraft, NodeSize, Problems } from '../wizard-state.ts';
 
-export type OsType = 'l26' | 'win11' | 'win10' | 'win8' | 'other';
+export type OsType = 'l26' | 'win11' | 'win10' | 'win8' | 'win7' | 'other';
 
 export interface DiskDraft {
   readonly bus: 'scsi' | 'virtio' | 'sata' | 'ide';
@@ -38,8 +42,10 @@ export interface Draft extends GuestDraft {
   readonly name: string;
   readonly media: 'iso' | 'none';
   readonly iso: string;
+  /** The VirtIO driver CD, or '' for none. Only used for Windows. */
+  readonly driverIso: string;
   readonly ostype: OsType;
-  /** Whether the user has selected an OS type. Until then, the type is guessed from the ISO file name. */
+  /** Whether the user has selected an OS type. Until then, the type is derived from the ISO image. */
   readonly ostypeChosen: boolean;
   readonly machine: 'q35' | 'pc';
   readonly bios: 'seabios' | 'ovmf';
@@ -88,6 +94,7 @@ export const emptyDraft: Draft = {
   pool: '',
   media: 'iso',
   iso: '',
+  driverIso: '',
   ostype: 'l26',
   ostypeChosen: false,
   machine: 'q35',
@@ -114,24 +121,50 @@ export const emptyDraft: Draft = {
 const windows11Firmware = { machine: 'q35', bios: 'ovmf', efiKeys: true, tpm: true } as const;
 const defaultFirmware = { bios: 'seabios', efiKeys: false, tpm: false } as const;
 
-/**
- * Sets the OS type and adjusts the device defaults. Windows installation media have no virtio drivers, so
- * Windows gets SATA and e1000e. Windows 11 also needs q35, Secure Boot, a TPM and more memory. A device is changed only if it
- * still has the default of the other OS family. Any other value is treated as the user's choice.
- */
-export function withOsType(draft: Draft, ostype: OsType): Draft {
-  const windows = ostype.startsWith('win');
-  const [fromBus, toBus] = windows ? (['scsi', 'sata'] as const) : (['sata', 'scsi'] as const);
-  const [fromNic, toNic] = windows ? (['virtio', 'e1000e'] as const) : (['e1000e', 'virtio'] as const);
-  const modern = ostype === 'win11';
+export const isWindows = ({ ostype }: Draft): boolean => ostype.startsWith('win');
+
+/** Windows installation media have no VirtIO drivers, so without the driver CD, Windows gets SATA and e1000e. */
+function deviceDefaults(draft: Draft) {
+  const hasVirtio = !isWindows(draft) || draft.driverIso !== '';
   return {
-    ...draft,
+    bus: hasVirtio ? 'scsi' : 'sata',
+    model: hasVirtio ? 'virtio' : 'e1000e',
+    size: isWindows(draft) ? String(windowsDiskGib) : defaultDisk.size,
+  } as const;
+}
+
+/** Applies a change and updates the device settings that still have their default. Any other value is the user's choice. */
+function withDeviceDefaults(draft: Draft, change: Partial<Draft>): Draft {
+  const next = { ...draft, ...change };
+  const [from, to] = [deviceDefaults(draft), deviceDefaults(next)];
+  return {
+    ...next,
+    disks: draft.disks.map((disk, index) => ({
+      ...disk,
+      bus: disk.bus === from.bus ? to.bus : disk.bus,
+      size: index === 0 && disk.size === from.size ? to.size : disk.size,
+    })),
+    nics: draft.nics.map((nic) => (nic.model === from.model ? { ...nic, model: to.model } : nic)),
+  };
+}
+
+/** Sets the OS type and its defaults. Windows 11 also needs q35, Secure Boot, a TPM and more memory. */
+export function withOsType(draft: Draft, ostype: OsType): Draft {
+  const modern = ostype === 'win11';
+  return withDeviceDefaults(draft, {
     ostype,
-    disks: draft.disks.map((disk) => (disk.bus === fromBus ? { ...disk, bus: toBus } : disk)),
-    nics: draft.nics.map((nic) => (nic.model === fromNic ? { ...nic, model: toNic } : nic)),
     ...(modern ? windows11Firmware : draft.ostype === 'win11' ? defaultFirmware : {}),
     memory: modern && draft.memory === '2048' ? '4096' : draft.memory,
-  };
+  });
+}
+
+export const withDriverIso = (draft: Draft, driverIso: string): Draft =>
+  withDeviceDefaults(draft, { driverIso });
+
+/** Corrects the guess from the file name with what the node has found in the ISO image. */
+export function withDetectedSystem(draft: Draft, found: ResultOf<typeof isoInfo>): Draft {
+  const ostype = found.ostype ?? (found.system === 'windows' && !isWindows(draft) ? 'win11' : draft.ostype);
+  return draft.ostypeChosen || ostype === draft.ostype ? draft : withOsType(draft, ostype);
 }
 
 /** Sets the ISO image. Unless the user has selected an OS type, also guesses the type from the file name. */
@@ -206,6 +239,9 @@ export function createParams(draft: Draft): Record<string, string> {
     set(keys[index] as string, diskText(disk, draft.ioThreadDefault));
   });
   if (hasCdrom(draft)) set('ide2', `${draft.iso},media=cdrom`);
+  const driverKey = ['ide0', 'ide1', 'ide3', 'sata5'].find((key) => !keys.includes(key));
+  if (isWindows(draft) && draft.driverIso !== '' && driverKey)
+    set(driverKey, `${draft.driverIso},media=cdrom`);
   draft.nics.forEach((nic, index) => {
     set(`net${index}`, nicText(nic));
   });

@@ -1,9 +1,12 @@
+import { Alert } from '@patternfly/react-core';
+import { windowsDiskNotes } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { processorText } from '../../../pages/guest/config/device-text.tsx';
 import { useFormat } from '../../../util/use-format.ts';
 import { DryRunCheck, EquivalentCommands, StartField } from '../confirm-parts.tsx';
-import { commandOf, createParams, diskKeys } from './draft.ts';
+import { commandOf, createParams, diskKeys, isWindows } from './draft.ts';
 import { useWizard, vmModel } from './vm-model.ts';
 
 /** Shows a summary of the VM and the equivalent command. */
@@ -13,6 +16,9 @@ export function ConfirmStep() {
   return (
     <>
       <VmFacts />
+      {windowsDiskNotes(createParams(draft)).map((note) => (
+        <Alert key={note.id} isInline variant="warning" component="p" title={localized(note)} />
+      ))}
       <StartField wizard={wizard} />
       <DryRunCheck model={vmModel} />
       <EquivalentCommands method={vmModel.method} params={createParams(draft)} command={commandOf(draft)} />
@@ -47,6 +53,9 @@ export function VmFacts() {
             t('wizard.mediaNone')
           ),
         ],
+        ...(isWindows(draft)
+          ? [[t('wizard.driverIso'), draft.driverIso || t('wizard.noDriverIso')] as const]
+          : []),
         [
           t('hardware.machine'),
           `${draft.machine === 'pc' ? 'i440fx' : 'q35'}, ${draft.bios === 'ovmf' ? 'OVMF (UEFI)' : 'SeaBIOS'}`,

@@ -1,18 +1,15 @@
-import { Button, Radio } from '@patternfly/react-core';
-import { lazy, Suspense, useEffect, useState } from 'react';
+import { Radio } from '@patternfly/react-core';
+import { isoInfo } from '@ryokan/api/methods/storage/storage-import.ts';
+import { useEffect } from 'react';
+import { useCall } from '../../../api/query.ts';
 import { useVolumes, type Volume, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
-import { useFormat } from '../../../util/use-format.ts';
 import { SelectField } from '../../fields.tsx';
 import { useVolumeOfNode } from '../node-choices.ts';
-import { useWizardStorages } from '../storage-field.tsx';
 import { problemText } from '../wizard-state.ts';
-import { type OsType, withIso, withOsType } from './draft.ts';
+import { isWindows, type OsType, withDetectedSystem, withDriverIso, withIso, withOsType } from './draft.ts';
+import { IsoField } from './iso-field.tsx';
 import { useWizard } from './vm-model.ts';
-
-const UploadDialog = lazy(() =>
-  import('../../upload-dialog.tsx').then((all) => ({ default: all.UploadDialog })),
-);
 
 /**
  * Preselects the newest ISO image, which is the most likely choice. Keeps the user's selection if the node has it.
@@ -22,24 +19,39 @@ export function useNewestIso(): void {
   const { volumes, loaded } = useVolumes(draft.node, 'iso');
   const newest = loaded ? newestOf(volumes) : undefined;
   useVolumeOfNode(draft.node, 'iso', draft.iso, () => change({ iso: '' }));
+  useVolumeOfNode(draft.node, 'iso', draft.driverIso, () => change((now) => withDriverIso(now, '')));
   const needsDefault = draft.media === 'iso' && draft.iso === '';
   useEffect(() => {
     if (needsDefault && newest !== undefined) change((now) => withIso(now, newest));
   }, [needsDefault, newest, change]);
 }
 
+/** Sets the OS type from the content of the selected image. If the node cannot tell, the guess from its name stays. */
+export function useDetectedSystem(): void {
+  const { draft, change } = useWizard();
+  const { node, iso } = draft;
+  const enabled = node !== '' && iso !== '' && !draft.ostypeChosen;
+  const { data } = useCall(
+    isoInfo,
+    { node, storage: iso.split(':')[0] ?? '', volume: iso },
+    { enabled, staleTime: 60_000 },
+  );
+  const found = data && withDetectedSystem(draft, data) !== draft ? data : undefined;
+  useEffect(() => {
+    if (found) change((now) => withDetectedSystem(now, found));
+  }, [found, change]);
+}
+
 function newestOf(volumes: readonly Volume[]): string | undefined {
-  return [...volumes].sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0))[0]?.volid;
+  // The driver CD is often uploaded last, but cannot boot.
+  return volumes
+    .filter(({ volid }) => !volumeName(volid).startsWith('virtio-win'))
+    .sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0))[0]?.volid;
 }
 
 export function OsStep() {
   const t = useT();
-  const format = useFormat();
   const { draft, change, problems } = useWizard();
-  const { volumes, loaded, refetch } = useVolumes(draft.node, 'iso');
-  const { storages } = useWizardStorages(draft.node, 'iso');
-  const [uploading, setUploading] = useState(false);
-  const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
   return (
     <>
       <Radio
@@ -51,27 +63,14 @@ export function OsStep() {
         body={
           draft.media === 'iso' ? (
             <div className="ry-form-rows">
-              <SelectField
+              <IsoField
                 id="iso"
+                node={draft.node}
                 label={t('wizard.iso')}
-                value={loaded ? draft.iso : ''}
-                onChange={(iso) => change(withIso(draft, iso))}
-                help={loaded && sorted.length === 0 ? t('wizard.noIso') : undefined}
+                value={draft.iso}
+                onChange={(iso) => change((now) => withIso(now, iso))}
                 problem={problemText(problems, 'ide2')}
-                choices={[
-                  { value: '', label: loaded ? t('wizard.chooseIso') : t('page.loading'), disabled: true },
-                  ...sorted.map((volume) => ({
-                    value: volume.volid,
-                    label: `${volumeName(volume.volid)} (${volume.volid.split(':')[0]}, ${format.bytes(volume.size ?? 0)})`,
-                  })),
-                ]}
-              >
-                {storages.length > 0 ? (
-                  <Button variant="secondary" onClick={() => setUploading(true)}>
-                    {t('upload.open')}
-                  </Button>
-                ) : null}
-              </SelectField>
+              />
             </div>
           ) : null
         }
@@ -87,7 +86,7 @@ export function OsStep() {
       <SelectField
         id="ostype"
         label={t('wizard.ostype')}
-        help={draft.ostype.startsWith('win') ? t('wizard.windowsHelp') : t('wizard.ostypeHelp')}
+        help={isWindows(draft) && draft.driverIso === '' ? t('wizard.windowsHelp') : t('wizard.ostypeHelp')}
         value={draft.ostype}
         onChange={(value) => change({ ...withOsType(draft, value as OsType), ostypeChosen: true })}
         choices={[
@@ -95,22 +94,20 @@ export function OsStep() {
           { value: 'win11', label: 'Windows 11 / Server 2022, 2025' },
           { value: 'win10', label: 'Windows 10 / Server 2016, 2019' },
           { value: 'win8', label: 'Windows 8 / Server 2012' },
+          { value: 'win7', label: 'Windows 7 / Server 2008 R2' },
           { value: 'other', label: t('wizard.otherOs') },
         ]}
       />
-      {uploading ? (
-        <Suspense fallback={null}>
-          <UploadDialog
-            node={draft.node}
-            storages={storages.map((entry) => entry.storage)}
-            content="iso"
-            onClose={() => setUploading(false)}
-            onDone={(iso) => {
-              refetch();
-              change(withIso(draft, iso));
-            }}
-          />
-        </Suspense>
+      {isWindows(draft) ? (
+        <IsoField
+          id="driver-iso"
+          node={draft.node}
+          label={t('wizard.driverIso')}
+          none={t('wizard.noDriverIso')}
+          help={t(draft.driverIso === '' ? 'wizard.driverIsoHelp' : 'wizard.driverIsoSteps')}
+          value={draft.driverIso}
+          onChange={(iso) => change((now) => withDriverIso(now, iso))}
+        />
       ) : null}
     </>
   );

@@ -31,7 +31,6 @@ export const qemu = {
   'qemu.isaAgentPort': 'type=isa は serial3 のポートを使用します。serial3 を削除してください。',
   'qemu.isoAsDisk': '{0}: 「{1}」は ISO イメージです。media=cdrom を追加してください。',
   'qemu.largeMtu': 'mtu={0} はブリッジ「{1}」の MTU ({2}) を超えています。',
-  'qemu.legacyIgd': 'Intel グラフィックスのレガシーモードには対応していません。',
   'qemu.clockSet': 'ゲストの時刻を合わせました',
   'qemu.clockNotSet': 'ゲストの時刻を合わせられませんでした: {0}',
   'qemu.bootWithoutState':
@@ -168,6 +167,34 @@ export const qemu = {
     'efidisk0 は使用されません: ファームウェアが OVMF ではなく SeaBIOS です (オプション bios)',
   'qemu.secureBootNeedsQ35':
     'efidisk0: このノードのファームウェアは、マシンタイプ q35 でのみセキュアブートに対応しています。「machine」を q35 に設定するか、pre-enrolled-keys=0 を指定してください。',
+  'qemu.efiStoreInvalid':
+    'efidisk0: 「{0}」に有効な UEFI 変数がないため、変更しませんでした。リストアするか、新しい EFI ディスクを作成してください。',
+  'qemu.efiStoreFull':
+    'efidisk0: 「{0}」に証明書を追加する空きがないため、変更しませんでした。VM を一度起動してファームウェアに領域を整理させ、シャットダウンしてから再試行してください。',
+  'qemu.enrollRunning':
+    'VM {0} は実行中です。BitLocker を使用している場合は保護を中断し、VM をシャットダウンしてから再試行してください。',
+  'qemu.enrollTemplate':
+    'VM {0} はテンプレートです。クローンを作成し、そのクローンに証明書を登録してください。',
+  'qemu.enrollNoDisk':
+    'VM {0} には EFI ディスクがありません。pre-enrolled-keys=1 を指定して追加してください。',
+  'qemu.enrollForeign':
+    'efidisk0: 「{0}」は VM {1} のボリュームではありません。先に import-from でコピーしてください。',
+  'qemu.certificateEnrolled': 'efidisk0: 「{0}」を登録しました',
+  'qemu.certificatesSkipped':
+    'efidisk0: 対応する 2011 年版の証明書がディスクにないため、{0} は登録しませんでした。',
+  'qemu.certificatesCurrent': 'efidisk0 には Microsoft の 2023 年版の証明書がすべて登録されています',
+  'qemu.certificatesOld':
+    'efidisk0 には、新しいブートローダに必要な Microsoft の 2023 年版セキュアブート証明書がない可能性があります。BitLocker を使用している場合は保護を中断し、VM をシャットダウンしてから「qm enroll-efi-keys {0}」を実行してください。',
+  'qemu.bitLocker':
+    '警告: 事前に「manage-bde -protectors -disable C:」で保護を中断していない場合、セキュアブート証明書の変更後に BitLocker の回復キーが必要になります。TPM を利用するほかの暗号化も同様です。',
+  'qemu.networkBootNeedsRng':
+    'UEFI のネットワークブートには乱数源が必要です。使用する場合は「qm set {0} --rng0 source=/dev/urandom」を実行してください。',
+  'qemu.rngAdded': 'rng0: UEFI のネットワークブートに必要な乱数源を追加しました',
+  'qemu.windowsDiskSmall':
+    'Windows 11 には 64 GiB 以上のディスクが必要ですが、最大のディスクは {0} GiB です。',
+  'qemu.legacyIgdNeeds':
+    'legacy-igd=1 には machine: pc と vga: none が必要です。rombar=0、x-vga、mdev とは併用できません。',
+  'qemu.legacyIgdAddress': 'legacy-igd=1 を指定できるのは、00:02.0 にある Intel 内蔵グラフィックスだけです。',
   'qemu.secureBootOff':
     'efidisk0 にはキーが登録されていますが、セキュアブートは無効です。このノードのファームウェアは、マシンタイプ q35 でのみセキュアブートに対応しています。「machine」を q35 に設定してください。',
   'qemu.efiVariablesUnreadable':

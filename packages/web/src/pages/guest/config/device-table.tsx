@@ -187,7 +187,10 @@ function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (op
   // The volumes of a running container cannot be moved, because copying files while they change would give an
   // inconsistent result.
   const moveReason = target.type === 'lxc' && target.running ? t('reason.stillRunning') : undefined;
-  const dialogEntry = (mode: 'resize' | 'move' | 'reassign' | 'remove', label: string): MenuEntry => ({
+  const dialogEntry = (
+    mode: 'resize' | 'move' | 'reassign' | 'enroll' | 'remove',
+    label: string,
+  ): MenuEntry => ({
     key: mode,
     label,
     danger: mode === 'remove',
@@ -210,6 +213,9 @@ function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (op
     ...(hasVolume(row) ? [dialogEntry('move', t('disk.moveMenu'))] : []),
     ...(reassignableGroups.has(row.group) && hasVolume(row)
       ? [dialogEntry('reassign', t('disk.reassignMenu'))]
+      : []),
+    ...(row.group === 'efidisk' && !row.now.efidisk0?.includes('ms-cert=2023k')
+      ? [dialogEntry('enroll', t('disk.enrollKeys'))]
       : []),
     ...(isRemovable(row) ? [dialogEntry('remove', removal)] : []),
   ];

@@ -25,8 +25,10 @@ export default function ContainerDialogs({ open, ...rest }: DeviceDialogsProps) 
       return <MoveDiskDialog {...rest} row={open.row} />;
     case 'reassign':
       return <ReassignDialog {...rest} row={open.row} />;
-    default:
+    case 'add':
       return <ResourceForm {...rest} group={open.group} row={undefined} />;
+    default:
+      return null;
   }
 }
 

@@ -8,6 +8,7 @@ import CloudInitDriveDialog from './dialogs/cloudinit-drive-dialog.tsx';
 import { DirectoryDialog } from './dialogs/directory-dialog.tsx';
 import { AddDiskDialog, EditDiskDialog } from './dialogs/disk-dialog.tsx';
 import { EfiDialog } from './dialogs/efi-dialog.tsx';
+import { EnrollKeysDialog } from './dialogs/enroll-keys-dialog.tsx';
 import { MemoryDialog } from './dialogs/memory-dialog.tsx';
 import { MoveDiskDialog } from './dialogs/move-disk-dialog.tsx';
 import { NetworkDialog } from './dialogs/network-dialog.tsx';
@@ -41,7 +42,10 @@ export interface DiskDialogProps {
 
 export type OpenDialog =
   | { readonly mode: 'add'; readonly group: DeviceGroup }
-  | { readonly mode: 'edit' | 'remove' | 'resize' | 'move' | 'reassign'; readonly row: HardwareRow };
+  | {
+      readonly mode: 'edit' | 'remove' | 'resize' | 'move' | 'reassign' | 'enroll';
+      readonly row: HardwareRow;
+    };
 
 /** Props that a device table passes to its dialogs. */
 export interface DeviceDialogsProps {
@@ -61,6 +65,8 @@ export default function DeviceDialogs({ open, ...rest }: DeviceDialogsProps) {
       return <MoveDiskDialog {...rest} row={open.row} />;
     case 'reassign':
       return <ReassignDialog {...rest} row={open.row} />;
+    case 'enroll':
+      return <EnrollKeysDialog {...rest} row={open.row} />;
     case 'edit':
       return <DeviceForm {...rest} group={open.row.group} row={open.row} />;
     default:

@@ -14,9 +14,16 @@ import { hex, type PciDeviceAddress, pciAddressOf } from './pci-addresses.ts';
 
 export function addBuses(guest: CommandLineContext, args: Arguments): void {
   if (guest.chipset === 'q35') addQ35Board(guest, args);
+  const hasLegacyIgd = qemuHostpciKeys.some(
+    (key) => optionOf(guest.config, key, hostpciFields)?.['legacy-igd'],
+  );
   for (const number of bridgesOf(guest)) {
     const id = `pci.${number}`;
-    args.device('pci-bridge', { id, chassis_nr: number, ...pciAddressOf(guest, id) });
+    args.device('pci-bridge', {
+      id,
+      chassis_nr: number,
+      ...pciAddressOf(guest, hasLegacyIgd && number === 2 ? 'pci.2-igd' : id),
+    });
   }
 }
 

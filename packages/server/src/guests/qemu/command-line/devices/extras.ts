@@ -9,13 +9,14 @@ import {
   hostpciFields,
   type QemuHostpci,
   rngFields,
+  vgaFields,
   virtiofsFields,
   watchdogFields,
 } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import type { Arguments, OptionValue } from '../arguments.ts';
-import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
+import { type CommandLineContext, invalidConfigError, notProvided } from '../context.ts';
 import { allocatePcieAddress } from './buses.ts';
 import { type PciDeviceAddress, pciAddressOf } from './pci-addresses.ts';
 import { hasSpice } from './spice.ts';
@@ -104,15 +105,14 @@ export function addHostpci(guest: CommandLineContext, args: Arguments): void {
   for (const [index, key] of qemuHostpciKeys.entries()) {
     const device = optionOf(guest.config, key, hostpciFields);
     if (!device) continue;
-    if (device['legacy-igd'])
-      throw notSupported(key, msg('qemu.legacyIgd')`legacy mode of Intel graphics is not supported`);
     if (device.pcie && guest.chipset !== 'q35')
       throw invalidConfigError(key, msg('qemu.pcieChipset')`pcie=1 requires machine: q35`);
     const resolved = guest.host.pciDevices?.[key];
     if (!resolved) throw notProvided(key, 'the PCI device');
+    if (device['legacy-igd']) assertLegacyIgdPossible(guest, key, device, resolved.functions);
     const place: PciDeviceAddress = device.pcie
       ? allocatePcieAddress(guest, index, args)
-      : pciAddressOf(guest, key);
+      : pciAddressOf(guest, device['legacy-igd'] ? 'vga' : key);
     const common = {
       ...pciIdOverrides(device),
       rombar: device.rombar === false ? 0 : undefined,
@@ -142,6 +142,31 @@ export function addHostpci(guest: CommandLineContext, args: Arguments): void {
       });
     }
   }
+}
+
+/**
+ * QEMU enables the legacy mode by itself if the device is at 00:02.0 of an i440fx machine and has a ROM. See
+ * docs/igd-assign.txt in QEMU.
+ */
+function assertLegacyIgdPossible(
+  { chipset, config }: CommandLineContext,
+  key: string,
+  device: QemuHostpci,
+  functions: readonly string[],
+): void {
+  const hasDisplay = optionOf(config, 'vga', vgaFields)?.type !== 'none';
+  if (chipset === 'q35' || hasDisplay || device.rombar === false || device['x-vga'] || device.mdev)
+    throw invalidConfigError(
+      key,
+      msg(
+        'qemu.legacyIgdNeeds',
+      )`legacy-igd=1 requires machine: pc and vga: none, and cannot be combined with rombar=0, x-vga or mdev`,
+    );
+  if (functions.join() !== '0000:00:02.0')
+    throw invalidConfigError(
+      key,
+      msg('qemu.legacyIgdAddress')`legacy-igd=1 works only for the Intel graphics at 00:02.0`,
+    );
 }
 
 /** Directory in which Proxmox VE looks for the ROM files named in a config. */

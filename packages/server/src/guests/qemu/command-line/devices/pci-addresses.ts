@@ -35,6 +35,7 @@ const common: readonly (readonly [string, Slot])[] = [
   ['xhci', [1, 27]],
   ['pci.4', [1, 28]],
   ['rng0', [1, 29]],
+  ['pci.2-igd', [1, 30]], // With legacy-igd, QEMU needs the usual slot of pci.2 for an LPC bridge.
   ...series('virtio', 6, 10, 2, 1),
   ['ivshmem', [2, 11]],
   ['audio0', [2, 12]],

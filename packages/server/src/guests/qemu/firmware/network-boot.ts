@@ -1,0 +1,38 @@
+/** OVMF 2024.05 and later, as in Debian 13, offers network boot only if the VM has a source of random numbers. */
+import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
+import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
+import { bootIndexes } from '../command-line/boot-order.ts';
+import { optionOf, readQemuConfig } from '../config.ts';
+import { hasLegacyFirmware } from './efi-disk.ts';
+
+/** CPU types with the RDRAND instruction, which the firmware accepts too. The x86-64-vN types lack it. */
+const hasRdrand = /^(?:host|max|EPYC|IvyBridge|Haswell|Broadwell|\w+lake|\w+Rapids|\w+Forest)/;
+
+/** Returns the boot devices before the first network device, or undefined if the VM needs no random source. */
+function devicesBeforeNetwork(config: QemuConfig): string[] | undefined {
+  if (config.bios !== 'ovmf' || config.rng0 !== undefined) return undefined;
+  if (hasRdrand.test(optionOf(config, 'cpu', cpuFields)?.cputype ?? '')) return undefined;
+  const order = [...bootIndexes(config).keys()];
+  const position = order.findIndex((key) => key.startsWith('net'));
+  return position < 0 ? undefined : order.slice(0, position);
+}
+
+/**
+ * Returns true if a new VM should get `rng0`. A VM that boots an imported disk gets none, because Terraform would
+ * restart it to remove the device that it has not declared.
+ */
+export function needsRandomSource(requested: ConfigProperties): boolean {
+  const earlier = devicesBeforeNetwork(readQemuConfig(requested).config);
+  return earlier?.every((key) => !requested[key]?.includes('import-from=')) ?? false;
+}
+
+export function networkBootNotes(config: QemuConfig, vmid: number): Text[] {
+  if (devicesBeforeNetwork(config) === undefined || hasLegacyFirmware()) return [];
+  return [
+    msg(
+      'qemu.networkBootNeedsRng',
+    )`UEFI network boot needs a random source. If you use it, run 'qm set ${vmid} --rng0 source=/dev/urandom'`,
+  ];
+}
