@@ -26,7 +26,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'forms/wizard/vm/step-cpu-memory.tsx': [1, 'createParams'],
   'forms/wizard/vm/step-disks.tsx': [2, 'createParams'],
   'forms/wizard/vm/step-network.tsx': [2, 'createParams'],
-  'forms/wizard/vm/step-os.tsx': [1, 'createParams'],
+  'forms/wizard/vm/step-os.tsx': [2, 'createParams'],
   'forms/wizard/vm/step-system.tsx': [3, 'createParams'],
   'pages/account/second-step.tsx': [2, cleared],
   'pages/datacenter/access/access-dialogs.tsx': [1, fixed],

@@ -172,7 +172,7 @@ export const qemu = {
   'qemu.efiStoreFull':
     'efidisk0: 「{0}」に証明書を追加する空きがないため、変更しませんでした。VM を一度起動してファームウェアに領域を整理させ、シャットダウンしてから再試行してください。',
   'qemu.enrollRunning':
-    'VM {0} は実行中です。BitLocker を使用している場合は保護を中断し、VM をシャットダウンしてから再試行してください。',
+    'VM {0} は実行中です。BitLocker を使用している場合は保護を一時停止し、VM をシャットダウンしてから再試行してください。',
   'qemu.enrollTemplate':
     'VM {0} はテンプレートです。クローンを作成し、そのクローンに証明書を登録してください。',
   'qemu.enrollNoDisk':
@@ -184,9 +184,9 @@ export const qemu = {
     'efidisk0: 対応する 2011 年版の証明書がディスクにないため、{0} は登録しませんでした。',
   'qemu.certificatesCurrent': 'efidisk0 には Microsoft の 2023 年版の証明書がすべて登録されています',
   'qemu.certificatesOld':
-    'efidisk0 には、新しいブートローダに必要な Microsoft の 2023 年版セキュアブート証明書がない可能性があります。BitLocker を使用している場合は保護を中断し、VM をシャットダウンしてから「qm enroll-efi-keys {0}」を実行してください。',
+    'efidisk0 には、新しいブートローダに必要な Microsoft の 2023 年版セキュアブート証明書がない可能性があります。BitLocker を使用している場合は保護を一時停止し、VM をシャットダウンしてから「qm enroll-efi-keys {0}」を実行してください。',
   'qemu.bitLocker':
-    '警告: 事前に「manage-bde -protectors -disable C:」で保護を中断していない場合、セキュアブート証明書の変更後に BitLocker の回復キーが必要になります。TPM を利用するほかの暗号化も同様です。',
+    '警告: 事前に「manage-bde -protectors -disable C:」で保護を一時停止していない場合、セキュアブート証明書の変更後に BitLocker の回復キーが必要になります。TPM を利用するほかの暗号化も同様です。',
   'qemu.networkBootNeedsRng':
     'UEFI のネットワークブートには乱数源が必要です。使用する場合は「qm set {0} --rng0 source=/dev/urandom」を実行してください。',
   'qemu.rngAdded': 'rng0: UEFI のネットワークブートに必要な乱数源を追加しました',
