@@ -77,7 +77,7 @@ export const commandTable: CommandTable = [
         {
           usage: 'status [--data DIR] [--output-format text|json]',
           description:
-            "Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command 'doctor' lists the problems of all nodes",
+            "Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command 'doctor' lists the problems of all nodes, and 'selftest' tests them with temporary guests",
         },
       ],
       ifNotBuilt: 'not-running',

@@ -100,9 +100,28 @@ const report = (data: MockData) =>
     ],
   });
 
+const selftestChecks = [
+  ['kvm', 'Run a VM under KVM', 'passed', 'the VM ran under KVM'],
+  ['write', "Write, flush and read on 'nas'", 'failed', "storage 'nas' is not online"],
+  [
+    'snapshot',
+    "Take a snapshot and roll back on 'san'",
+    'skipped',
+    'the storage has no snapshots in its default disk format',
+  ],
+].map(([check, title, outcome, detail]) => ({ node: 'pve1', check, title, outcome, detail }));
+
 export const healthRoutes: readonly Route[] = [
   ['GET /cluster/health', report],
   ['POST /cluster/health/refresh', report],
+  [
+    'GET /cluster/selftest',
+    () => ok({ state: 'finished', starttime: 1_796_000_000, nodes: [], checks: selftestChecks }),
+  ],
+  [
+    'GET /cluster/selftest/plan',
+    () => ok(selftestChecks.map((row) => ({ ...row, outcome: 'planned', detail: undefined }))),
+  ],
   [
     'GET /cluster/health/history',
     (data) =>

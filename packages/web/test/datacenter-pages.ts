@@ -7,6 +7,7 @@ export const datacenterPages: readonly PageScenario[] = [
   { name: 'datacenter-health', path: '/datacenter/health' },
   { name: 'datacenter-health-checks', path: '/datacenter/health?part=checks' },
   { name: 'datacenter-health-history', path: '/datacenter/health?part=history' },
+  { name: 'datacenter-selftest', path: '/datacenter/health?part=selftest' },
   {
     name: 'datacenter-health-details',
     path: '/datacenter/health',

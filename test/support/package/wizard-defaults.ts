@@ -1,13 +1,17 @@
 /** Returns the options with which the Web UI's wizard creates a VM. `choices` replaces fields of its draft. */
-export async function vmWizardOptions(choices: Record<string, unknown>): Promise<string[]> {
+export async function vmWizardOptions(choices: Record<string, unknown>, ostype?: string): Promise<string[]> {
   // The path is a variable, because the types of the Web UI need the DOM and cannot be checked with the tests.
   const path = '../../../packages/web/src/forms/wizard/vm/draft.ts';
-  const { createParams, defaultDisk, defaultNic, emptyDraft } = await import(path);
+  const { createParams, defaultDisk, defaultNic, emptyDraft, withOsType } = await import(path);
   const disks = [{ ...defaultDisk, storage: 'local', size: '1' }];
   const nics = [{ ...defaultNic, bridge: 'vmbr0' }];
   // The wizard chooses an I/O thread on Debian 13.
   const draft = { ...emptyDraft, ioThreadDefault: true, disks, nics, ...choices };
-  const { node: _node, vmid: _vmid, ...params }: Record<string, string> = createParams(draft);
+  const {
+    node: _node,
+    vmid: _vmid,
+    ...params
+  }: Record<string, string> = createParams(ostype ? withOsType(draft, ostype) : draft);
   return Object.entries(params).flatMap(([name, value]) => [`--${name}`, value]);
 }
 

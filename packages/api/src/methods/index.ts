@@ -20,6 +20,7 @@ export * from './cluster/cluster-jobs.ts';
 export * from './cluster/cluster-mapping.ts';
 export * from './cluster/metric-servers.ts';
 export * from './cluster/cluster-update.ts';
+export * from './cluster/selftest.ts';
 export * from './qemu/cluster-qemu.ts';
 export * from './ceph/config.ts';
 export * from './ceph/control.ts';

@@ -20,6 +20,7 @@ import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
 import { cephCommands } from './operations/ceph-commands.ts';
 import { doctorCommand } from './operations/doctor.ts';
+import { selftestCommand } from './operations/selftest.ts';
 import { pruneCommand } from './prune-command.ts';
 import { replicationCommands } from './replication-commands.ts';
 import { restoreCommands } from './restore-commands.ts';
@@ -221,6 +222,7 @@ export const localCommands: readonly LocalCommand[] = [
   taskFollow,
   versionCommand,
   doctorCommand,
+  selftestCommand,
   eventsCommand,
   completionCommand,
 ];

@@ -51,8 +51,15 @@ export function selectionOf(selection: Selection): (guest: Candidate) => boolean
   }
   const named = new Set(tagsIn(tags));
   if (named.size > 0) return (guest) => onNode(guest) && tagsIn(guest.tags).some((tag) => named.has(tag));
-  return all || excluded.size > 0 ? onNode : () => false;
+  return all || excluded.size > 0 ? (guest) => onNode(guest) && !isSelftestGuest(guest) : () => false;
 }
+
+export const firstSelftestVmid = 900_000_000;
+export const selftestTag = 'ryokan-selftest';
+
+/** A job for all guests would keep a backup of such a guest forever, or fail because the guest has disappeared. */
+export const isSelftestGuest = ({ vmid, tags }: Pick<Candidate, 'vmid' | 'tags'>): boolean =>
+  vmid >= firstSelftestVmid && tags === selftestTag;
 
 /** Tags match in any letter case, because those of a guest are converted to lowercase when they are set. */
 const tagsIn = (text = ''): string[] => splitList(text.toLowerCase());

@@ -19,7 +19,7 @@ import { coveredDisks } from './covered-disks.ts';
 import { type BackupState, backupState, resultOn, updateBackupState } from './guest-state.ts';
 import type { Hook } from './hook.ts';
 import { type DueBackups, defaultStorage, dueBackups, recordFailedRun } from './job-runs/unfinished-runs.ts';
-import { conflictIn, isEmptySelection, selectionOf, vmidsIn } from './job-selection.ts';
+import { conflictIn, firstSelftestVmid, isEmptySelection, selectionOf, vmidsIn } from './job-selection.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
 import { type BackupSettings, defaultOptions, usesStorage } from './options.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
@@ -61,7 +61,10 @@ export function selectedGuests(
   for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
     const owner = guestOwner(store, id);
     if (!owner || (node !== undefined && owner.node !== node)) continue;
-    const guestTags = tags ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags : undefined;
+    const guestTags =
+      tags || id >= firstSelftestVmid
+        ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags
+        : undefined;
     if (isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags }))
       guests.push({ type: owner.type, vmid: id });
   }

@@ -20,6 +20,7 @@ import { cephSetupHandlers } from '../api/handlers/ceph/setup.ts';
 import { acmeHandlers } from '../api/handlers/cluster/acme.ts';
 import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
 import { clusterUpdateHandlers } from '../api/handlers/cluster/cluster-update.ts';
+import { selftestHandlers } from '../api/handlers/cluster/selftest.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
 import { destroyHandlers } from '../api/handlers/guests/destroy.ts';
@@ -240,6 +241,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   nodeTaskHandlers(table, services);
   packageTaskHandlers(table, services);
   clusterUpdateHandlers(table, services);
+  selftestHandlers(table, services);
   backupHandlers(table, services);
   backupDiskHandlers(table, services);
   haRequestHandlers(table, services);

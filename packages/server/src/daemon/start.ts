@@ -43,6 +43,7 @@ import { recordEvents } from '../node/logs/event-recorder.ts';
 import { reviseRestoredDocuments } from '../node/restore/documents.ts';
 import { keepReplacedKeys } from '../node/restore/keys.ts';
 import { correctRestoredOwners } from '../node/restore/owners.ts';
+import { superviseSelftests } from '../node/selftest/supervisor.ts';
 import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
 import { superviseClusterUpdate } from '../node/updates/rolling/supervisor.ts';
@@ -188,6 +189,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('package lists', () => startDailyRefresh(services)),
     fromStarter('Ceph holds', () => superviseCephHolds(services)),
     fromStarter('cluster update', () => superviseClusterUpdate(services)),
+    fromStarter('self-test cleanup', () => superviseSelftests(services)),
     fromStarter('host interface', () => provideHostInterface(services)),
     // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>

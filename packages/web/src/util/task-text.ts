@@ -37,6 +37,7 @@ const texts: Readonly<Record<string, Key>> = {
   aptupdate: 'task.aptupdate',
   aptupgrade: 'task.aptupgrade',
   clusterupdate: 'task.clusterupdate',
+  selftest: 'task.selftest',
   rebalance: 'task.rebalance',
   qmmove: 'task.qmmove',
   qmrescan: 'task.qmrescan',

@@ -11,6 +11,7 @@ import { jobs } from '../../tasks/jobs.ts';
 import type { TaskRow } from '../../tasks/tasks.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import { backupState } from '../guest-state.ts';
+import { isSelftestGuest } from '../job-selection.ts';
 import { jobSectionType } from '../jobs.ts';
 import { type CheckedGuest, type Protection, protectionOf } from '../protection/protection.ts';
 import { BackupSchedule } from '../protection/schedule.ts';
@@ -62,7 +63,7 @@ export const backupsCheck = (
       const tasks = endedTasks();
       if (tasks.some((upid) => !knownTasks.includes(upid))) notBeforeMs = performance.now();
       knownTasks = tasks;
-      const sorted = [...guests()].sort((a, b) => a.vmid - b.vmid);
+      const sorted = [...guests()].filter((guest) => !isSelftestGuest(guest)).sort((a, b) => a.vmid - b.vmid);
       const schedule = new BackupSchedule(store, nowMs());
       const listed = sorted
         .filter((guest) => {

@@ -171,6 +171,7 @@ export const frame = {
   'task.aptupdate': 'Refresh package lists',
   'task.aptupgrade': 'Install updates',
   'task.clusterupdate': 'Update cluster',
+  'task.selftest': 'Self-test',
   'task.qmigrate': 'VM {{id}} – Migrate',
   'task.qmarrive': 'VM {{id}} – Incoming migration',
   'task.netpin': 'Pin names of network interfaces',

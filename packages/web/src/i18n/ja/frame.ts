@@ -171,6 +171,7 @@ export const frame = {
   'task.aptupdate': 'パッケージリストの更新',
   'task.aptupgrade': 'アップデートのインストール',
   'task.clusterupdate': 'クラスタアップデート',
+  'task.selftest': 'セルフテスト',
   'task.qmigrate': 'VM {{id}} – マイグレーション',
   'task.qmarrive': 'VM {{id}} – マイグレーションの受け入れ',
   'task.netpin': 'ネットワークインターフェースの名前を固定',

@@ -41,6 +41,7 @@ import { reclaim } from './messages/reclaim.ts';
 import { recovery } from './messages/recovery.ts';
 import { remote } from './messages/remote.ts';
 import { replication } from './messages/replication.ts';
+import { selftest } from './messages/selftest.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
 import { storage } from './messages/storage.ts';
@@ -98,5 +99,6 @@ export const messages: Readonly<Record<string, string>> = {
   ...remote,
   ...updates,
   ...replication,
+  ...selftest,
   ...upload,
 };

@@ -6,6 +6,7 @@ import { useCall } from '../../api/query.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useT } from '../../i18n/index.ts';
+import { saveFile } from '../../util/save-file.ts';
 import { Sections } from '../datacenter/section.tsx';
 import type { NodeTabProps } from '../node/node-page.tsx';
 import { AccessLog } from './access-log.tsx';
@@ -32,11 +33,7 @@ export default function NodeLogs({ node }: NodeTabProps) {
 function Report({ node }: NodeTabProps) {
   const t = useT();
   const save = (text: string) => {
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(new Blob([text], { type: 'text/plain' }));
-    link.download = `${node}-report-${new Date().toISOString().slice(0, 10)}.txt`;
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+    saveFile(`${node}-report-${new Date().toISOString().slice(0, 10)}.txt`, text, 'text/plain');
   };
   return (
     <Loaded answer={useCall(nodeReport, { node })}>

@@ -6,6 +6,7 @@ import type { Guest } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { translate } from '../../../i18n/index.ts';
+import { saveFile } from '../../../util/save-file.ts';
 import { viewerFile } from './viewer-file.ts';
 
 /** Requests a SPICE ticket, which is valid for a few seconds, and downloads it as a viewer file. */
@@ -15,9 +16,5 @@ export async function openSpice({ node, vmid }: Pick<Guest, 'node' | 'vmid'>): P
     api.call(qemuSpiceproxy, { node, vmid, proxy: location.hostname }),
   );
   if (!values) return;
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([viewerFile(values)], { type: 'application/x-virt-viewer' }));
-  link.download = `vm-${vmid}.vv`;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
+  saveFile(`vm-${vmid}.vv`, viewerFile(values), 'application/x-virt-viewer');
 }

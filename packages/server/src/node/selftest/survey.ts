@@ -1,0 +1,132 @@
+/** Collects what the plan of a self-test needs to know about a node and the cluster's VMs. */
+import { backupDefaults } from '@ryokan/api/methods/backup/backup.ts';
+import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
+import { nodeStatus, nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeStorageList } from '@ryokan/api/methods/storage/storage.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
+import { msg, textIn } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import type { Services } from '../services.ts';
+import type { SelftestClient } from './client.ts';
+import { type VmSpec, wizardCpu } from './presets.ts';
+import { type CheckResult, failed, skipped } from './report.ts';
+
+/** With less free memory or space, the test could harm the existing guests. */
+const minFreeMiB = 512;
+const minFreeBytes = minFreeMiB * 1024 ** 2;
+
+export interface StorageFacts {
+  readonly id: string;
+  readonly content: readonly string[];
+  readonly isShared: boolean;
+  readonly obstacle: CheckResult | undefined;
+  readonly backupObstacle: CheckResult | undefined;
+}
+
+export interface NodeFacts {
+  /** The wizard's default VM on this node. */
+  readonly vm: Omit<VmSpec, 'storage'>;
+  readonly storages: readonly StorageFacts[];
+  readonly kvmObstacle: CheckResult | undefined;
+  readonly guestObstacle: CheckResult | undefined;
+  /** Hardware and versions, for the report. */
+  readonly summary: Record<string, string>;
+}
+
+/** `named` are the storages that the user has selected, if any. */
+export async function surveyNode(
+  services: Services,
+  api: SelftestClient,
+  node: string,
+  named: readonly string[],
+): Promise<NodeFacts> {
+  const [status, version, bridges, defaults, rows] = await Promise.all([
+    api.call(nodeStatus, { node }),
+    api.call(nodeVersion, { node }),
+    api.call(nodeNetwork, { node, type: 'any_bridge' }),
+    api.call(backupDefaults, { node }),
+    api.call(nodeStorageList, { node, enabled: true, format: true }),
+  ]);
+  const hook =
+    'script' in defaults && named.length === 0
+      ? skipped(
+          msg(
+            'selftest.hook',
+          )`a backup would run the hook script in /etc/vzdump.conf. To allow that, select storages with --storages`,
+        )
+      : undefined;
+  const used = rows.filter(({ storage }) => named.length === 0 || named.includes(storage));
+  const storages = used.map((row): StorageFacts => {
+    const id = row.storage;
+    const obstacle = storageObstacle(id, row);
+    const immutable =
+      Number(services.storage.config(id).properties['immutable-days']) > 0
+        ? skipped(
+            msg(
+              'selftest.immutable',
+            )`backups on storage '${id}' are immutable, so the test could not remove its own`,
+          )
+        : undefined;
+    const backupObstacle = obstacle ?? immutable ?? hook;
+    return { id, content: splitList(row.content), isShared: Boolean(row.shared), obstacle, backupObstacle };
+  });
+  const { accelerator, cpuinfo, memory, qemuversion = '' } = status;
+  return {
+    vm: {
+      node,
+      preset: 'l26',
+      cpu: wizardCpu,
+      // Emulated UEFI firmware spends most of its time waiting for a second CPU.
+      cores: accelerator.name === 'kvm' ? Math.min(2, cpuinfo.cpus) : 1,
+      hasIoThread: Number.parseInt(qemuversion, 10) >= minIoThreadBackupQemu,
+      bridge: bridges
+        .filter(({ active }) => active)
+        .map(({ iface }) => iface)
+        .sort()[0],
+    },
+    storages,
+    kvmObstacle: accelerator.name === 'kvm' ? undefined : failed(textIn(accelerator, 'reason') ?? ''),
+    guestObstacle:
+      memory.available < minFreeBytes
+        ? skipped(
+            msg('selftest.lowMemory')`node '${node}' has less than ${minFreeMiB} MiB of available memory`,
+          )
+        : undefined,
+    summary: {
+      node,
+      version: version.product ?? '',
+      kernel: status['current-kernel'].release,
+      qemu: qemuversion,
+      cpu: `${cpuinfo.cpus} x ${cpuinfo.model}`,
+      memory: `${Math.round(memory.total / 1024 ** 2)} MiB`,
+      accelerator: accelerator.name,
+      storages: used.map(({ storage, type }) => `${storage} (${type})`).join(', '),
+    },
+  };
+}
+
+function storageObstacle(
+  id: string,
+  state: { active?: number; select_existing?: number; total?: number; avail?: number },
+): CheckResult | undefined {
+  if (!state.active) return failed(msg('selftest.storageOffline')`storage '${id}' is not online`);
+  if (state.select_existing)
+    return skipped(msg('selftest.fixedVolumes')`storage '${id}' cannot create volumes`);
+  if (state.total && (state.avail ?? 0) < minFreeBytes)
+    return skipped(msg('selftest.lowSpace')`storage '${id}' has less than ${minFreeMiB} MiB of free space`);
+  return undefined;
+}
+
+/** Returns the wizard's `cpu` option and those of all VMs. Undefined means that a VM has none. */
+export function configuredCpus(store: ConfigStore): (string | undefined)[] {
+  const cpus = new Set<string | undefined>([wizardCpu]);
+  for (const vmid of usedVmids(store)) {
+    const owner = guestOwner(store, vmid);
+    if (owner?.type !== 'qemu') continue;
+    const { cpu, kvm, lock } = salvageGuest(store, 'qemu', owner.node, vmid).file.properties;
+    if (kvm !== '0' && lock !== 'create') cpus.add(cpu?.replace(/^cputype=/, ''));
+  }
+  return [...cpus];
+}
