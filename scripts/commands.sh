@@ -47,7 +47,7 @@ Ryokan, a virtualization platform for Debian.
                              and stops those that are still running after the timeout (120 s)
   ./ryokan status [--data DIR] [--output-format text|json]
                              Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command
-                             'doctor' lists the problems of all nodes
+                             'doctor' lists the problems of all nodes, and 'selftest' tests them with temporary guests
   sudo ./ryokan login-link [--data DIR] [--url URL]
                              Prints a link that logs you in to the Web UI as root@pam without a password. It works once,
                              within five minutes. URL is the address under which your browser reaches this node
