@@ -2,7 +2,7 @@
 
 import { withGuestLockForUndo } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { UndoTable } from '../tasks/undo.ts';
+import { retriedWhileLocked, type UndoTable } from '../tasks/undo.ts';
 import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
 import { finishContainer, settleContainer } from './lxc/settle.ts';
 import { removeMigrationKey } from './qemu/channel.ts';
@@ -15,9 +15,12 @@ import {
 } from './undo-names.ts';
 
 export function migrationUndos(undos: UndoTable, services: GuestServices): void {
-  undos.onLocal(recoverMigrationSourceUndo, (args, context) =>
-    withGuestLockForUndo(services, 'qemu', Number(args.vmid), () =>
-      recoverMigrationSource(services, args, context),
+  undos.onLocal(
+    recoverMigrationSourceUndo,
+    retriedWhileLocked((args, context) =>
+      withGuestLockForUndo(services, 'qemu', Number(args.vmid), () =>
+        recoverMigrationSource(services, args, context),
+      ),
     ),
   );
   for (const [name, settle] of [

@@ -1,6 +1,7 @@
 /** Lets replication hold a lock in the background, so that a long run never blocks another task. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withCurrentTask } from '../tasks/current-task.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
 export class GaveWayError extends RyokanError {
@@ -26,12 +27,13 @@ export function backgroundRun(task: TaskContext): BackgroundRun {
   return {
     onWanted: () => wanted.abort(),
     async run(work) {
+      const yielding = { ...task, signal: AbortSignal.any([task.signal, wanted.signal]) };
       try {
-        return await work({ ...task, signal: AbortSignal.any([task.signal, wanted.signal]) });
+        return await withCurrentTask(yielding, () => work(yielding));
       } catch (error) {
         const reason = wanted.signal.aborted ? new GaveWayError() : error;
         // Undo while the lock is held. The next holder may reuse the names of temporary volumes and block nodes.
-        await task.rollBack();
+        await withCurrentTask(yielding, () => task.rollBack());
         throw reason;
       }
     },

@@ -1,4 +1,7 @@
-/** Retries the undos that could not run because the cluster was unreachable. Their records survive a restart in node.db. */
+/**
+ * Retries the undos that could not run because the cluster was unreachable, or that were postponed because their guest
+ * was busy. Their records survive a restart in node.db.
+ */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
 import { waitUntil } from '../util/wait-until.ts';
@@ -39,10 +42,16 @@ export class DeferredUndos {
     clearTimeout(this.timer);
   }
 
-  /** Resolves when no deferred undo is left. Stays pending after `close`. */
+  /** Resolves when no undo waits for the cluster. A hung guest must not delay the node's start. Stays pending after `close`. */
   async settled(): Promise<void> {
-    const isSettled = () => !this.closed && this.options.db.deferredTasks().length === 0;
+    const isSettled = () =>
+      !this.closed && this.options.db.deferredTasks().every((upid) => this.postponedIn(upid));
     await waitUntil(isSettled, { intervalMs: 100, ref: false });
+  }
+
+  /** Returns `cluster` or `standalone` if the task's next undo was postponed, depending on the node's state then. */
+  private postponedIn(upid: string) {
+    return this.options.db.newestUndo(`${deferredPrefix}${upid}`)?.args.postponed;
   }
 
   private async retry(): Promise<void> {
@@ -51,7 +60,7 @@ export class DeferredUndos {
       const key = `${deferredPrefix}${upid}`;
       const report = (line: AnyText) =>
         db.task(upid) ? new TaskLogWriter(logFolder, upid).line(line) : log.info(String(line));
-      if (!undos.cluster.isClustered) {
+      if (!undos.cluster.isClustered && this.postponedIn(upid) !== 'standalone') {
         // The node has left its cluster and no longer sees the other nodes' guests. It cannot tell which
         // resources those guests use, so the undos are dropped.
         for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
@@ -73,6 +82,10 @@ export class DeferredUndos {
    */
   private isBusy(upid: string, key: string): boolean {
     const numbers = JSON.stringify(this.options.db.undoArgs(key)).match(/\d+/g) ?? ([] as string[]);
-    return this.workerTasks().some((task) => task.upid === upid || numbers.includes(task.id));
+    // A backup job may continue with other guests for hours, while this guest is paused.
+    const waitsForOwnTask = !this.postponedIn(upid);
+    return this.workerTasks().some(
+      (task) => (waitsForOwnTask && task.upid === upid) || numbers.includes(task.id),
+    );
   }
 }

@@ -4,6 +4,7 @@
  */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text, toSingleLine, withTexts } from '@ryokan/api/text.ts';
+import { withCurrentTask } from './current-task.ts';
 import type { Job, ToDaemon } from './messages.ts';
 import type { NodeDb } from './node-db.ts';
 import type { TaskContext } from './task.ts';
@@ -74,7 +75,7 @@ export async function runTask(
   let status: AnyText;
   let succeeded = false;
   try {
-    await work(context);
+    await withCurrentTask(context, () => work(context));
     db.clearUndos(upid);
     status = warnings > 0 ? `WARNINGS: ${warnings}` : 'OK';
     log(
@@ -82,7 +83,7 @@ export async function runTask(
     );
     succeeded = true;
   } catch (error) {
-    await undos.runAll(db, upid, log);
+    await withCurrentTask(context, () => undos.runAll(db, upid, log));
     status = options.signal.aborted ? interrupted : toSingleLine(textOf(error));
     if (status === '') status = 'unknown error';
     log(taskError(status));

@@ -7,6 +7,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { NodeDb, UndoRecord } from './node-db.ts';
+import { afterPostponement, TemporaryError, temporaryCause } from './temporary-error.ts';
 
 /**
  * Prefix for the UPID in the record of a deferred undo. With the prefix, the record survives when the task
@@ -46,11 +47,23 @@ export class UndoSkipped extends RyokanError {
   }
 }
 
-export const describeUndo = ({ name, args: { guestUid: _uid, ...args } }: UndoRecord): string =>
-  `${name} ${Object.values(args).join(' ')}`;
+export const describeUndo = ({
+  name,
+  args: { guestUid: _uid, postponed: _postponed, ...args },
+}: UndoRecord): string => `${name} ${Object.values(args).join(' ')}`;
 
 const isUnavailable = (error: unknown): boolean =>
   error instanceof RyokanError && error.code === 'unavailable';
+
+const isLocked = (error: unknown): boolean => error instanceof RyokanError && error.code === 'locked';
+
+/** Wraps an undo that resumes a guest, so that it is not lost if another task gets the guest lock first. */
+export const retriedWhileLocked =
+  (undo: Undo): Undo =>
+  (args, context) =>
+    undo(args, context).catch((cause: unknown) => {
+      throw isLocked(cause) ? new TemporaryError('locked', textOf(cause), { cause }) : cause;
+    });
 
 export class UndoTable {
   private readonly undos = new Map<string, Undo>();
@@ -96,7 +109,7 @@ export class UndoTable {
    * Runs the undos of a task, newest first. A failed undo is reported, and the remaining undos still run.
    * Each record is deleted only after its undo has run. If this process is killed in between, the next
    * process repeats that undo. An undo is deferred if it needs the cluster and the cluster is unreachable.
-   * See deferred-undos.ts.
+   * It is postponed, which is the same with the argument `postponed`, after a `TemporaryError`. See deferred-undos.ts.
    */
   async runAll(
     db: UndoRecords,
@@ -109,6 +122,7 @@ export class UndoTable {
     // Once the cluster is found to be unreachable, defer the older undos too. That preserves their order and
     // avoids waiting for a timeout on each undo.
     let outage: unknown;
+    let postponement: TemporaryError | undefined;
     const catchUp = async () => {
       if (outage) throw outage;
       await this.cluster.catchUp().catch((error: unknown) => {
@@ -119,15 +133,25 @@ export class UndoTable {
     for (let undo = db.newestUndo(upid); undo; undo = db.newestUndo(upid)) {
       const what = describeUndo(undo);
       let { args } = undo;
-      const { seq } = undo;
+      const { seq, name } = undo;
       const remember = (more: UndoArgs) => {
         args = { ...args, ...more };
         db.updateUndo(seq, upid, args);
       };
       try {
-        await this.run(undo, { interrupted, taskStart, catchUp, remember });
+        const context = { interrupted, taskStart, catchUp, remember };
+        await afterPostponement(postponement, () => this.run({ name, args }, context));
         report(msg('task.undone')`reverted: ${what}`);
       } catch (error) {
+        const temporary = temporaryCause(error);
+        if (isRetry && (temporary || (args.postponed !== undefined && isLocked(error)))) return;
+        if (temporary) {
+          postponement = temporary;
+          const postponed = this.cluster.isClustered ? 'cluster' : 'standalone';
+          db.updateUndo(seq, `${deferredPrefix}${upid}`, { ...args, postponed });
+          report(msg('task.undoPostponed')`will be reverted as soon as possible: ${what}: ${textOf(error)}`);
+          continue;
+        }
         // A storage can also throw 'unavailable'. Defer the undo only if the cluster is unreachable.
         if (isUnavailable(error)) await catchUp().catch(() => {});
         if (isUnavailable(error) && outage) {

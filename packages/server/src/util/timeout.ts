@@ -1,3 +1,19 @@
+import { extensionMs, type KeepsWaiting } from './wait-until.ts';
+
+/** Like `setTimeout`, but `keepsWaiting` can delay the call. Returns a function that cancels it. */
+export function setExtendableTimeout(
+  onTimeout: () => void,
+  timeoutMs: number,
+  keepsWaiting?: KeepsWaiting,
+): () => void {
+  const expire = () => {
+    if (keepsWaiting?.()) timer = setTimeout(expire, extensionMs);
+    else onTimeout();
+  };
+  let timer = setTimeout(expire, timeoutMs);
+  return () => clearTimeout(timer);
+}
+
 /** Returns a signal that aborts when `signal` does or when the timeout expires. */
 export function withTimeLimit(signal: AbortSignal, milliseconds: number): AbortSignal {
   // Avoid AbortSignal.any() with AbortSignal.timeout(). Nothing references the timeout signal, so Node.js 20

@@ -6,6 +6,9 @@ export interface Clock {
   sleep(ms: number): Promise<unknown>;
 }
 
+/** Called repeatedly once a timeout has expired. The wait continues for as long as it returns true. */
+export type KeepsWaiting = () => boolean;
+
 export interface WaitOptions {
   /** The pause between two checks. */
   readonly intervalMs: number;
@@ -15,6 +18,7 @@ export interface WaitOptions {
   readonly maxIntervalMs?: number;
   /** Omit to wait indefinitely. A check that is in progress is not interrupted. */
   readonly timeoutMs?: number | undefined;
+  readonly keepsWaiting?: KeepsWaiting | undefined;
   /** Rejects the wait with the signal's reason instead of pausing. */
   readonly signal?: AbortSignal | undefined;
   /** Set to false if the wait must not keep the process alive. */
@@ -27,6 +31,8 @@ type NotYet = false | undefined | null;
 type Check<T> = () => T | NotYet | Promise<T | NotYet>;
 
 const backoffFactor = 1.3;
+/** Interval between the calls of a `KeepsWaiting`. */
+export const extensionMs = 250;
 
 const monotonicClock = ({ signal, ref = true }: WaitOptions): Clock => ({
   now: () => performance.now(),
@@ -46,14 +52,15 @@ export function waitUntil<T>(check: Check<T>, options: WaitOptions): Promise<T |
 export async function waitUntil<T>(check: Check<T>, options: WaitOptions): Promise<T | undefined> {
   const { intervalMs, maxIntervalMs = intervalMs, timeoutMs = Infinity, signal } = options;
   const clock = options.clock ?? monotonicClock(options);
-  const deadline = clock.now() + timeoutMs;
+  let deadline = clock.now() + timeoutMs;
   if (options.initialDelayMs) await clock.sleep(options.initialDelayMs);
   for (let pauseMs = intervalMs; ; pauseMs = Math.min(pauseMs * backoffFactor, maxIntervalMs)) {
     const isLast = clock.now() >= deadline;
     const result = await check();
     if (result) return result;
     signal?.throwIfAborted();
-    if (isLast) return undefined;
+    if (isLast && !options.keepsWaiting?.()) return undefined;
+    if (isLast) deadline = clock.now() + extensionMs;
     // A timer can fire up to a millisecond early, which would cost an additional check.
     const remainingMs = Math.max(0, Math.ceil(deadline - clock.now())) + 1;
     await clock.sleep(Math.min(pauseMs, remainingMs));

@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
+import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 
 /** Timeout in ms for the exported file to reach the size of the disk. */
@@ -64,7 +65,11 @@ async function waitForExport(
     end = error ?? new Error('it ended');
   });
   const isSettled = async () => end !== undefined || (await stat(file)).size >= size;
-  const isInTime = await waitUntil(isSettled, { intervalMs: 20, timeoutMs: exportTimeoutMs, signal });
+  const isInTime = await waitUntil(isSettled, {
+    intervalMs: 20,
+    timeoutMs: exportTimeoutMs * storageTimeoutFactor(),
+    signal,
+  });
   if (isInTime && end === undefined) return;
   const reason = end instanceof ExecError ? end.stderr.trim().split('\n').at(-1) : undefined;
   throw new RyokanError(

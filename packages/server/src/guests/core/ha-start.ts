@@ -14,6 +14,7 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { parseSections, sectionValue } from '../../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { isFrozen } from '../../host/process/activity.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
@@ -47,6 +48,13 @@ const isDisarmed = (store: Pick<ConfigStore, 'get'>): boolean => disarmOf(store)
 /** Returns whether the guest must keep its state, because HA is disarmed in the resource mode `freeze`. */
 export const isFrozenByDisarm = (store: Pick<ConfigStore, 'get'>, vmid: number): boolean =>
   disarmOf(store)?.mode === 'freeze' && configuredHaGuests(store).has(vmid);
+
+/**
+ * Returns whether HA has frozen the guest whose main process is `pid`. Such a guest is neither dead nor hung. No timeout
+ * may kill it, and only HA may let it continue.
+ */
+export const isFrozenByHa = ({ store }: Pick<GuestServices, 'store'>, vmid: number, pid: number): boolean =>
+  isFrozen(pid) && haGuests(store).has(vmid);
 
 /** With a damaged status, HA counts as armed: its guests stay protected, and other guests still start. */
 const disarmOf = (store: Pick<ConfigStore, 'get'>) =>

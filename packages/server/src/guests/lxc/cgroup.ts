@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, readTextIfPresent } from '../../host/files.ts';
+import { whileFlushing } from '../../host/process/activity.ts';
 import { type CgroupMounts, cgroupMounts } from '../../host/process/cgroup.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 
@@ -127,7 +128,12 @@ async function freeze(freezer: Freezer | undefined, signal: AbortSignal): Promis
       msg('lxc.noFreezer')`This node has no control group freezer, so containers cannot be suspended.`,
     );
   writeFileSync(freezer.path, freezer.freeze);
-  const polling = { intervalMs: pollIntervalMs, timeoutMs: freezeTimeoutMs, signal };
+  const polling = {
+    intervalMs: pollIntervalMs,
+    timeoutMs: freezeTimeoutMs,
+    keepsWaiting: whileFlushing(5000),
+    signal,
+  };
   if (await waitUntil(() => freezer.held(), polling)) return;
   throw new RyokanError(
     'failed',

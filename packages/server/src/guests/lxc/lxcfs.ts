@@ -10,6 +10,7 @@ import { readTextIfPresent } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { launch } from '../../host/process/launch.ts';
+import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { lxcfsRoot } from './host-input.ts';
 
@@ -39,7 +40,7 @@ async function start(paths: DataPaths): Promise<boolean> {
   const lxcfs = launch(program, ['--pidfile', join(paths.run, 'lxcfs.pid'), lxcfsRoot], {
     log: join(paths.log, 'lxcfs.log'),
   });
-  return lxcfs.waitUntilReady(isResponding, { timeoutMs: mountTimeoutMs });
+  return lxcfs.waitUntilReady(isResponding, { timeoutMs: mountTimeoutMs * storageTimeoutFactor() });
 }
 
 /** Returns whether lxcfs is working. Reads a file, because the mount remains after the process has died. */

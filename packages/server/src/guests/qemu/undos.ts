@@ -1,6 +1,6 @@
 /** Undos that only VM tasks record. See tasks/undo.ts. */
 
-import { textArg, type UndoTable } from '../../tasks/undo.ts';
+import { retriedWhileLocked, textArg, type UndoTable } from '../../tasks/undo.ts';
 import { undoLockTimeoutMs } from '../core/guest-lock.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { handleExitOutsideTask } from '../core/on-exit.ts';
@@ -18,14 +18,21 @@ export function vmUndos(undos: UndoTable, services: GuestServices): void {
   undos.on('snapshot.abandon-memory', (args, context) =>
     abandonMemory(services, Number(args.vmid), textArg(args, 'name'), textArg(args, 'volid'), context),
   );
-  undos.onLocal('snapshot.end-saving', (args) =>
-    abandonSaving(services, Number(args.vmid), args.running === 1),
+  undos.onLocal(
+    'snapshot.end-saving',
+    retriedWhileLocked((args) => abandonSaving(services, Number(args.vmid), args.running === 1)),
   );
-  undos.onLocal('suspend.settle', (args, context) =>
-    settleSuspend(services, Number(args.vmid), textArg(args, 'volid'), args.running === 1, context),
+  undos.onLocal(
+    'suspend.settle',
+    retriedWhileLocked((args, context) =>
+      settleSuspend(services, Number(args.vmid), textArg(args, 'volid'), args.running === 1, context),
+    ),
   );
-  undos.onLocal('suspend.settle-wake', (args, context) =>
-    settleWake(services, Number(args.vmid), textArg(args, 'volid'), context),
+  undos.onLocal(
+    'suspend.settle-wake',
+    retriedWhileLocked((args, context) =>
+      settleWake(services, Number(args.vmid), textArg(args, 'volid'), context),
+    ),
   );
   undos.onLocal(thawUndo, (args) => thawVm(services, Number(args.vmid)));
   undos.onLocal('guest.clean-up', async (args) => {

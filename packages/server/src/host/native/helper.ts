@@ -30,7 +30,7 @@ export async function moveMount({ from, source, to, target }: MountMove): Promis
 
 /** Unmounts a path in the mount namespace of `pid`. Returns false if the mount is busy. */
 export async function unmountInNamespace(pid: number, path: string): Promise<boolean> {
-  const options = { okCodes: [0, constants.errno.EBUSY], timeout: mountTimeoutMs };
+  const options = { okCodes: [0, constants.errno.EBUSY], timeout: mountTimeoutMs, waitsWhileWorking: true };
   return (await run(program, ['unmount', String(pid), path], options)).code === 0;
 }
 

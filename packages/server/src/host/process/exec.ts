@@ -4,7 +4,9 @@
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
+import { setExtendableTimeout } from '../../util/timeout.ts';
 import { readTextIfPresent } from '../files.ts';
+import { whileWorking } from './activity.ts';
 import { type MustWait, pauseProcessWhile } from './pause-when-full.ts';
 import { processStat } from './procfs.ts';
 
@@ -27,6 +29,8 @@ export interface RunOptions {
   readonly cwd?: string;
   /** Timeout in ms, after which the program is killed and the call rejects. */
   readonly timeout?: number;
+  /** Extends the timeout while the program is working. See activity.ts. */
+  readonly waitsWhileWorking?: boolean;
   readonly signal?: AbortSignal;
   /**
    * On abort, reject only after the program and all its descendants have exited, so that the caller can
@@ -102,7 +106,6 @@ export function run(program: string, args: readonly string[], options: RunOption
       cwd: options.cwd,
       env: options.env ?? { ...process.env, LC_ALL: 'C.UTF-8' },
       signal: options.signal,
-      timeout: options.timeout,
       killSignal: 'SIGKILL',
       detached: options.ownProcessGroup ?? false,
       ...(options.uid === undefined ? {} : { uid: options.uid }),
@@ -134,17 +137,22 @@ export function run(program: string, args: readonly string[], options: RunOption
       reject(
         new ExecError(program, -1, output.stderr, `did not end within ${(timeout ?? 0) / 1000} seconds`),
       );
-    const stuckTimer =
-      timeout === undefined || options.waitForExitOnAbort
-        ? undefined
-        : setTimeout(rejectAsStuck, timeout + killGraceMs);
+    let stuckTimer: NodeJS.Timeout | undefined;
+    const onTimeout = () => {
+      child?.kill('SIGKILL');
+      if (!options.waitForExitOnAbort) stuckTimer = setTimeout(rejectAsStuck, killGraceMs);
+    };
+    const isWorking = options.waitsWhileWorking && child.pid ? whileWorking(child.pid) : undefined;
+    const cancelTimeout = timeout ? setExtendableTimeout(onTimeout, timeout, isWorking) : undefined;
     let failure: ExecError | undefined;
     child.on('error', (cause) => {
+      cancelTimeout?.();
       clearTimeout(stuckTimer);
       failure = new ExecError(program, -1, output.stderr, `could not run (${cause.message})`);
       if (!options.waitForExitOnAbort || child?.pid === undefined) reject(failure);
     });
     child.on('close', (code, signal) => {
+      cancelTimeout?.();
       clearTimeout(stuckTimer);
       options.signal?.removeEventListener('abort', onAbort);
       if (failure) reject(failure);

@@ -230,7 +230,7 @@ export function processIo(pid: number): { read: number; written: number } | unde
  * Reads a /proc file, or returns undefined if the process has exited (ENOENT before the open, ESRCH after
  * it).
  */
-function readProc(path: string): string | undefined {
+export function readProc(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
   } catch {

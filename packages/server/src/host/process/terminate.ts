@@ -1,5 +1,8 @@
 /** Signals and waits for processes that are not children of this one. */
-import { waitUntil } from '../../util/wait-until.ts';
+
+import { totalmem } from 'node:os';
+import { type KeepsWaiting, waitUntil } from '../../util/wait-until.ts';
+import { isFrozen, whileWorking } from './activity.ts';
 import type { ProcessId } from './pidfile.ts';
 import { isAlive } from './procfs.ts';
 
@@ -12,12 +15,31 @@ export async function waitForExit(
   target: ProcessId,
   timeout: number,
   signal?: AbortSignal,
+  keepsWaiting?: KeepsWaiting,
 ): Promise<boolean> {
   const hasExited = () => !isAlive(target.pid, target.startTime);
   // Start with a short interval, because most processes exit within a few milliseconds.
   return (
-    (await waitUntil(hasExited, { intervalMs: 2, maxIntervalMs: 200, timeoutMs: timeout, signal })) ?? false
+    (await waitUntil(hasExited, {
+      intervalMs: 2,
+      maxIntervalMs: 200,
+      timeoutMs: timeout,
+      signal,
+      keepsWaiting,
+    })) ?? false
   );
+}
+
+/** Shorter than the usual limit, because a stop must also end if the guest's storage is dead. */
+const exitStallLimitMs = 60_000;
+/** Time to unpin and free memory, during which a process shows no progress. */
+const exitMsPerGib = 1000;
+
+/** Like `waitForExit`, but continues after `timeout` while the process flushes its files or frees its memory. */
+export function waitForSlowExit(target: ProcessId, timeout: number): Promise<boolean> {
+  const busyMs = exitStallLimitMs + (totalmem() / 1024 ** 3) * exitMsPerGib;
+  const isWorking = whileWorking(target.pid, { busyMs });
+  return waitForExit(target, timeout, undefined, () => !isFrozen(target.pid) && isWorking());
 }
 
 /** Sends a signal to a process. Does nothing if it has exited, even if its PID has been reused. */

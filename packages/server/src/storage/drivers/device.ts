@@ -3,6 +3,7 @@ import { chown, realpath, stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
+import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 
 /** How long to wait for a device, in ms. udev creates its symlinks shortly after the device itself. */
@@ -10,7 +11,12 @@ const deviceTimeoutMs = 10_000;
 
 /** Waits for the device to appear and makes the unprivileged guest user its owner. */
 export async function grantDeviceToGuestUser(path: string): Promise<void> {
-  if (!(await waitUntil(() => deviceExists(path), { intervalMs: 50, timeoutMs: deviceTimeoutMs }))) {
+  if (
+    !(await waitUntil(() => deviceExists(path), {
+      intervalMs: 50,
+      timeoutMs: deviceTimeoutMs * storageTimeoutFactor(),
+    }))
+  ) {
     throw new RyokanError(
       'state',
       msg(

@@ -124,8 +124,12 @@ export class IscsiSessions {
 }
 
 async function iscsiadm(args: readonly string[], ...otherOkCodes: readonly number[]): Promise<string> {
-  return (await runTool('iscsiadm', args, { timeout: commandTimeoutMs, okCodes: [0, ...otherOkCodes] }))
-    .stdout;
+  return (
+    await runTool('iscsiadm', args, {
+      timeout: commandTimeoutMs * storageTimeoutFactor(),
+      okCodes: [0, ...otherOkCodes],
+    })
+  ).stdout;
 }
 
 function splitPortal(portal: string): { readonly host: string; readonly port: number } {

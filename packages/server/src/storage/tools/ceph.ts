@@ -4,9 +4,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { ExecError, type RunResult } from '../../host/process/exec.ts';
+import { ExecError, type RunOptions, type RunResult } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
+import { cpuSlowdown, storageTimeoutFactor } from '../../util/slowdown.ts';
 import type { DriverHost, StorageConfig } from '../driver.ts';
 import { imageInUseError } from '../errors.ts';
 
@@ -14,6 +15,18 @@ import { imageInUseError } from '../errors.ts';
 const commandTimeoutMs = 20_000;
 /** Shorter than a command's timeout, so that HA detects an outage before it retries a failed start. */
 const probeTimeoutMs = 10_000;
+
+/** A change writes to the OSDs, which are slow while they recover. */
+const changeTimeoutMs = 120_000;
+
+function limitFor(args: readonly string[]): RunOptions {
+  const command = args.join(' ');
+  // Removals and changes of snapshots can take as long as the image is large.
+  if (/^(?:rm|snap(?! ls )|trash rm) /.test(command)) return {};
+  return /^(?:create|clone|resize|rename|(?:device )?(?:un)?map) /.test(command)
+    ? { timeout: changeTimeoutMs * storageTimeoutFactor(), waitsWhileWorking: true }
+    : { timeout: commandTimeoutMs * cpuSlowdown() };
+}
 
 const isTimeout = (error: unknown): boolean =>
   error instanceof ExecError && /ended by SIGKILL/.test(error.message);
@@ -122,10 +135,8 @@ export class CephClient {
     args: readonly string[],
     okCodes: number[],
   ): Promise<RunResult> {
-    // Removals and changes of snapshots can take as long as the image is large.
-    const limit = /^(?:rm|snap(?! ls )|trash rm) /.test(args.join(' ')) ? {} : { timeout: commandTimeoutMs };
     try {
-      return await runTool(program, [...this.access, ...args], { ...limit, okCodes });
+      return await runTool(program, [...this.access, ...args], { ...limitFor(args), okCodes });
     } catch (error) {
       throw error instanceof ExecError ? this.translateError(error) : error;
     }

@@ -43,7 +43,7 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   const isReport = /^(?:lv|vg|pv)s$/.test(command);
   // Run commands that change LVM state in their own process group. Killing such a command midway could leave
   // devices suspended, and any access to those devices would then block forever.
-  const options = { timeout, ownProcessGroup: !isReport };
+  const options = { timeout, ownProcessGroup: !isReport, waitsWhileWorking: !isReport };
   const work = async () =>
     (await runTool(command, ['--config', await configuration(), ...args], options)).stdout;
   try {

@@ -14,7 +14,8 @@ export async function zfs(
   args: readonly string[],
   timeout = 120_000,
 ): Promise<string> {
-  const work = async () => (await runTool(program, args, { timeout })).stdout;
+  const waitsWhileWorking = !['list', 'status', 'get'].includes(args[0] ?? '');
+  const work = async () => (await runTool(program, args, { timeout, waitsWhileWorking })).stdout;
   try {
     if (args[0] === 'list') return await cachedInOperation([program, ...args].join(' '), work);
     return await work().finally(clearOperationCache);

@@ -112,7 +112,7 @@ async function unplugMount({ monitor, init }: Processes, key: string, value: Vol
 
 async function unmountStaging(monitor: number, source: string): Promise<void> {
   if (!mountedAt(monitor, source)) return;
-  await run('umount', ['--namespace', String(monitor), source], { timeout: 30_000 });
+  await run('umount', ['--namespace', String(monitor), source], { timeout: 30_000, waitsWhileWorking: true });
 }
 
 interface Mounted {

@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
-import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
+import { signalProcess, waitForExit, waitForSlowExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ShutdownOptions } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -61,11 +61,11 @@ export async function kill(
   await run('lxc-stop', [...lxcContainerArgs(services, vmid), '--kill'], { timeout: killTimeoutMs }).catch(
     () => {},
   );
-  if (!(await waitForExit(monitor, killTimeoutMs))) {
+  if (!(await waitForSlowExit(monitor, killTimeoutMs))) {
     task.warn(msg('lxc.killing')`LXC did not exit in time; killing it`);
     if (init) signalProcess(init, 'SIGKILL');
     signalProcess(monitor, 'SIGKILL');
-    if (!(await waitForExit(monitor, killTimeoutMs))) {
+    if (!(await waitForSlowExit(monitor, killTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { launch } from '../../../host/process/launch.ts';
-import { withTimeLimit } from '../../../util/timeout.ts';
+import { storageTimeoutFactor } from '../../../util/slowdown.ts';
 import type { Freezer } from '../cgroup.ts';
 
 export interface HoldTarget {
@@ -21,9 +21,7 @@ export interface HoldTarget {
   readonly freezer: Freezer | undefined;
 }
 
-/** Timeout for the file systems to flush and freeze. */
-const freezeTimeoutMs = 30_000;
-/** Maximum time that the file systems stay frozen, so that a hung storage does not hang the container. */
+/** Maximum time that the file systems stay frozen, per volume, so that a hung storage does not hang the container. */
 const maxFreezeSeconds = 30;
 /** Exit code of timeout(1), which the holder returns if it was not released in time. */
 const timeoutExitCode = 124;
@@ -74,7 +72,12 @@ export class FreezeHolder {
   static start({ pid, paths, freezer }: HoldTarget): FreezeHolder {
     const args = [
       ...['--target', String(pid), '--mount', '--', 'sh', '-c', holderScript, 'sh'],
-      ...[String(maxFreezeSeconds), freezer?.path ?? '', freezer?.thaw ?? '', ...paths],
+      ...[
+        String(maxFreezeSeconds * Math.max(1, paths.length) * storageTimeoutFactor()),
+        freezer?.path ?? '',
+        freezer?.thaw ?? '',
+        ...paths,
+      ],
     ];
     // Run in a separate session, because the remaining processes in a killed worker's session are killed too.
     const { child } = launch('nsenter', args, { stdin: 'pipe', stdout: 'pipe', stderr: 'pipe', ref: true });
@@ -84,21 +87,17 @@ export class FreezeHolder {
   /** Resolves once the file systems are frozen. The caller must always call `end`, even if this fails. */
   async hold(signal: AbortSignal): Promise<void> {
     const { stdout, stdin } = this.child;
-    const limit = withTimeLimit(signal, freezeTimeoutMs);
-    const ready = stdout ? once(stdout, 'data', { signal: limit }) : Promise.resolve();
+    // A timeout would not resume the container any earlier, because the kernel cannot interrupt the flush.
+    const ready = stdout ? once(stdout, 'data', { signal }) : Promise.resolve();
     stdin?.write('\n');
-    const first = await Promise.race([ready.then(() => 'ready'), this.ended]).catch(() => 'time');
+    const first = await Promise.race([ready.then(() => 'ready'), this.ended]).catch(() => 'aborted');
     signal.throwIfAborted();
     if (first === 'ready') return;
     throw new RyokanError(
       'failed',
-      first === 'time'
-        ? msg(
-            'lxc.fileSystemFreezeTimeout',
-          )`The file systems of the container could not be frozen within ${freezeTimeoutMs / 1000} s.`
-        : msg(
-            'lxc.fileSystemFreezeFailed',
-          )`The file systems of the container could not be frozen: ${this.firstErrorLine()}`,
+      msg(
+        'lxc.fileSystemFreezeFailed',
+      )`The file systems of the container could not be frozen: ${this.firstErrorLine()}`,
     );
   }
 

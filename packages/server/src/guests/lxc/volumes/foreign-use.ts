@@ -9,6 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
+import { whileFlushing } from '../../../host/process/activity.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 import { isHeldExclusively } from '../../../storage/disks/read.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
@@ -48,8 +49,8 @@ export async function waitForImageUnmount(path: string): Promise<void> {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (!stats || stats.isDirectory()) return;
   const isMounted = async () => (stats.isFile() ? loopDevicesOf(path).length > 0 : isHeldExclusively(path));
-  if (await waitUntil(async () => !(await isMounted()), { intervalMs: 10, timeoutMs: releaseTimeoutMs }))
-    return;
+  const polling = { intervalMs: 10, timeoutMs: releaseTimeoutMs, keepsWaiting: whileFlushing(5000) };
+  if (await waitUntil(async () => !(await isMounted()), polling)) return;
   throw new RyokanError(
     'state',
     msg('lxc.imageStillInUse')`The image '${path}' is still mounted on this node`,

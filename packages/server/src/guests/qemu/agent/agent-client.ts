@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { KeepsWaiting } from '../../../util/wait-until.ts';
 import { type JsonValue, type QmpArguments, withDeadline } from '../qmp/client.ts';
 import { connectUnix, readLines } from '../qmp/json-socket.ts';
 
@@ -30,6 +31,7 @@ export class AgentError extends RyokanError {
 export interface AgentCallOptions {
   /** Timeout in milliseconds. Defaults to 10 s. The agent may still execute the command after the timeout. */
   readonly timeout?: number;
+  readonly keepsWaiting?: KeepsWaiting | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -169,7 +171,7 @@ class AgentChannel implements AgentSession {
 
   async call<T>(command: string, args: QmpArguments = {}, options: AgentCallOptions = {}): Promise<T> {
     if (this.desyncReason !== undefined) throw new RyokanError('failed', this.desyncReason);
-    const { timeout = defaultTimeoutMs, signal } = options;
+    const { timeout = defaultTimeoutMs, signal, keepsWaiting } = options;
     const answered = this.receive(() => true);
     this.send(command, args);
     const what = `guest agent command '${command}' did not finish`;
@@ -178,7 +180,7 @@ class AgentChannel implements AgentSession {
       const message =
         grace !== undefined
           ? await this.unlessFailed(answered, Math.min(grace, timeout))
-          : await withDeadline(answered, { timeout, signal }, what);
+          : await withDeadline(answered, { timeout, signal, keepsWaiting }, what);
       this.answered = this.sent;
       if (message.error) throw new AgentError(command, message.error.class, message.error.desc);
       return (message.return ?? null) as T;

@@ -1,5 +1,5 @@
 /** Guest agent operations that need more than a single request: processes, files and file system freezing. */
-import type { AgentSession } from './agent-client.ts';
+import type { AgentCallOptions, AgentSession } from './agent-client.ts';
 
 /** Starts a program in the guest and returns its guest PID. The output is captured for `execStatus`. */
 export async function execInGuest(
@@ -151,11 +151,11 @@ export const thawCommand = 'guest-fsfreeze-thaw';
  */
 export async function freezeFileSystems(
   agent: AgentSession,
-  options: { readonly timeout?: number; readonly signal?: AbortSignal } = {},
+  options: AgentCallOptions = {},
 ): Promise<number> {
-  const { timeout = agentFreezeTimeoutMs, signal } = options;
+  const { timeout = agentFreezeTimeoutMs } = options;
   try {
-    return await agent.call<number>('guest-fsfreeze-freeze', {}, { timeout, signal });
+    return await agent.call<number>('guest-fsfreeze-freeze', {}, { ...options, timeout });
   } catch (error) {
     agent.send(thawCommand);
     throw error;

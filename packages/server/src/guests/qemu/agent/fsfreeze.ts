@@ -5,15 +5,17 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { whileWorking } from '../../../host/process/activity.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { KeepsWaiting } from '../../../util/wait-until.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
-import { isRunning } from '../lifecycle/process.ts';
+import { isRunning, vmProcess } from '../lifecycle/process.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { withGuestAgent } from './agent.ts';
 import type { AgentSession } from './agent-client.ts';
-import { freezeFileSystems, thawCommand, thawFileSystems } from './agent-commands.ts';
+import { agentFreezeTimeoutMs, freezeFileSystems, thawCommand, thawFileSystems } from './agent-commands.ts';
 
 /** Thaws a VM's file systems after its task was interrupted. Arguments: `{ vmid }`. */
 export const thawUndo = 'guest.thaw';
@@ -22,6 +24,14 @@ export const thawUndo = 'guest.thaw';
 const freezeTimeoutMs = 60_000;
 /** Timeout for the thaw command. A busy agent still executes the command after the timeout. */
 const thawTimeoutMs = 30_000;
+
+/** The total time is limited, because a guest whose agent hangs may keep writing. */
+function whileGuestFlushes({ paths }: GuestServices, vmid: number): KeepsWaiting {
+  const pid = vmProcess(paths, vmid)?.pid;
+  const isWorking = pid === undefined ? () => false : whileWorking(pid, { idleMs: 5000, busyMs: 10_000 });
+  const endMs = performance.now() + agentFreezeTimeoutMs;
+  return () => performance.now() < endMs && isWorking();
+}
 
 /** Returns true if the guest agent is enabled and allowed to freeze file systems. */
 function mayFreeze(services: GuestServices, vmid: number): boolean {
@@ -53,7 +63,11 @@ export async function whileFrozen(
       async (agent) => {
         task.undo(thawUndo, { vmid });
         freezeRequested = true;
-        const count = await freezeFileSystems(agent, { timeout: freezeTimeoutMs, signal: task.signal });
+        const count = await freezeFileSystems(agent, {
+          timeout: freezeTimeoutMs,
+          keepsWaiting: whileGuestFlushes(services, vmid),
+          signal: task.signal,
+        });
         task.log(msg('qemu.fileSystemsFrozen')`froze ${count} file systems of the guest`);
         workStarted = true;
         try {

@@ -44,7 +44,7 @@ export async function writeImage(
       'qemu-img',
       // With a writeback cache, qemu-img would ignore a failure of the final flush.
       ['convert', '-n', '-t', 'writethrough', '-f', 'raw', '--target-image-opts', iso, target],
-      { ...user, timeout: commandTimeoutMs },
+      { ...user, timeout: commandTimeoutMs, waitsWhileWorking: true },
     );
   } catch (cause) {
     throw new RyokanError(
@@ -72,7 +72,7 @@ async function makeIso(folder: string, content: CloudInitContent, size: number):
   await run(
     'xorriso',
     ['-as', 'mkisofs', '-quiet', '-iso-level', '3', '-J', '-R', '-V', content.label, '-o', iso, root],
-    { timeout: commandTimeoutMs },
+    { timeout: commandTimeoutMs, waitsWhileWorking: true },
   );
   await truncate(iso, size);
   return iso;

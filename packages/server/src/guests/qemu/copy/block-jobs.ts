@@ -52,15 +52,17 @@ export function movingMirrorOf(names: NodeNames): Mirror {
 export interface MirrorOptions {
   /** Rate limit in bytes per second. */
   readonly speed?: number | undefined;
+  /** With `none`, only the guest's writes from now on are copied. */
+  readonly sync?: 'full' | 'none';
 }
 
-/** Opens the target in QEMU and starts a full copy of the disk `key` to it. */
+/** Opens the target in QEMU and starts copying the disk `key` to it. */
 export async function startMirror(
   qmp: QmpClient,
   key: string,
   target: JsonObject,
   { job, nodes }: Mirror,
-  { speed }: MirrorOptions,
+  { speed, sync = 'full' }: MirrorOptions,
 ): Promise<void> {
   await qmp.execute('blockdev-add', target);
   await qmp.execute('blockdev-mirror', {
@@ -68,7 +70,7 @@ export async function startMirror(
     // QEMU can only mirror a root node, so the source is the throttle filter.
     device: await rootNode(qmp, key),
     target: nodes[0],
-    sync: 'full',
+    sync,
     'auto-dismiss': false,
     speed,
   });
@@ -100,6 +102,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
   /** Called with the combined progress of all jobs, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
+  readonly onPoll?: () => Promise<void>;
   /** Pauses the jobs while a target storage is low on space. */
   readonly mustWait?: MustWait;
 }
@@ -131,7 +134,7 @@ async function pollJobs(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
   statuses: readonly string[],
-  { signal, onProgress }: Omit<WatchOptions, 'mustWait'>,
+  { signal, onProgress, onPoll }: Omit<WatchOptions, 'mustWait'>,
 ): Promise<void> {
   for (;;) {
     signal?.throwIfAborted();
@@ -143,6 +146,7 @@ async function pollJobs(
       changed.cancel();
       return;
     }
+    await onPoll?.();
     await changed.happened;
   }
 }
@@ -169,6 +173,21 @@ function requireJob(job: Job | undefined, id: string): Job {
       'qemu.copyJobGone',
     )`The block job '${id}' of the copy no longer exists in QEMU. It may have been cancelled from outside.`,
   );
+}
+
+/** Returns the bytes that running mirrors have copied and have left. Rejects if one of them has failed. */
+export async function mirrorProgress(
+  qmp: QmpClient,
+  mirrors: readonly Mirror[],
+): Promise<{ sent: number; remaining: number }> {
+  const sum = { sent: 0, remaining: 0 };
+  for (const { job: id } of mirrors) {
+    const job = requireJob(await findJob(qmp, id), id);
+    assertJobHealthy(job, []);
+    sum.sent += job['current-progress'];
+    sum.remaining += job['total-progress'] - job['current-progress'];
+  }
+  return sum;
 }
 
 function progressOf(jobs: readonly Job[]): number {
@@ -245,7 +264,9 @@ export async function endJob(qmp: QmpClient, job: string): Promise<void> {
   let found = await findJob(qmp, job);
   if (found && found.status !== 'concluded') {
     // Ignore errors, because the job may conclude on its own before the cancel arrives.
-    await qmp.execute('job-cancel', { id: job }, jobCommandOptions).catch(() => {});
+    const cancel = () => qmp.execute('job-cancel', { id: job }, jobCommandOptions).catch(() => {});
+    await Promise.all([nextChange(qmp, ['concluded']).happened, cancel()]);
+    found = await findJob(qmp, job);
     while (found && found.status !== 'concluded') {
       await nextChange(qmp, ['concluded']).happened;
       found = await findJob(qmp, job);

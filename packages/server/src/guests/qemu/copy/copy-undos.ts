@@ -8,6 +8,7 @@ import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
 import {
+  retriedWhileLocked,
   textArg,
   type UndoArgs,
   type UndoContext,
@@ -24,7 +25,7 @@ import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
-import { hasUnrecordedDiskSwitch } from '../lifecycle/pause.ts';
+import { assertStillOwned, hasUnrecordedDiskSwitch, resumeInUndo } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
@@ -55,13 +56,17 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
   undos.onLocal(endMirrorUndo, (args) =>
     whileRunning(Number(args.vmid), (qmp) => abortMirror(qmp, mirrorFromArgs(args))),
   );
-  undos.onLocal(resumeUndo, (args, context) =>
-    whileRunning(Number(args.vmid), async (qmp) => {
-      if (hasUnrecordedDiskSwitch(services.paths, Number(args.vmid))) await context.catchUp();
-      await settleSwitchInProgress(services, Number(args.vmid), qmp);
-      const { status } = await qmp.execute<{ status: string }>('query-status');
-      if (status === 'paused' || status === 'prelaunch') await qmp.execute('cont');
-    }),
+  undos.onLocal(
+    resumeUndo,
+    retriedWhileLocked((args, context) =>
+      whileRunning(Number(args.vmid), async (qmp) => {
+        if (hasUnrecordedDiskSwitch(services.paths, Number(args.vmid))) await context.catchUp();
+        await settleSwitchInProgress(services, Number(args.vmid), qmp);
+        const { status } = await qmp.execute<{ status: string }>('query-status');
+        assertStillOwned(services, Number(args.vmid));
+        if (status === 'paused' || status === 'prelaunch') await resumeInUndo(qmp);
+      }),
+    ),
   );
   undos.onLocal(settleMoveUndo, (args, context) =>
     withGuestLockForUndo(services, 'qemu', Number(args.vmid), () => settleMove(services, args, context)),

@@ -1,9 +1,13 @@
 /** Pauses a VM temporarily for the duration of an operation. */
 import { existsSync } from 'node:fs';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import type { QmpClient } from '../qmp/client.ts';
+import { TemporaryError } from '../../../tasks/temporary-error.ts';
+import { UndoSkipped } from '../../../tasks/undo.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { guestOwner } from '../../core/guest-store.ts';
+import { type QmpClient, QmpError } from '../qmp/client.ts';
 import { activateDisks, settledStatus } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
@@ -55,8 +59,27 @@ export async function restoreRunState(
   // QEMU 7.2 aborts when a disk is resized.
   const runsBriefly = status === 'postmigrate' && !hasUnrecordedDiskSwitch(paths, vmid);
   if (!shouldRun && !runsBriefly) return activateDisks(qmp);
-  await qmp.execute('cont');
+  await resumeInUndo(qmp);
   if (!shouldRun) await qmp.execute('stop', {}, stopCommandOptions);
+}
+
+/** Resumes a VM. The undo is retried if QEMU refuses, as it does while a migration's target still locks a disk. */
+export async function resumeInUndo(qmp: QmpClient): Promise<void> {
+  try {
+    await qmp.execute('cont');
+  } catch (cause) {
+    if (!(cause instanceof QmpError)) throw cause;
+    const { status } = await qmp.execute<{ status: string }>('query-status');
+    const needsReset = ['shutdown', 'internal-error', 'guest-panicked'].includes(status);
+    throw needsReset ? cause : new TemporaryError('failed', textOf(cause), { cause });
+  }
+}
+
+/** Skips an undo that would resume a VM of another node. Call this once QEMU has responded, which can take minutes. */
+export function assertStillOwned({ store, settings }: GuestServices, vmid: number): void {
+  const node = guestOwner(store, vmid)?.node ?? settings.node;
+  if (node !== settings.node)
+    throw new UndoSkipped(msg('qemu.notResumedElsewhere')`VM ${vmid} now belongs to node '${node}'`);
 }
 
 /** Returns true if QEMU may be using the target of a disk move that the config does not name yet. */

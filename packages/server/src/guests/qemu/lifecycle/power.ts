@@ -5,21 +5,26 @@ import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { isAlive } from '../../../host/process/procfs.ts';
+import { waitForSlowExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { assertNoPostponedUndo, TemporaryError } from '../../../tasks/temporary-error.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
+import { isFrozenByHa } from '../../core/ha-start.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
-import { connectQmp, type ExecuteOptions, type QmpClient } from '../qmp/client.ts';
+import { connectQmp, type ExecuteOptions, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
+import { endMigration, settledStatus } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { hasBitmapsToSave } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { assertDiskSwitchRecorded } from './pause.ts';
-import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
+import { isRunning, signalProcess, vmProcess } from './process.ts';
 import { vmRuntime } from './runtime.ts';
+import { qmpWaiting } from './timeouts.ts';
 
 /**
  * Time to wait for QEMU to exit after the `quit` command. If QEMU does not respond and gets a SIGTERM, the
@@ -37,15 +42,25 @@ export function requireRunningVm(services: GuestServices, vmid: number): Process
 
 /**
  * Runs `work` with a QMP connection to the VM. Rejects with an actionable 'unavailable' error if QEMU does
- * not respond.
+ * not respond. In a task, the timeouts are extended for a slow QEMU, unless `options` replaces that.
  */
 export async function withQmp<T>(
   services: GuestServices,
   vmid: number,
   work: (qmp: QmpClient) => Promise<T>,
-  options: Pick<ExecuteOptions, 'outOfBand'> = {},
+  options: Pick<ExecuteOptions, 'outOfBand'> & QmpWaiting = {},
 ): Promise<T> {
-  const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, options).catch((cause: unknown) => {
+  assertNoPostponedUndo();
+  const pid = vmProcess(services.paths, vmid)?.pid;
+  const waiting = { ...(pid === undefined ? {} : qmpWaiting(services, vmid, pid)), ...options };
+  if (pid !== undefined && !waiting.keepsWaiting && isFrozenByHa(services, vmid, pid))
+    throw new TemporaryError(
+      'unavailable',
+      msg(
+        'qemu.frozenByHa',
+      )`HA has frozen VM ${vmid}. Try again when the node has reconnected to the cluster`,
+    );
+  const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, waiting).catch((cause: unknown) => {
     const process = vmProcess(services.paths, vmid);
     throw process ? qemuUnresponsiveError(vmid, process, cause) : cause;
   });
@@ -109,10 +124,10 @@ export async function endProcess(
   task: Pick<TaskContext, 'log' | 'warn'>,
   { savesBitmaps = true } = {},
 ): Promise<void> {
-  if (!(await waitForExit(target, await askToQuit(services, vmid, target, task, savesBitmaps)))) {
+  if (!(await waitForSlowExit(target, await askToQuit(services, vmid, target, task, savesBitmaps)))) {
     task.warn(msg('qemu.killing')`QEMU did not exit in time; killing it`);
     signalProcess(target, 'SIGKILL');
-    if (!(await waitForExit(target, quitTimeoutMs))) {
+    if (!(await waitForSlowExit(target, quitTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(
@@ -133,10 +148,12 @@ async function askToQuit(
   savesBitmaps: boolean,
 ): Promise<number> {
   try {
-    await withQmp(services, vmid, async (qmp) => {
+    const quit = async (qmp: QmpClient) => {
       if (savesBitmaps) await saveBitmaps(services, vmid, qmp);
       await qmp.execute('quit', {}, { timeout: signalTimeoutMs });
-    });
+    };
+    // SIGTERM has the same effect as the command, so there is no need to wait for a busy QEMU.
+    await withQmp(services, vmid, quit, { keepsWaiting: undefined, forCommand: undefined });
     return quitTimeoutMs;
   } catch (error) {
     // QEMU closes the connection when it exits, which may happen before it sends the response.
@@ -174,6 +191,11 @@ export async function resumeVm(services: GuestServices, vmid: number, task: Task
     assertDiskSwitchRecorded(services.paths, vmid);
     await withQmp(services, vmid, async (qmp) => {
       const state = await qmp.execute<{ status: string }>('query-status');
+      // No task holds the lock, so this is the rest of a memory snapshot or migration that has failed.
+      if (state.status === 'finish-migrate') {
+        await endMigration(qmp);
+        await settledStatus(qmp);
+      }
       // After an ACPI suspend, the VM needs `system_wakeup` instead of `cont`.
       await qmp.execute(state.status === 'suspended' ? 'system_wakeup' : 'cont');
     });

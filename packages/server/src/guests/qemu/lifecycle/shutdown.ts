@@ -2,6 +2,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isFrozen } from '../../../host/process/activity.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ShutdownOptions } from '../../core/driver.ts';
@@ -14,6 +15,7 @@ import { assertDiskSwitchRecorded } from './pause.ts';
 import { endProcessInTask, hasAgent, withQmp } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
+import { whileFrozenByHa } from './timeouts.ts';
 import { wakeFromSleep } from './wake-from-sleep.ts';
 
 /** Default time that a guest gets to shut down. */
@@ -63,10 +65,16 @@ async function requestShutdownAndWait(
   timeout: number,
   task: TaskContext,
 ): Promise<RyokanError | undefined> {
+  const isHeld = whileFrozenByHa(services, vmid, process.pid, timeout * 1000);
+  const requestByMs = performance.now() + timeout * 1000;
+  const keepsWaiting = () =>
+    !task.signal.aborted && (isHeld() || (performance.now() < requestByMs && !isFrozen(process.pid)));
+  const waiting = { keepsWaiting, forCommand: () => keepsWaiting };
   try {
     // Release the QMP connection before waiting, because opening a console in the meantime needs it.
-    await withQmp(services, vmid, (qmp) => requestShutdown(services, vmid, qmp, task));
+    await withQmp(services, vmid, (qmp) => requestShutdown(services, vmid, qmp, task), waiting);
   } catch (cause) {
+    task.signal.throwIfAborted();
     if (!vmProcess(services.paths, vmid)) return undefined;
     return new RyokanError(
       'failed',
@@ -74,7 +82,10 @@ async function requestShutdownAndWait(
       { cause },
     );
   }
-  if (await waitForExit(process, timeout * 1000, task.signal)) return undefined;
+  // The guest gets its full time again after a freeze.
+  const exitByMs = performance.now() + timeout * 1000;
+  if (await waitForExit(process, 0, task.signal, () => isHeld() || performance.now() < exitByMs))
+    return undefined;
   return new RyokanError(
     'failed',
     msg(

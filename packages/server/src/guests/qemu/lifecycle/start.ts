@@ -8,11 +8,13 @@ import { totalmem } from 'node:os';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { every } from '../../../host/every.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
 import { type Launched, launch } from '../../../host/process/launch.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
+import { cpuSlowdown } from '../../../util/slowdown.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
 import type { StartOptions } from '../../core/driver.ts';
@@ -39,7 +41,7 @@ import { certificateNotes, warnIfSecureBootIsOff } from '../firmware/secure-boot
 import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
-import { connectQmp, type QmpClient } from '../qmp/client.ts';
+import { connectQmp, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
 import { activateDisks } from '../qmp/migration-job.ts';
 import { withHugepagesLock } from '../resources/resource-locks.ts';
 import { qemuRunPaths } from '../run-paths.ts';
@@ -52,6 +54,7 @@ import { vmRuntime } from './runtime.ts';
 import { startCommands } from './start-commands.ts';
 import { startFailure } from './start-failure.ts';
 import { prepareQemuHost } from './start-host.ts';
+import { startTimeoutMs, startWaiting } from './timeouts.ts';
 
 export interface VmStartOptions extends StartOptions {
   /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
@@ -70,9 +73,11 @@ export interface IncomingVmHooks {
    * the VM.
    */
   receive(qmp: QmpClient): Promise<boolean>;
+  /** Runs after the VM has been resumed. */
+  finish?(qmp: QmpClient): Promise<void>;
 }
 
-const defaultStartTimeoutMs = 30_000;
+const startLogIntervalMs = 10_000;
 
 /** Starts the VM. Rejects if the VM is already running. */
 export async function startVm(
@@ -137,9 +142,10 @@ export async function startVm(
     });
     if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
     for (const warning of cgroup.addProcess(pid)) context.warn(warning);
-    const timeout = options.timeout ?? defaultStartTimeoutMs;
+    const timeout = options.timeout ?? startTimeoutMs(config) * cpuSlowdown();
+    const waiting = startWaiting(services, vmid, pid, options.timeout !== undefined);
     const [client] = await Promise.all([
-      waitForQmp(services, vmid, qemu, timeout, logStart, context),
+      waitForQmp(services, vmid, qemu, { timeout, ...waiting }, logStart, context),
       incoming?.prepare?.(),
     ]);
     return client;
@@ -150,6 +156,7 @@ export async function startVm(
       if (resumes) await qmp.execute('cont');
       // This QEMU holds the only copy of the memory by now, so a failure must not roll back the start.
       else await activateDisks(qmp).catch((error: unknown) => context.warn(textOf(error)));
+      await incoming.finish?.(qmp).catch((error: unknown) => context.warn(textOf(error)));
       await scheduleStopHook(services, vmRuntime, vmid);
       if (resumes) await syncGuestClock(services, vmid, context);
       return;
@@ -285,7 +292,7 @@ async function waitForQmp(
   services: GuestServices,
   vmid: number,
   qemu: Launched,
-  timeout: number,
+  { timeout, ...waiting }: QmpWaiting & { readonly timeout: number },
   logStart: number,
   context: ChangeContext,
 ): Promise<QmpClient> {
@@ -293,9 +300,15 @@ async function waitForQmp(
   const onExit = () => ended.abort();
   qemu.child.once('exit', onExit);
   if (qemu.hasExited()) onExit();
+  const beginMs = performance.now();
+  const reports = every('the progress of a start', startLogIntervalMs, () => {
+    const seconds = Math.round((performance.now() - beginMs) / 1000);
+    context.log(msg('qemu.stillStarting')`QEMU is preparing the memory and devices (${seconds} s)`);
+  });
   try {
     const signal = AbortSignal.any([ended.signal, context.signal]);
     return await connectQmp(qemuRunPaths(services.paths, vmid).qmp, {
+      ...waiting,
       timeout,
       signal,
       waitForSocket: true,
@@ -319,5 +332,6 @@ async function waitForQmp(
     );
   } finally {
     qemu.child.off('exit', onExit);
+    await reports.stop();
   }
 }

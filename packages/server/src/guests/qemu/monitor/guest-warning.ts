@@ -3,10 +3,10 @@
  * running.
  */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
+import { TemporaryError } from '../../../tasks/temporary-error.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 
 /** Explains why QEMU is unresponsive, based on the state of its process. */
@@ -27,7 +27,7 @@ export function unresponsiveQemuText({ pid }: ProcessId): Text {
 
 /** Creates the error for an operation that needs a response from an unresponsive QEMU. */
 export const qemuUnresponsiveError = (vmid: number, process: ProcessId, cause?: unknown) =>
-  new RyokanError(
+  new TemporaryError(
     'unavailable',
     msg('qemu.runsSilently')`VM ${vmid} is running, but ${unresponsiveQemuText(process)}`,
     {

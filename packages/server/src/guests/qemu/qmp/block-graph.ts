@@ -108,7 +108,7 @@ export function subtreeNodeNames(node: BlockNode): string[] {
   return [node.name, ...below.flatMap(subtreeNodeNames)].filter((name) => /^[^#]/.test(name));
 }
 
-async function nodeNames(qmp: QmpClient): Promise<Set<string>> {
+export async function nodeNames(qmp: QmpClient): Promise<Set<string>> {
   const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes', { flat: true });
   return new Set(nodes.map((node) => node['node-name']));
 }
@@ -147,13 +147,16 @@ export async function rootNode(qmp: QmpClient, key: string): Promise<string> {
 
 /** Returns the size in bytes that the guest sees for a disk. Rejects with 'state' if QEMU has no such disk. */
 export async function runningDiskSize(qmp: QmpClient, key: string): Promise<number> {
-  const root = await rootNode(qmp, key);
+  return nodeSize(qmp, await rootNode(qmp, key));
+}
+
+export async function nodeSize(qmp: QmpClient, name: string): Promise<number> {
   const nodes = await qmp.execute<{ 'node-name': string; image: { 'virtual-size': number } }[]>(
     'query-named-block-nodes',
     { flat: true },
   );
-  const node = nodes.find((candidate) => candidate['node-name'] === root);
-  if (!node) throw noSuchDisk(key);
+  const node = nodes.find((candidate) => candidate['node-name'] === name);
+  if (!node) throw noSuchDisk(name);
   return node.image['virtual-size'];
 }
 

@@ -7,6 +7,9 @@ import type { Socket } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { guarded } from '../../../host/unexpected-errors.ts';
+import { TemporaryError } from '../../../tasks/temporary-error.ts';
+import { setExtendableTimeout } from '../../../util/timeout.ts';
+import type { KeepsWaiting } from '../../../util/wait-until.ts';
 import { type ConnectOptions, connectUnix, readLines } from './json-socket.ts';
 
 /**
@@ -41,8 +44,19 @@ export interface ExecuteOptions {
   readonly outOfBand?: boolean | undefined;
   /** Timeout in ms, 10 s by default. QEMU may still execute the command after the timeout. */
   readonly timeout?: number;
+  /** Replaces the connection's `forCommand`. */
+  readonly keepsWaiting?: KeepsWaiting | undefined;
   readonly signal?: AbortSignal;
 }
+
+/** Extends the timeouts of a connection. Any command can be slow, because QEMU responds to none while it flushes a disk. */
+export interface QmpWaiting {
+  /** Applies until the connection is established. */
+  readonly keepsWaiting?: KeepsWaiting | undefined;
+  readonly forCommand?: (() => KeepsWaiting) | undefined;
+}
+
+type Deadline = Pick<ConnectOptions, 'timeout' | 'signal' | 'keepsWaiting'>;
 
 export interface WaitOptions {
   /** Timeout in ms. */
@@ -94,20 +108,18 @@ const defaultTimeoutMs = 10_000;
  */
 export async function connectQmp(
   socketPath: string,
-  options: Partial<ConnectOptions> & Pick<ExecuteOptions, 'outOfBand'> = {},
+  options: Partial<ConnectOptions> & Pick<ExecuteOptions, 'outOfBand'> & QmpWaiting = {},
 ): Promise<QmpClient> {
   const timeout = options.timeout ?? 5_000;
   const started = Date.now();
   const socket = await connectUnix(socketPath, { ...options, timeout });
   const connection = new Connection(socket, socketPath);
-  const remainingMs = Math.max(1, timeout - (Date.now() - started));
+  const { signal, keepsWaiting } = options;
+  const limit = { timeout: Math.max(1, timeout - (Date.now() - started)), signal, keepsWaiting };
   try {
-    connection.greeting = await connection.waitForGreeting(remainingMs, options.signal);
-    const capabilities = options.outOfBand ? { enable: ['oob'] } : {};
-    await connection.execute('qmp_capabilities', capabilities, {
-      timeout: remainingMs,
-      signal: options.signal,
-    });
+    connection.greeting = await connection.waitForGreeting(limit);
+    await connection.execute('qmp_capabilities', options.outOfBand ? { enable: ['oob'] } : {}, limit);
+    connection.forCommand = options.forCommand;
     return connection;
   } catch (error) {
     connection.close();
@@ -135,6 +147,7 @@ interface Message {
 class Connection implements QmpClient {
   greeting: QmpGreeting = { version: { qemu: { major: 0, minor: 0, micro: 0 } }, capabilities: [] };
   readonly closed: Promise<void>;
+  forCommand: QmpWaiting['forCommand'];
   private readonly waiting = new Map<number, Waiter>();
   private readonly listeners = new Set<(event: QmpEvent) => void>();
   private onGreeting: ((greeting: QmpGreeting) => void) | undefined;
@@ -162,7 +175,7 @@ class Connection implements QmpClient {
   }
 
   /** Waits for the greeting, which may already have arrived right after connecting. */
-  waitForGreeting(timeout: number, signal?: AbortSignal): Promise<QmpGreeting> {
+  waitForGreeting(limit: Deadline): Promise<QmpGreeting> {
     if (this.receivedGreeting) return Promise.resolve(this.receivedGreeting);
     const greeting = new Promise<QmpGreeting>((resolve, reject) => {
       this.onGreeting = resolve;
@@ -170,7 +183,7 @@ class Connection implements QmpClient {
     });
     return withDeadline(
       greeting,
-      { timeout, signal },
+      limit,
       `QEMU did not greet on '${this.path}'; is another client connected?`,
     );
   }
@@ -183,8 +196,9 @@ class Connection implements QmpClient {
     });
     const verb = options.outOfBand ? 'exec-oob' : 'execute';
     this.socket.write(`${jsonText({ [verb]: command, arguments: args, id })}\n`);
-    const limit = { timeout: options.timeout ?? defaultTimeoutMs, signal: options.signal };
-    return withDeadline(answer, limit, `QEMU did not answer '${command}'`).finally(() =>
+    const { timeout = defaultTimeoutMs, signal, keepsWaiting = this.forCommand?.() } = options;
+    const limit = { timeout, signal, keepsWaiting };
+    return withDeadline(answer, limit, `QEMU did not answer '${command}'`, TemporaryError).finally(() =>
       this.waiting.delete(id),
     );
   }
@@ -299,18 +313,20 @@ export function jsonText(value: JsonValue | undefined): string {
 /** Returns the result of `promise`, or rejects with 'failed' after `timeout` ms or when `signal` aborts. */
 export function withDeadline<T>(
   promise: Promise<T>,
-  limit: { readonly timeout: number; readonly signal?: AbortSignal },
+  limit: Deadline,
   what: string,
+  TimeoutError: typeof RyokanError = RyokanError,
 ): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    const timer = setTimeout(
-      () => settle(new RyokanError('failed', `${what} within ${limit.timeout} ms`)),
+    const cancelTimeout = setExtendableTimeout(
+      () => settle(new TimeoutError('failed', `${what} within ${limit.timeout} ms`)),
       limit.timeout,
+      limit.keepsWaiting,
     );
     const onAbort = (): void =>
       settle(new RyokanError('failed', `${what}: aborted`, { cause: limit.signal?.reason }));
     function settle(error?: Error): void {
-      clearTimeout(timer);
+      cancelTimeout();
       limit.signal?.removeEventListener('abort', onAbort);
       if (error) reject(error);
     }

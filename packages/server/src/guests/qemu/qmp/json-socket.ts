@@ -10,10 +10,12 @@ import type { Readable } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { guarded } from '../../../host/unexpected-errors.ts';
+import { extensionMs, type KeepsWaiting } from '../../../util/wait-until.ts';
 
 export interface ConnectOptions {
   /** Connection timeout in ms, including the wait for the socket to appear. */
   readonly timeout: number;
+  readonly keepsWaiting?: KeepsWaiting | undefined;
   /**
    * If true, waits until the socket exists and is listening. Otherwise a missing socket is an immediate
    * error.
@@ -46,7 +48,7 @@ const retryDelaysMs = [1, 2, 5, 10, 25, 50, 100];
  * errors such as denied permission or an abort.
  */
 export async function connectUnix(path: string, options: ConnectOptions): Promise<Socket> {
-  const deadline = Date.now() + options.timeout;
+  let deadline = performance.now() + options.timeout;
   const change = watchFile(path, options.waitForSocket ?? false);
   try {
     for (let attempt = 0; ; attempt++) {
@@ -61,8 +63,10 @@ export async function connectUnix(path: string, options: ConnectOptions): Promis
         return await connectOnce(path);
       } catch (error) {
         const code = (error as NodeJS.ErrnoException).code ?? '';
-        const remainingMs = deadline - Date.now();
         const retry = code === queueFull || (options.waitForSocket && notListeningCodes.has(code));
+        const now = performance.now();
+        if (retry && now >= deadline && options.keepsWaiting?.()) deadline = now + extensionMs;
+        const remainingMs = deadline - now;
         if (!retry || remainingMs <= 0) throw connectError(path, code, error, options);
         await change.next(Math.min(remainingMs, retryDelaysMs[attempt] ?? 100), options.signal);
       }

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { removeFiles } from '../../../host/files.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';
-import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
+import { signalProcess, waitForExit, waitForSlowExit } from '../../../host/process/terminate.ts';
 
 /** Files that identify a helper process. */
 export interface HelperFiles {
@@ -33,7 +33,12 @@ export async function stopHelper({ socket, pidFile }: HelperFiles): Promise<void
     // A helper normally exits on its own when QEMU exits. Only a hung helper needs a signal.
     for (const signal of [undefined, 'SIGTERM', 'SIGKILL'] as const) {
       if (signal) signalProcess(process, signal);
-      if (await waitForExit(process, signal ? signalExitTimeoutMs : selfExitTimeoutMs)) break;
+      if (
+        await (signal
+          ? waitForSlowExit(process, signalExitTimeoutMs)
+          : waitForExit(process, selfExitTimeoutMs))
+      )
+        break;
     }
   }
   removeFiles([socket, pidFile, livenessFifoPath(socket)]);

@@ -1,6 +1,7 @@
 import { closeSync, existsSync, openSync, rmSync } from 'node:fs';
 import type { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { whileWorking } from '../../../host/process/activity.ts';
 import { run } from '../../../host/process/exec.ts';
 import { type Launched, launch } from '../../../host/process/launch.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
@@ -40,7 +41,14 @@ export async function startHelper(
     closeSync(fifoFd);
   }
   const isListening = () => existsSync(socket);
-  if (await helper.waitUntilReady(isListening, { timeoutMs: listenTimeoutMs, signal: context.signal }))
+  const keepsWaiting = helper.child.pid ? whileWorking(helper.child.pid) : undefined;
+  if (
+    await helper.waitUntilReady(isListening, {
+      timeoutMs: listenTimeoutMs,
+      keepsWaiting,
+      signal: context.signal,
+    })
+  )
     return;
   const logTail = qemuLogTail(services.paths, vmid, logStart);
   throw failure(msg('qemu.helperNotStarted')`${program.split('/').at(-1) ?? ''} did not start: ${logTail}`);

@@ -101,7 +101,7 @@ async function manufacture(start: VmStartContext, state: string, version: string
       ...['--createek', '--create-ek-cert', '--create-platform-cert', '--lock-nvram'],
       ...(version === 'v2.0' ? ['--tpm2', '--ecc'] : []),
     ],
-    { timeout: setupTimeoutMs, signal: context.signal },
+    { timeout: setupTimeoutMs, waitsWhileWorking: true, signal: context.signal },
   ).catch((cause: Error) => {
     throw tpmError(`its state could not be made: ${cause.message}`, cause);
   });

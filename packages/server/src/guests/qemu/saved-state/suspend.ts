@@ -10,6 +10,7 @@ import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
+import { assertStillOwned } from '../lifecycle/pause.ts';
 import { endProcess, requireRunningVm, withQmp, withQmpIfRunning } from '../lifecycle/power.ts';
 import { vmProcess } from '../lifecycle/process.ts';
 import { endStateSave, runningHardware, saveState } from './save.ts';
@@ -79,6 +80,7 @@ export async function settleSuspend(
       return;
     }
     await withQmpIfRunning(services, vmid, async (qmp) => {
+      assertStillOwned(services, vmid);
       if (qmp) await endStateSave(services, vmid, qmp, resume);
     });
     if (properties.vmstate === volid) await updateGuestConfigFile(services, vmid, 'undo', withoutState);

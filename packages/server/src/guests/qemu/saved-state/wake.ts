@@ -11,6 +11,7 @@ import { readGuest, salvageGuest, updateGuestConfigFile, withoutConfigLock } fro
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { findOtherUser } from '../../core/owned-volumes.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
+import { assertStillOwned, resumeInUndo } from '../lifecycle/pause.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../lifecycle/process.ts';
 import { vmRuntime } from '../lifecycle/runtime.ts';
@@ -106,7 +107,8 @@ export async function settleWake(
     }
     await withQmpIfRunning(services, vmid, async (qmp) => {
       const state = await qmp?.execute<{ running: boolean }>('query-status');
-      if (state && !state.running) await qmp?.execute('cont');
+      assertStillOwned(services, vmid);
+      if (qmp && !state?.running) await resumeInUndo(qmp);
     });
     await removeUnusedVolume(services, volid, context);
   });

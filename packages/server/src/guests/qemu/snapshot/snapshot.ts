@@ -11,7 +11,7 @@ import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { syncGuestClock } from '../agent/clock.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
-import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
+import { assertDiskSwitchRecorded, assertStillOwned } from '../lifecycle/pause.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { endStateSave, runningHardware, saveState } from '../saved-state/save.ts';
@@ -113,6 +113,7 @@ export async function abandonMemory(
 export async function abandonSaving(services: GuestServices, vmid: number, resume: boolean): Promise<void> {
   await guestLock(services, 'qemu', vmid, {}, () =>
     withQmpIfRunning(services, vmid, async (qmp) => {
+      assertStillOwned(services, vmid);
       if (qmp) await endStateSave(services, vmid, qmp, resume);
     }),
   );

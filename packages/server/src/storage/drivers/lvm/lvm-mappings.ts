@@ -162,7 +162,10 @@ async function readMappings(): Promise<Map<string, Mapping>> {
 async function removeMapping(device: string): Promise<void> {
   try {
     // --verifyudev also removes the device node if udev does not.
-    await runTool('dmsetup', ['remove', '--retry', '--verifyudev', device], { timeout: 60_000 });
+    await runTool('dmsetup', ['remove', '--retry', '--verifyudev', device], {
+      timeout: 60_000,
+      waitsWhileWorking: true,
+    });
   } catch (cause) {
     if (!(await readMappings()).has(device)) return;
     throw new RyokanError(

@@ -327,6 +327,11 @@ export const qemu = {
   'qemu.virtiofsEnded':
     '{0}: ファイルサーバ (virtiofsd) が終了しました。ゲストはこのディレクトリにアクセスできません。ゲストを停止してから起動してください。',
   'qemu.endedAtOnce': 'QEMU がすぐに終了しました',
+  'qemu.stillBusy': 'VM {0} を待っています。QEMU が {1} 秒間ビジー状態です。ストレージが遅い可能性があります',
+  'qemu.stillStarting': 'QEMU がメモリとデバイスを準備しています ({0} 秒経過)',
+  'qemu.notResumedElsewhere': 'VM {0} は現在ノード「{1}」に属しています',
+  'qemu.frozenByHa':
+    'VM {0} は HA により凍結されています。ノードがクラスタに再接続してから、もう一度実行してください',
   'qemu.noAnswerAtStart': 'QEMU が {0} 秒以内に応答しませんでした',
   'qemu.startFailed': '起動できませんでした: {0}',
   'qemu.startFailedSaying': '起動できませんでした: {0}: {1}',

@@ -22,6 +22,7 @@ export const task = {
   'task.notUndone': '元に戻せませんでした: {0}: {1}',
   'task.undoSkipped': '元に戻しませんでした: {0}: {1}',
   'task.undoDeferred': 'クラスタのクォーラムが回復してから元に戻します: {0}',
+  'task.undoPostponed': '可能になり次第、元に戻します: {0}: {1}',
   'task.undoAfterLeave': 'ノードがクラスタから離脱したため、元に戻しませんでした: {0}',
   'task.notCaughtUp':
     'このノードはクラスタの最新の設定を読み取れませんでした。クォーラムを確認してください。',
