@@ -18,12 +18,21 @@ const sectorSize = 512;
 const magic = 0x43455252;
 
 /** Writes the record guest into the boot sector of an empty disk image. */
-export async function installRecordGuest(image: string): Promise<void> {
+export const installRecordGuest = (image: string): Promise<void> =>
+  installBootSector(image, 'record-guest.s');
+
+/** Assembles a source file of this folder into the boot sector of a raw image. */
+export async function installBootSector(
+  image: string,
+  source: string,
+  symbols: Readonly<Record<string, number>> = {},
+): Promise<void> {
+  const definitions = Object.entries(symbols).flatMap(([name, value]) => ['--defsym', `${name}=${value}`]);
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-record-'));
   const [object, code] = [join(folder, 'guest.o'), join(folder, 'guest.bin')];
   const disk = await open(image, 'r+');
   try {
-    await run('as', ['--32', '-o', object, join(projectRoot, 'test/support/vm/record-guest.s')]);
+    await run('as', ['--32', ...definitions, '-o', object, join(projectRoot, 'test/support/vm', source)]);
     await run('objcopy', ['-O', 'binary', '-j', '.text', object, code]);
     const sector = Buffer.alloc(sectorSize);
     (await readFile(code)).copy(sector);

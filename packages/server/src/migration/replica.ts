@@ -94,7 +94,7 @@ export async function updateReplica({ services, guest, replica, task }: Outgoing
   await syncReplica(services, guest, replica.job, task);
 }
 
-/** If a run takes longer than this, another one follows, because the guest is paused while the rest is sent. */
+/** If a run takes longer than this, another one follows, so that little is left for the migration itself. */
 const catchUpThresholdMs = 3000;
 const maxCatchUpRuns = 4;
 
@@ -108,8 +108,8 @@ export async function catchUpReplica(migration: OutgoingMigration): Promise<void
 }
 
 /**
- * Must be awaited before QEMU writes directly to the replica, which then matches no point in time. If the migration
- * fails, the job runs at once and repairs the replica.
+ * Must be awaited before QEMU writes directly to a replica that has no rollback log, and that then matches no point in
+ * time. If the migration fails, the job runs at once and repairs the replica.
  */
 export async function invalidateReplica({ services, replica }: OutgoingMigration): Promise<void> {
   if (replica)

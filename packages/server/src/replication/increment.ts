@@ -63,9 +63,12 @@ function head(kind: number, disk: number, offset: number, length: number): Buffe
  * Yields all parts up to the end record. Rejects if the end record is missing, which means that the increment
  * is incomplete.
  */
-export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
+export async function* readRecords(
+  input: ByteReader,
+  truncated: () => Error = streamTruncatedError,
+): AsyncGenerator<IncrementPart> {
   for (;;) {
-    const bytes = await input.readExactly(headerBytes, streamTruncatedError);
+    const bytes = await input.readExactly(headerBytes, truncated);
     const kind = bytes.readUInt8(0);
     if (kind === kinds.end) return;
     const length = bytes.readUInt32BE(11);
@@ -76,8 +79,18 @@ export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementP
     }
     if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
       throw new Error('the increment is damaged');
-    const data = await input.readExactly(length, streamTruncatedError);
+    const data = await input.readExactly(length, truncated);
     yield kind === kinds.mark ? (JSON.parse(data.toString('utf8')) as SnapshotMark) : { ...place, data };
+  }
+}
+
+/** Like `readRecords`, for a log without an end record. Skips an incomplete last record, which was never confirmed. */
+export async function* readLoggedRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
+  const end = new Error('the log has ended');
+  try {
+    yield* readRecords(input, () => end);
+  } catch (error) {
+    if (error !== end) throw error;
   }
 }
 

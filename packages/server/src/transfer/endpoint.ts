@@ -16,6 +16,8 @@ export interface TargetEndpoint {
   readonly diskPort?: number;
   /** Hex key. Undefined without encryption. */
   readonly key?: string;
+  /** True if the target can revert what a live migration writes to its replica. */
+  readonly keepsReplica?: boolean;
 }
 
 /** Returns the address of an endpoint that accepts streams. Such an endpoint always has a port and a key. */

@@ -128,6 +128,7 @@ export const qemuTargetEndpoint = defineMethod({
       host: Type.String(),
       port: Optional(Type.Integer()),
       diskPort: Optional(Type.Integer()),
+      keepsReplica: Optional(Type.Boolean()),
       key: Optional(Type.String()),
     }),
   ]),

@@ -1,6 +1,7 @@
 /** Source side of a live migration, up to the exit of the local QEMU. */
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
+import type { Mirror } from '../../guests/qemu/copy/block-jobs.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
@@ -17,56 +18,67 @@ import {
   writeKey,
 } from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
-import { isWritten, type MovingVolume, type VmOffer } from './offer.ts';
-import { beginDifference, type Difference, endDifferences, sendDifferences } from './replica-difference.ts';
+import { isWritten, isWrittenReplica, type MovingVolume } from './offer.ts';
+import { type Difference, mirrorDifference } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
-import { killSourceQemu, migrationJobName } from './source-cleanup.ts';
+import { killSourceQemu } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
+import type { SentMemory } from './summary.ts';
 
 const uses = ['memory', 'disks'] as const;
 
-/** Sends the running VM. Returns the addresses whose conntrack entries were transferred. */
+interface SentVm {
+  readonly memory: SentMemory;
+  /** Resolves to the addresses whose conntrack entries were transferred. */
+  readonly addresses: Promise<readonly string[]>;
+}
+
 export async function sendRunning(
   source: SourceState,
   qmp: QmpClient,
   upid: string,
-): Promise<readonly string[]> {
+  differences: readonly Difference[],
+): Promise<SentVm> {
   const { services, vmid, offer, options, task } = source;
   const [endpoint, addresses] = await Promise.all([
     waitForTargetEndpoint(source, upid),
     prepareSource(source, qmp),
   ]);
-  let connections: Promise<void> | undefined;
+  let connections = Promise.resolve();
   // A target node on an older version generates its own key.
   if (endpoint.key !== undefined && endpoint.key !== offer.key) {
     writeKey(services.paths, vmid, endpoint.key);
     await addCredentials(qmp, services.paths, vmid, uses);
   }
-  const differences = await beginDifferences(qmp, offer, endpoint);
   const copied = offer.volumes.filter(isWritten);
   const mustWait = targetMustWait(
     source,
     copied.map(({ storage }) => storage),
   );
-  const mirrored = copied.filter(({ key }) => !differences.has(key));
-  if (mirrored.some(({ isReplica }) => isReplica)) await invalidateReplica(source);
-  const sizes = new Map(mirrored.map(({ key, size }) => [key, size]));
+  const mirrored = copied.filter(({ key }) => !differences.some((difference) => difference.key === key));
+  if (!endpoint.keepsReplica && copied.some(isWrittenReplica)) await invalidateReplica(source);
+  const sizes = new Map(copied.map(({ key, size }) => [key, size]));
   const host = urlHost(endpoint.host);
   const destination: Destination = {
     uri: `tcp:${host}:${endpoint.port}`,
     disk: (key, name) => diskTarget(endpoint, { key, size: sizes.get(key) ?? 0 }, name),
   };
   const keys = mirrored.map(({ key }) => key);
-  await sendRunningGuest(qmp, keys, destination, { ...options, mustWait }, task, async () => {
-    // Awaited later, so that it does not add to the downtime.
-    connections = sendConnections(services, vmid, source.target, addresses, task);
-    if (differences.size === 0) return;
-    await invalidateReplica(source);
-    await sendDifferences(qmp, [...differences.values()], task);
-    await endDifferences(qmp, [...differences.values()]);
-  });
-  await connections;
-  return addresses;
+  const mirrors: Mirror[] = [];
+  for (const difference of differences)
+    mirrors.push(await mirrorDifference(source, qmp, difference, destination));
+  const memory = await sendRunningGuest(
+    qmp,
+    keys,
+    destination,
+    { ...options, mustWait, mirrors },
+    task,
+    () => {
+      // Awaited later, so that it does not add to the downtime.
+      connections = sendConnections(services, vmid, source.target, addresses, task);
+    },
+  );
+  return { memory, addresses: connections.then(() => addresses) };
 }
 
 /**
@@ -83,24 +95,6 @@ async function prepareSource(
   }
   await prepareSending(qmp, offer.encrypted ? credentials : undefined, options);
   return request.withConnections !== false ? protectedAddresses(services, vmid, qmp) : [];
-}
-
-async function beginDifferences(
-  qmp: QmpClient,
-  { volumes, replication }: VmOffer,
-  endpoint: TargetEndpoint,
-): Promise<ReadonlyMap<string, Difference>> {
-  const differences = new Map<string, Difference>();
-  for (const volume of volumes) {
-    const { key, isReplica } = volume;
-    if (!replication || !isReplica || !isWritten(volume)) continue;
-    const name = migrationJobName(key);
-    const copy = { job: name, nodes: [name] };
-    const target = diskTarget(endpoint, volume, name);
-    const begun = await beginDifference(qmp, key, replication.job, target, copy);
-    if (begun) differences.set(key, begun);
-  }
-  return differences;
 }
 
 /** Returns the block node options through which the local QEMU writes to a disk on the target node. */
@@ -120,13 +114,14 @@ const diskTarget = (
 /**
  * Kills the local QEMU as soon as the config shows that the target owns the guest. The target resumes the
  * guest at the same time. `ended` resolves when the target's task finishes, which may happen before the
- * config update arrives.
+ * config update arrives. Returns the time of the handover, in terms of `performance.now()`.
  */
 export async function killSourceAfterHandover(
   { services, vmid, target, task }: SourceState,
   guest: StoredGuest,
   ended: Promise<void>,
-): Promise<void> {
+  { addresses }: SentVm,
+): Promise<number> {
   let targetTaskDone = false;
   const markDone = () => {
     targetTaskDone = true;
@@ -134,6 +129,8 @@ export async function killSourceAfterHandover(
   ended.then(markDone, markDone);
   const targetOwnsGuest = () => guestOwner(services.store, vmid)?.node === target;
   await waitUntil(() => targetTaskDone || targetOwnsGuest(), { intervalMs: 3 });
+  const handoverAtMs = performance.now();
+  await addresses;
   if (!targetOwnsGuest()) {
     await ended;
     await waitForConfigHandover(services, guest);
@@ -141,4 +138,5 @@ export async function killSourceAfterHandover(
   task.keep();
   await killSourceQemu(services, vmid, task);
   removeMigrationKey(services.paths, vmid);
+  return handoverAtMs;
 }

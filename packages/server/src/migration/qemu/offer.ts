@@ -37,6 +37,9 @@ export interface MovingVolume {
 export const isWritten = ({ generated, stream, comesWithMemory, isIdle }: MovingVolume): boolean =>
   !generated && !stream && !comesWithMemory && !isIdle;
 
+export const isWrittenReplica = (volume: MovingVolume): boolean =>
+  volume.isReplica === true && isWritten(volume);
+
 /** A replication job to the target node. Its direction is reversed after the migration. */
 export interface ReversedReplication {
   readonly job: string;
@@ -44,6 +47,8 @@ export interface ReversedReplication {
   readonly moment: string;
   /** True if the job ends with the migration instead of being reversed. */
   readonly isOver?: boolean;
+  /** Asks the target to keep its replica usable during a live migration. Older nodes ignore this. */
+  readonly keepsReplica?: boolean;
 }
 
 export interface VmOffer extends MigrationOffer {

@@ -9,6 +9,7 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
+import { resumeUndo } from '../../guests/qemu/copy/copy-undos.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -21,6 +22,7 @@ import {
   mergeIncrement,
   readReplica,
   removeReplicaMetadata,
+  replicaLock,
 } from '../../replication/target/replica.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
@@ -37,12 +39,24 @@ import {
   removeMigrationKey,
   writeKey,
 } from './channel.ts';
-import { isWritten, type VmOffer } from './offer.ts';
+import { isWritten, isWrittenReplica, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
+import { ReplicaProtection } from './replica-protection.ts';
+import { resumeDelayText } from './summary.ts';
 import { createTargetVolumes, type TargetVolumes } from './target-volumes.ts';
 
-export async function receiveVm(migration: IncomingMigration, offer: VmOffer): Promise<void> {
+export function receiveVm(migration: IncomingMigration, offer: VmOffer): Promise<void> {
+  const work = () => receiveLocked(migration, offer);
+  // Nothing may apply the rollback log while the migration writes to the replica.
+  return offer.replication?.keepsReplica
+    ? migration.services.locks.with(replicaLock(offer.replication.job), work, {
+        signal: migration.task.signal,
+      })
+    : work();
+}
+
+async function receiveLocked(migration: IncomingMigration, offer: VmOffer): Promise<void> {
   const { services, vmid, origin, task } = migration;
   const { replication } = offer;
   if (replication) {
@@ -86,19 +100,24 @@ async function receiveRunning({
     store.history(origin.path, 1).catch(() => {});
     if (key !== undefined) writeKey(paths, vmid, key);
   };
+  const protection = new ReplicaProtection({ services, vmid, task });
+  let handoverAtMs = 0;
   const receive = async (qmp: QmpClient): Promise<boolean> => {
     const endpoint = await listen(qmp, paths, vmid, offer, host, key);
-    announceTargetEndpoint(paths, vmid, endpoint);
+    const keepsReplica = await protection.begin(qmp, offer);
+    announceTargetEndpoint(paths, vmid, { ...endpoint, ...(keepsReplica ? { keepsReplica } : {}) });
     await whileSourceResponds(services, offer, task, (watch) =>
       waitForMigrationStatus(qmp, 'completed', watch),
     );
+    await protection.end(qmp);
     // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
+    handoverAtMs = performance.now();
     task.keep();
+    if (!running.paused) task.undo(resumeUndo, { vmid });
     if (offer.replication) {
       await removeReplicaMetadata(paths, offer.replication.job);
-      const copied = offer.volumes.filter((volume) => volume.isReplica && isWritten(volume));
-      const keys = copied.map(({ key }) => key);
+      const keys = offer.volumes.filter(isWrittenReplica).map(({ key }) => key);
       if (!offer.replication.isOver) await startReverseDirtyBitmaps(qmp, keys, offer.replication);
     }
     if (endpoint.diskPort !== undefined) await qmp.execute('nbd-server-stop');
@@ -106,12 +125,21 @@ async function receiveRunning({
     void removeCredentials(qmp);
     return !running.paused;
   };
+  const finish = async (qmp: QmpClient) => {
+    if (!running.paused) task.log(resumeDelayText(performance.now() - handoverAtMs));
+    await protection.removeNodes(qmp);
+  };
   const incomingServices = {
     ...services,
     store: storeWithIncomingGuest(store, 'qemu', settings.node, origin, file),
   };
   const hardware = { ...savedHardware({ ...running.hardware }), incoming: true };
-  await startVm(incomingServices, lock, { skiplock: true, incoming: { hardware, prepare, receive } }, task);
+  await startVm(
+    incomingServices,
+    lock,
+    { skiplock: true, incoming: { hardware, prepare, receive, finish } },
+    task,
+  ).finally(() => protection.close());
 }
 
 /**

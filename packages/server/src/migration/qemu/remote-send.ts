@@ -26,6 +26,7 @@ import {
   sendRunningGuest,
 } from './send-running.ts';
 import { killSourceQemu, withSendingQmp } from './source-cleanup.ts';
+import { summaryText } from './summary.ts';
 
 /** A disk that the target cluster has allocated. */
 interface RemoteDisk {
@@ -138,14 +139,15 @@ async function sendRunningVm(
         server: { type: 'unix', path: sockets.disks },
       }),
     };
-    await withSendingQmp(services, vmid, task.signal, async (qmp) => {
+    const memory = await withSendingQmp(services, vmid, task.signal, async (qmp) => {
       const sending = { rateLimit, downtime: defaultDowntimeMs };
       // No TLS is needed because the tunnel is already encrypted.
       await prepareSending(qmp, undefined, sending);
-      await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
+      return sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
     });
     if (disks.size > 0) await tunnel.run('nbdstop');
     await handOver(wasPaused ? 'unlock' : 'resume');
+    task.log(summaryText(memory, performance.now()));
     await killSourceQemu(services, vmid, task);
   } finally {
     for (const end of ends) end();

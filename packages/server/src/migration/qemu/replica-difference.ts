@@ -1,25 +1,36 @@
 /**
- * Incremental transfer of disks that are replicated to the target node. Only blocks written since the last
- * replication run are sent, and only once the guest is paused. Until then the replica remains usable for a failover.
- * The replication job's dirty bitmap keeps recording, so that the replica can be repaired if the migration fails.
+ * Incremental transfer of disks that are replicated to the target node. A mirror job sends the guest's new writes, as it
+ * does for any other disk. QEMU cannot start a mirror from a dirty bitmap, so this process copies the blocks that were
+ * written between the last replication run and the start of the mirror. A backup job could copy them too, but would pass
+ * a failure of the target on to the guest's writes.
+ *
+ * The replication job's dirty bitmap keeps recording, so that the job can continue if the migration fails.
  */
+import { rm } from 'node:fs/promises';
+import { msg } from '@ryokan/api/text.ts';
+import { type Mirror, startMirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
+import { imageNode, removeNodes, runningDiskSize } from '../../guests/qemu/qmp/block-graph.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
+import { piecesIn, type Range, rangesIn } from '../../replication/qemu/disk-difference.ts';
+import { NbdClient } from '../../storage/nbd/client.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
+import { isWrittenReplica, type MovingVolume } from './offer.ts';
+import type { Destination } from './send-running.ts';
+import { migrationJobName } from './source-cleanup.ts';
+import type { SourceState } from './source-state.ts';
 
-import {
-  closeTargets,
-  type Mirror,
-  type WatchOptions,
-  waitForBlockJobs,
-} from '../../guests/qemu/copy/block-jobs.ts';
-import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
-import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
-
-/** A disk that is being sent incrementally. */
+/** A disk whose changes since the last replication run are known. */
 export interface Difference {
+  readonly key: string;
   /** Block node name of the disk's image. */
   readonly node: string;
-  readonly copy: Mirror;
+  /** Name of the dirty bitmap. */
+  readonly changes: string;
 }
 
+const concurrentCopies = 8;
 const bitmap = 'ryokan-departure';
 const granularity = 64 * 1024;
 
@@ -34,58 +45,100 @@ interface BlockNodeInfo {
  */
 export const replicationBitmap = (job: string, moment = ''): string => `ryokan:replication-${job}:${moment}`;
 
-/**
- * Opens the replica on the target node. Returns undefined if QEMU has no dirty bitmap for the disk, in which
- * case the whole disk must be sent.
- */
-export async function beginDifference(
+/** Omits the disks for which QEMU has no dirty bitmap. They must be sent in full. */
+export async function findDifferences(
   qmp: QmpClient,
-  key: string,
+  volumes: readonly MovingVolume[],
   job: string,
-  target: JsonObject,
-  copy: Mirror,
-): Promise<Difference | undefined> {
-  const { name: node } = await imageNode(qmp, key);
+): Promise<Difference[]> {
   const nodes = await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true });
-  const known = nodes.find((info) => info['node-name'] === node)?.['dirty-bitmaps'] ?? [];
-  const last = known.find(
-    ({ name, recording }) => recording && name?.startsWith(replicationBitmap(job)),
-  )?.name;
-  if (last === undefined) return undefined;
-  if (known.some(({ name }) => name === bitmap))
-    await qmp.execute('block-dirty-bitmap-remove', { node, name: bitmap });
-  await qmp.execute('block-dirty-bitmap-add', { node, name: bitmap, granularity });
-  await qmp.execute('block-dirty-bitmap-merge', { node, target: bitmap, bitmaps: [last] });
-  await qmp.execute('blockdev-add', target);
-  return { node, copy };
+  const differences: Difference[] = [];
+  for (const { key } of volumes.filter(isWrittenReplica)) {
+    const { name: node } = await imageNode(qmp, key);
+    const known = nodes.find((info) => info['node-name'] === node)?.['dirty-bitmaps'] ?? [];
+    const last = known.find(({ name, recording }) => recording && name?.startsWith(replicationBitmap(job)));
+    if (last?.name !== undefined) differences.push({ key, node, changes: last.name });
+  }
+  return differences;
 }
 
-/** Sends the blocks that have changed since the last replication run. */
-export async function sendDifferences(
+/** Sends the changes so far, and returns the mirror that sends the later ones. See `stopSending` for the cleanup. */
+export async function mirrorDifference(
+  source: SourceState,
   qmp: QmpClient,
-  differences: readonly Difference[],
-  options: Pick<WatchOptions, 'signal'>,
-): Promise<void> {
-  for (const { node, copy } of differences)
-    await qmp.execute('blockdev-backup', {
-      'job-id': copy.job,
-      device: node,
-      target: copy.nodes[0],
-      sync: 'incremental',
-      bitmap,
-      'auto-dismiss': false,
-    });
-  const copies = differences.map(({ copy }) => copy);
-  await waitForBlockJobs(qmp, copies, ['concluded'], options);
-  for (const { job } of copies) await qmp.execute('job-dismiss', { id: job });
+  { key, node, changes }: Difference,
+  destination: Destination,
+): Promise<Mirror> {
+  const job = migrationJobName(key);
+  const mirror = { job, nodes: [job] };
+  const size = await runningDiskSize(qmp, key);
+  await startMirror(qmp, key, destination.disk(key, job), mirror, {
+    speed: source.options.rateLimit,
+    sync: 'none',
+  });
+  // The copy below could overwrite newer data that the mirror has sent. A paused mirror still records the writes.
+  await qmp.execute('job-pause', { id: job });
+  await waitForBlockJobs(qmp, [mirror], ['paused', 'standby'], { signal: source.task.signal });
+  // A failed migration may have left the bitmap behind.
+  await qmp.execute('block-dirty-bitmap-remove', { node, name: bitmap }).catch(() => {});
+  await qmp.execute('block-dirty-bitmap-add', { node, name: bitmap, granularity, disabled: true });
+  await qmp.execute('block-dirty-bitmap-merge', { node, target: bitmap, bitmaps: [changes] });
+  // The mirror allows no other writer on its own connection.
+  const replica = `${job}-2`;
+  await qmp.execute('blockdev-add', destination.disk(key, replica));
+  const path = qemuRunPaths(source.services.paths, source.vmid).nbd;
+  await rm(path, { force: true });
+  await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path } } });
+  await qmp.execute('block-export-add', {
+    type: 'nbd',
+    id: job,
+    name: 'disk',
+    'node-name': node,
+    bitmaps: [bitmap],
+  });
+  await qmp.execute('block-export-add', {
+    type: 'nbd',
+    id: replica,
+    name: 'replica',
+    'node-name': replica,
+    writable: true,
+  });
+  await copyChanges(source, path, size);
+  await qmp.execute('nbd-server-stop');
+  await removeNodes(qmp, [replica]);
+  await qmp.execute('job-resume', { id: job });
+  return mirror;
 }
 
-export async function endDifferences(qmp: QmpClient, differences: readonly Difference[]): Promise<void> {
-  await closeTargets(
-    qmp,
-    differences.map(({ copy }) => copy),
-    true,
-  );
+async function copyChanges({ options, task }: SourceState, socket: string, size: number): Promise<void> {
+  const clients: NbdClient[] = [];
+  const connect = async (...args: Parameters<typeof NbdClient.connect>) => {
+    const client = await NbdClient.connect(...args);
+    clients.push(client);
+    return client;
+  };
+  try {
+    const [disk, replica] = [await connect(socket, 'disk'), await connect(socket, 'replica')];
+    const ranges: Range[] = [];
+    for await (const range of rangesIn(await connect(socket, 'disk', { bitmap }), size)) ranges.push(range);
+    const limit = new RateLimit(options.rateLimit);
+    await mapConcurrent(ranges.length, concurrentCopies, async (index) => {
+      task.progress(index / ranges.length / 2, msg('task.copyingDisks')`copying disks`);
+      for await (const { offset, length, zero } of piecesIn(disk, ranges[index] as Range)) {
+        task.signal.throwIfAborted();
+        if (zero) await replica.writeZeroes(offset, length);
+        else {
+          const data = Buffer.allocUnsafe(length);
+          await disk.read(offset, data);
+          await limit.throttle(length, task.signal);
+          await replica.write(offset, data);
+        }
+      }
+    });
+    await replica.flush();
+  } finally {
+    for (const client of clients) client.close();
+  }
 }
 
 /**

@@ -7,19 +7,18 @@ import {
   closeTargets,
   finishReadyMirrors,
   type Mirror,
+  mirrorProgress,
   startMirror,
   waitForBlockJobs,
 } from '../../guests/qemu/copy/block-jobs.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
-import {
-  type Migration,
-  noLimit,
-  pauseIfEmulated,
-  waitForMigrationStatus,
-} from '../../guests/qemu/qmp/migration-job.ts';
+import { noLimit, pauseIfEmulated, waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { waitUntil } from '../../util/wait-until.ts';
+import { followDisks, followMemory, maxDowntimeLimitMs, smallBacklogBytes } from './convergence.ts';
 import { migrationJobName } from './source-cleanup.ts';
+import type { SentMemory } from './summary.ts';
 
 /** Default for the final pause of a live migration. QEMU can only estimate this pause in advance. */
 export const defaultDowntimeMs = 100;
@@ -34,10 +33,12 @@ export interface Destination {
 export interface SendOptions {
   /** Rate limit in bytes per second, or undefined if unlimited. */
   readonly rateLimit?: number | undefined;
-  /** Maximum downtime at switchover, in milliseconds. */
+  /** Allowed downtime at switchover, in milliseconds. It is raised if the migration does not converge. */
   readonly downtime: number;
   /** Pauses the disk copy while the target is low on free space. */
   readonly mustWait?: MustWait;
+  /** Mirrors of further disks, which the caller has started. */
+  readonly mirrors?: readonly Mirror[];
 }
 
 /** Returns false if the VM is paused. */
@@ -45,7 +46,7 @@ export const isVmExecuting = async (qmp: QmpClient): Promise<boolean> =>
   (await qmp.execute<{ running: boolean }>('query-status')).running;
 
 /**
- * Sends the VM. Call `prepareSending` first. `whilePaused` runs once the guest has stopped writing to its
+ * Sends the VM. Call `prepareSending` first. `onPaused` runs once the guest has stopped writing to its
  * disks.
  */
 export async function sendRunningGuest(
@@ -55,44 +56,68 @@ export async function sendRunningGuest(
   destination: Destination,
   options: SendOptions,
   task: TaskContext,
-  whilePaused: () => Promise<void> = async () => {},
-): Promise<void> {
-  const mirrors: Mirror[] = [];
+  onPaused: () => void = () => {},
+): Promise<SentMemory> {
+  const mirrors = [...(options.mirrors ?? [])];
   for (const key of keys) {
     const name = migrationJobName(key);
     const mirror = { job: name, nodes: [name] };
     await startMirror(qmp, key, destination.disk(key, name), mirror, { speed: options.rateLimit });
     mirrors.push(mirror);
   }
+  const onDiskPoll = followDisks(qmp, mirrors, task);
   if (mirrors.length > 0) {
     await waitForBlockJobs(qmp, mirrors, ['ready'], {
       signal: task.signal,
+      onPoll: onDiskPoll,
       ...(options.mustWait ? { mustWait: options.mustWait } : {}),
       onProgress: (fraction) => task.progress(fraction / 2, msg('task.copyingDisks')`copying disks`),
     });
+    await waitForBacklog(qmp, mirrors, task.signal, onDiskPoll);
     task.log(msg('migration.copiedDisks')`disks copied: ${mirrors.length}`);
   }
+  let pausedAtMs: number | undefined;
+  qmp.onEvent(({ event }) => {
+    if (event === 'STOP') pausedAtMs = performance.now();
+  });
   await pauseIfEmulated(qmp, task);
+  const beginMs = performance.now();
   await qmp.execute('migrate', { uri: destination.uri });
-  await waitForMigrationStatus(qmp, 'pre-switchover', task, progress(task));
-  // The guest is paused, so the mirrors are in sync with the disks.
+  const onMemoryPoll = followMemory(qmp, downtimeLimit(options.downtime), task);
+  await waitForMigrationStatus(qmp, 'pre-switchover', task, (now) => onMemoryPoll(now).then(onDiskPoll));
+  // The guest waits for the last writes, so the rate limit no longer applies.
+  if (options.rateLimit !== undefined)
+    for (const { job } of mirrors)
+      await qmp.execute('block-job-set-speed', { device: job, speed: 0 }).catch(() => {});
   await finishReadyMirrors(qmp, mirrors);
   await closeTargets(qmp, mirrors);
-  await whilePaused();
+  onPaused();
   await qmp.execute('migrate-continue', { state: 'pre-switchover' });
-  const { downtime, ram } = await waitForMigrationStatus(qmp, 'completed', task);
-  const sent = Math.ceil((ram?.transferred ?? 0) / 1024 ** 2);
-  task.log(
-    msg('migration.sentMemory')`sent ${sent} MiB of memory; the guest was paused for ${downtime ?? 0} ms`,
-  );
+  const { ram } = await waitForMigrationStatus(qmp, 'completed', task);
+  return { bytes: ram?.transferred ?? 0, durationMs: performance.now() - beginMs, pausedAtMs };
 }
 
-const progress =
-  (task: TaskContext) =>
-  async ({ ram }: Migration): Promise<void> => {
-    if (ram && ram.total > 0)
-      task.progress(0.5 + (1 - ram.remaining / ram.total) / 2, msg('task.copyingMemory')`copying memory`);
+/** Long enough for `followDisks` to throttle the guest. */
+const backlogStallMs = 20_000;
+
+/** A mirror stays `ready` when it falls behind again. Waits while it catches up, because the rest adds to the pause. */
+async function waitForBacklog(
+  qmp: QmpClient,
+  mirrors: readonly Mirror[],
+  signal: AbortSignal,
+  onPoll: () => Promise<void>,
+): Promise<void> {
+  let [smallest, progressAtMs] = [Infinity, 0];
+  const isOver = async () => {
+    await onPoll();
+    const { remaining } = await mirrorProgress(qmp, mirrors);
+    if (remaining < smallest) [smallest, progressAtMs] = [remaining, performance.now()];
+    return remaining <= smallBacklogBytes || performance.now() - progressAtMs > backlogStallMs;
   };
+  await waitUntil(isOver, { intervalMs: 50, signal });
+}
+
+const downtimeLimit = (ms: number): number => Math.min(Math.max(1, Math.round(ms)), maxDowntimeLimitMs);
 
 /**
  * Sets the migration capabilities and parameters. `credentials` is the ID of the TLS credentials for the
@@ -112,7 +137,7 @@ export async function prepareSending(
   });
   await qmp.execute('migrate-set-parameters', {
     'max-bandwidth': rateLimit ?? noLimit,
-    'downtime-limit': downtime,
+    'downtime-limit': downtimeLimit(downtime),
     'tls-creds': credentials ?? '',
   });
 }

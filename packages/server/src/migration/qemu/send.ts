@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StoredGuest } from '../../guests/core/guest-store.ts';
 import type { Guest } from '../../guests/guest.ts';
-import { withQmpIfRunning } from '../../guests/qemu/lifecycle/power.ts';
+import { withQmp, withQmpIfRunning } from '../../guests/qemu/lifecycle/power.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { runningHardware } from '../../guests/qemu/saved-state/save.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
@@ -38,11 +38,13 @@ import {
 } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
-import type { MovingVolume, ReversedReplication, VmOffer } from './offer.ts';
+import { isWrittenReplica, type MovingVolume, type ReversedReplication, type VmOffer } from './offer.ts';
 import { planVmMigration } from './plan.ts';
+import { findDifferences } from './replica-difference.ts';
 import { defaultDowntimeMs, isVmExecuting } from './send-running.ts';
 import { withSendingQmp } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
+import { readResumeDelayMs, summaryText } from './summary.ts';
 
 export async function sendVm(migration: OutgoingMigration): Promise<void> {
   const { services, request, replica, rateLimit, target, task } = migration;
@@ -61,6 +63,13 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
     await lock.written;
     await catchUpReplica(migration);
   }
+  const differences =
+    replica && running
+      ? await withQmp(services, vmid, (qmp) => findDifferences(qmp, volumes, replica.job.id))
+      : [];
+  // The rollback log of a disk that is sent in full would be as large as the disk.
+  const keepsReplica =
+    differences.length > 0 && differences.length === volumes.filter(isWrittenReplica).length;
   const moment = randomBytes(16).toString('hex');
   const streams = await offerStreams(services, volumes, network);
   const encrypted = request.channel !== 'insecure';
@@ -72,19 +81,21 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
     ...(running ? { running } : {}),
     ...(running && encrypted ? { key: newKey() } : {}),
     ...(network === undefined ? {} : { network }),
-    ...(replica ? { replication: reversedReplication(replica, moment) } : {}),
+    ...(replica ? { replication: reversedReplication(replica, moment, keepsReplica) } : {}),
     ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
   };
   const sourceState: SourceState = { ...migration, vmid, offer, options, connected };
   const { guest, upid } = await beginWhileLocking(sourceState, lock);
   task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
   await sendStreams(sourceState, streams, upid);
-  const addresses = running
-    ? await withSendingQmp(services, vmid, task.signal, (qmp) => sendRunning(sourceState, qmp, upid))
-    : [];
+  const sent = running
+    ? await withSendingQmp(services, vmid, task.signal, (qmp) =>
+        sendRunning(sourceState, qmp, upid, differences),
+      )
+    : undefined;
   if (!running) await sendStopped(sourceState, upid);
   const ended = waitForTargetTask(sourceState, upid);
-  if (running) await killSourceAfterHandover(sourceState, guest, ended);
+  const handoverAtMs = sent ? await killSourceAfterHandover(sourceState, guest, ended, sent) : 0;
   await ended;
   removeMigrationKey(services.paths, vmid);
   await releaseSource(migration, guest, {
@@ -92,8 +103,9 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
     replicated: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : [])),
     moment,
   });
+  if (sent) task.log(summaryText(sent.memory, handoverAtMs + (await readResumeDelayMs(sourceState, upid))));
   task.log(msg('migration.moved')`VM ${vmid} is on node '${target}'`);
-  await removeSourceConntrack(addresses);
+  if (sent) await removeSourceConntrack(await sent.addresses);
 }
 
 function maxDowntimeMs({ config }: Guest): number {
@@ -101,10 +113,14 @@ function maxDowntimeMs({ config }: Guest): number {
   return configured > 0 ? configured : defaultDowntimeMs;
 }
 
-const reversedReplication = ({ job, isSeed }: TargetReplica, moment: string): ReversedReplication => ({
+const reversedReplication = (
+  { job, isSeed }: TargetReplica,
+  moment: string,
+  keepsReplica: boolean,
+): ReversedReplication => ({
   job: job.id,
   moment,
-  ...(isSeed ? { isOver: true } : {}),
+  ...(isSeed ? { isOver: true } : { keepsReplica }),
 });
 
 async function currentRunState(

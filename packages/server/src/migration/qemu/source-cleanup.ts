@@ -9,6 +9,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { restoreRunState } from '../../guests/qemu/lifecycle/pause.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
+import { nodeNames, removeNodes } from '../../guests/qemu/qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { endMigration, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
@@ -59,7 +60,7 @@ export async function recoverMigrationSource(
     });
   // Until all memory has been sent, the guest cannot be running elsewhere. In that case it is safe to resume
   // the guest before removing the lock.
-  const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
+  const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished)) && isOurs();
   if (early) await resume();
   // An outdated config may still lack the lock, which would then stay forever.
   if (isOurs()) await context?.catchUp();
@@ -136,8 +137,14 @@ export function withSendingQmp<T>(
 async function stopSending(qmp: QmpClient): Promise<void> {
   await disconnectFromTarget(qmp, false);
   await endMigration(qmp);
+  // The server runs only while the changes of a replicated disk are copied.
+  await qmp.execute('nbd-server-stop').catch(() => {});
   const jobs = await qmp.execute<{ id: string }[]>('query-jobs');
   for (const { id } of jobs)
     if (id.startsWith(migrationJobName(''))) await abortMirror(qmp, { job: id, nodes: [id] });
+  await removeNodes(
+    qmp,
+    [...(await nodeNames(qmp))].filter((name) => name.startsWith(migrationJobName(''))),
+  );
   await removeCredentials(qmp);
 }

@@ -17,12 +17,12 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
 import { guestDriver } from '../../guests/drivers.ts';
-import { writeFileAtomic } from '../../host/files.ts';
+import { syncFolder, writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { readRecords } from '../increment.ts';
+import { readLoggedRecords, readRecords } from '../increment.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
 import type { ReplicaGuest } from '../protocol.ts';
 import { applyIncrement, partsForVolumes } from './apply-increment.ts';
@@ -74,10 +74,11 @@ interface ReplicaPointInTime {
   readonly snapshots?: readonly ReplicaSnapshot[];
 }
 
-interface PendingIncrement extends ReplicaPointInTime {
+/** A rollback leads back to the replica's present point in time. See rollback-log.ts. */
+type PendingIncrement = (ReplicaPointInTime | { readonly isRollback: true }) & {
   /** Volume IDs in the order of the increment's disk numbers. */
   readonly volumes: readonly string[];
-}
+};
 
 /** Name of the lock for a replica and its record. A run holds it in the background. */
 export const replicaLock = (job: string): string => `replica-${job}`;
@@ -135,13 +136,17 @@ export async function mergeIncrement(
     await writeReplica(paths, job, { ...replica, trees: 'whole' });
   } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   if (pending && replica) {
-    const parts = readRecords(new ByteReader(createReadStream(files.increment)));
+    const input = new ByteReader(createReadStream(files.increment));
+    const parts = 'isRollback' in pending ? readLoggedRecords(input) : readRecords(input);
     // The name of a volume that was freed in the meantime may belong to another disk now.
     const kept = pending.volumes.filter((volid) => replica.volumes.includes(volid));
     await applyIncrement(services, kept, partsForVolumes(parts, pending.volumes, kept), task);
-    await writeReplica(paths, job, withPointInTime(replica, pending));
+    const merged =
+      'isRollback' in pending ? { ...replica, modified: undefined } : withPointInTime(replica, pending);
+    await writeReplica(paths, job, merged);
   }
   await rm(files.pending, { force: true });
+  if (pending) await syncFolder(files.folder);
   await rm(files.increment, { force: true });
 }
 

@@ -15,8 +15,10 @@ export interface ServedDisk {
   read(offset: number, length: number): Promise<Buffer>;
   /** Returns at least one extent, starting at `offset` and ending no later than `offset + length`. */
   extents(offset: number, length: number): readonly Extent[];
-  /** Makes the disk writable. Requests to write zeros are ignored, so each range may be written only once. */
+  /** Makes the disk writable. */
   write?(offset: number, data: Buffer): Promise<void>;
+  /** Without this, requests to write zeros are ignored, so each range may be written only once. */
+  writeZeroes?(offset: number, length: number): Promise<void>;
 }
 
 const optionMagic = 'IHAVEOPT';
@@ -172,6 +174,7 @@ class Connection {
     }
     if (disk.write && (data || type === commands.writeZeroes)) {
       if (data) await disk.write(offset, data);
+      else await disk.writeZeroes?.(offset, length);
       return this.reply(chunks.none, cookie);
     }
     if (type === commands.flush) return this.reply(chunks.none, cookie);

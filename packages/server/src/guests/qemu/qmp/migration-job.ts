@@ -11,8 +11,15 @@ import { nextEvent, type QmpClient } from './client.ts';
 /** The result of `query-migrate`. Memory sizes are in bytes and times in ms. */
 export interface Migration {
   readonly status?: string;
-  readonly downtime?: number;
-  readonly ram?: { readonly transferred: number; readonly remaining: number; readonly total: number };
+  readonly 'cpu-throttle-percentage'?: number;
+  readonly ram?: {
+    readonly transferred: number;
+    readonly remaining: number;
+    readonly total: number;
+    readonly mbps?: number;
+    /** Number of the current pass over the memory. */
+    readonly 'dirty-sync-count'?: number;
+  };
   readonly 'error-desc'?: string;
 }
 

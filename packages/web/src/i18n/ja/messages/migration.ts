@@ -73,7 +73,20 @@ export const migration = {
   'migration.notRemoved': '「{0}」は不要になりましたが、削除できませんでした: {1}',
   'migration.prepares': 'ノード「{0}」で VM {1} の受け入れを準備しています: {2}',
   'migration.removed': '「{0}」を削除しました',
-  'migration.sentMemory': 'メモリを {0} MiB 送信しました。ゲストの停止時間は {1} ミリ秒でした。',
+  'migration.summary':
+    'メモリ {0} MiB を {1} ミリ秒で送信しました ({2} MiB/s)。ゲストの停止時間は {3} ミリ秒でした。',
+  'migration.summaryOfPaused': 'メモリ {0} MiB を {1} ミリ秒で送信しました ({2} MiB/s)。',
+  'migration.resumed': '引き継ぎの {0} ミリ秒後にゲストを再開しました。',
+  'migration.memoryProgress': 'メモリ: {0} 転送済み ({1}/s)、残り {2} / {3}',
+  'migration.diskProgress': 'ディスク: {0} 転送済み、残り {1}',
+  'migration.throttled': 'ゲストのメモリの変更に転送が追いつかないため、CPU を {0}% 減速します。',
+  'migration.downtimeRaised':
+    'マイグレーションを完了させるため、許容する停止時間を {0} ミリ秒に延ばしました。',
+  'migration.disksTooBusy':
+    'ゲストのディスクへの書き込みに転送が追いつきません。ゲストの負荷を下げるか、帯域幅の上限を引き上げてください。',
+  'migration.writesThrottled': 'ゲストのディスクへの書き込みに転送が追いつかないため、書き込みを減速します。',
+  'migration.noRollbackSpace':
+    'マイグレーションで上書きされるレプリカのデータを保存する空き容量が「{0}」にありません。空き容量を確保するか、ゲストの書き込みが少ないときにマイグレーションしてください。',
   'migration.peerDead':
     '転送中に、ノード「{0}」({1}) が応答しなくなりました。そのノードとネットワークを確認してから、もう一度実行してください。',
   'migration.asideInterrupted':

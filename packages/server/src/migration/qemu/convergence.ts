@@ -1,0 +1,109 @@
+/** Makes the migration of a VM end even if the guest changes its memory or disks faster than they can be sent. */
+import { msg } from '@ryokan/api/text.ts';
+import { type Mirror, mirrorProgress } from '../../guests/qemu/copy/block-jobs.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import type { Migration } from '../../guests/qemu/qmp/migration-job.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { readableSize } from '../../util/readable-size.ts';
+
+type Report = Pick<TaskContext, 'log' | 'progress'>;
+
+const logIntervalMs = 5000;
+/** QEMU rejects a higher `downtime-limit`. */
+export const maxDowntimeLimitMs = 2_000_000;
+/** QEMU throttles the guest further after every second pass, so throttling gets its chance before each longer pause. */
+const stalledPassesPerStep = 3;
+/** A pass counts as progress if it begins with at most this fraction of the smallest amount so far. */
+const progressRatio = 0.75;
+/** A mirror that keeps up still lags by the writes of a moment. */
+export const smallBacklogBytes = 2 * 1024 ** 2;
+
+/** Returns a check that is true once per log interval. */
+function logTimer(): () => boolean {
+  let lastMs = performance.now();
+  return () => {
+    if (performance.now() - lastMs < logIntervalMs) return false;
+    lastMs = performance.now();
+    return true;
+  };
+}
+
+/** Returns a poll callback that reports the copy of the memory, and doubles the allowed pause while it stalls. */
+export function followMemory(
+  qmp: QmpClient,
+  downtimeMs: number,
+  task: Report,
+): (now: Migration) => Promise<void> {
+  const isLogDue = logTimer();
+  let [limitMs, pass, smallest, stalledPasses, lastThrottle] = [downtimeMs, 0, Infinity, 0, 0];
+  return async ({ ram, 'cpu-throttle-percentage': throttle = 0 }) => {
+    if (!ram || ram.total === 0) return;
+    const { transferred, remaining, total, mbps = 0, 'dirty-sync-count': currentPass = 0 } = ram;
+    task.progress(0.5 + (1 - remaining / total) / 2, msg('task.copyingMemory')`copying memory`);
+    if (isLogDue()) {
+      const rate = readableSize(Math.round((mbps * 1e6) / 8));
+      task.log(
+        msg(
+          'migration.memoryProgress',
+        )`memory: transferred ${readableSize(transferred)} at ${rate}/s, ${readableSize(remaining)} of ${readableSize(total)} remaining`,
+      );
+    }
+    if (throttle > lastThrottle)
+      task.log(
+        msg(
+          'migration.throttled',
+        )`the guest changes its memory faster than it can be sent; throttling its CPUs by ${throttle}%`,
+      );
+    lastThrottle = throttle;
+    if (currentPass === pass) return;
+    pass = currentPass;
+    if (remaining < smallest * progressRatio) smallest = remaining;
+    else stalledPasses++;
+    if (stalledPasses < stalledPassesPerStep || limitMs >= maxDowntimeLimitMs) return;
+    stalledPasses = 0;
+    limitMs = Math.min(2 * limitMs, maxDowntimeLimitMs);
+    task.log(msg('migration.downtimeRaised')`auto-increased downtime to continue migration: ${limitMs} ms`);
+    await qmp.execute('migrate-set-parameters', { 'downtime-limit': limitMs });
+  };
+}
+
+/** Returns a poll callback that reports the copy of the disks, and slows down a guest that outpaces it. */
+export function followDisks(qmp: QmpClient, mirrors: readonly Mirror[], task: Report): () => Promise<void> {
+  const isLogDue = logTimer();
+  let previous = { sent: 0, remaining: 0 };
+  let stalledIntervals = 0;
+  let hasReacted = false;
+  return async () => {
+    if (mirrors.length === 0 || !isLogDue()) return;
+    const { sent, remaining } = await mirrorProgress(qmp, mirrors);
+    // The amount left fluctuates, so a stall means that nearly everything sent was written again.
+    const isOutpaced = sent > previous.sent && previous.remaining - remaining < (sent - previous.sent) / 10;
+    stalledIntervals = remaining > smallBacklogBytes && isOutpaced ? stalledIntervals + 1 : 0;
+    previous = { sent, remaining };
+    if (remaining <= smallBacklogBytes) return;
+    task.log(
+      msg(
+        'migration.diskProgress',
+      )`disks: transferred ${readableSize(sent)}, ${readableSize(remaining)} remaining`,
+    );
+    if (hasReacted || stalledIntervals < 3) return;
+    hasReacted = true;
+    await throttleWrites(qmp, mirrors, task);
+  };
+}
+
+async function throttleWrites(qmp: QmpClient, mirrors: readonly Mirror[], task: Report): Promise<void> {
+  if (qmp.greeting.version.qemu.major < 9)
+    return task.log(
+      msg(
+        'migration.disksTooBusy',
+      )`the guest writes to its disks faster than they can be sent. Reduce its load, or raise the bandwidth limit`,
+    );
+  task.log(
+    msg(
+      'migration.writesThrottled',
+    )`the guest writes to its disks faster than they can be sent; throttling its writes`,
+  );
+  for (const { job } of mirrors)
+    await qmp.execute('block-job-change', { id: job, type: 'mirror', 'copy-mode': 'write-blocking' });
+}
