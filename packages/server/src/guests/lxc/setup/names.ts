@@ -1,10 +1,9 @@
 /** Sets the host name, name servers and time zone, which most distributions store in the same files. */
 
-import { realpathSync } from 'node:fs';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
-import { type NameService, nodeNameService } from '../../../host/net/resolv-conf.ts';
+import { missingDnsNotice, type NameService, nodeNameService } from '../../../host/net/resolv-conf.ts';
+import { hostTimeZone } from '../../../host/time-zone.ts';
 import { aroundSection, outsideSection, withSection } from './marked-section.ts';
 import type { ContainerSetup } from './setup.ts';
 import type { Step } from './step.ts';
@@ -72,7 +71,7 @@ export const hostsFile: Step = ({ files, config }) => {
 };
 
 /** Updates /etc/resolv.conf. See resolv.conf(5). */
-export const resolvConf: Step = ({ files, config }) => {
+export const resolvConf: Step = ({ files, config, log }) => {
   const own = config.nameserver !== undefined || config.searchdomain !== undefined;
   const { servers, search } = nameServiceOf(config);
   const content = [
@@ -80,6 +79,8 @@ export const resolvConf: Step = ({ files, config }) => {
     ...servers.map((server) => `nameserver ${server}\n`),
   ].join('');
   const path = '/etc/resolv.conf';
+  const notice = missingDnsNotice({ servers, search }, config.nets);
+  if (notice && !files.isIgnored(path)) log(notice);
   if (files.tree.kind(path, false) === 'link') {
     // A symlink into /run means that a resolver in the container manages this file, using the DNS servers
     // announced by DHCP or routers. Replace the symlink only if no servers are announced or the container
@@ -106,8 +107,7 @@ const zones = '/usr/share/zoneinfo';
 /** Sets /etc/localtime (localtime(5)), and Debian's /etc/timezone if it exists. */
 export const timezone: Step = ({ files, config, log }) => {
   if (config.timezone === undefined) return;
-  const zone = config.timezone === 'host' ? hostZone() : config.timezone;
-  if (zone === undefined) return;
+  const zone = config.timezone === 'host' ? hostTimeZone() : config.timezone;
   if (!files.has(`${zones}/${zone}`)) {
     log(
       msg(
@@ -119,13 +119,3 @@ export const timezone: Step = ({ files, config, log }) => {
   if (!files.isIgnored('/etc/localtime')) files.tree.link('/etc/localtime', `${zones}/${zone}`);
   if (files.has('/etc/timezone')) files.write('/etc/timezone', `${zone}\n`);
 };
-
-function hostZone(): string | undefined {
-  const named = readTextIfPresent('/etc/timezone')?.trim();
-  if (named) return named;
-  try {
-    return /\/zoneinfo\/(?:posix\/|right\/)?(.+)$/.exec(realpathSync('/etc/localtime'))?.[1];
-  } catch {
-    return 'UTC';
-  }
-}

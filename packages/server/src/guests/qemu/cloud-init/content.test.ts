@@ -318,3 +318,12 @@ it.each([
   ['- x', '"- x"'],
   ['旅館', '"旅館"'],
 ])('writes %s as %s in YAML', (text, yaml) => expect(yamlScalar(text)).toBe(yaml));
+
+it("keeps the instance ID when the servers behind the node's local resolver are added", () => {
+  const config: QemuConfig = { net0: 'virtio=BC:24:11:00:00:01', ipconfig0: 'ip=192.0.2.5/24' };
+  const stub = { servers: [], search: ['.'] };
+  const before = cloudInitContent(cloudInitSettings(100, config, stub)).files;
+  const after = cloudInitContent(cloudInitSettings(100, config, node, stub)).files;
+  expect(String(after['network-config'])).toContain('192.0.2.1');
+  expect(after['meta-data']).toEqual(before['meta-data']);
+});

@@ -96,7 +96,8 @@ function networkConfig(settings: CloudInitSettings): string {
  * that imported guests keep their instance ID.
  */
 function networkConfigForInstanceId(settings: CloudInitSettings): string {
-  return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings);
+  const hashed = { ...settings, dns: settings.instanceDns };
+  return settings.type === 'nocloud' ? networkV1(hashed) : networkInterfaces(hashed);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { nodeNameService } from '../../../host/net/resolv-conf.ts';
+import { listedNameService, missingDnsNotice, nodeNameService } from '../../../host/net/resolv-conf.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireQemuConfig } from '../config.ts';
@@ -21,7 +21,7 @@ export interface Account {
 }
 
 const settingsOf = (vmid: number, config: QemuConfig): CloudInitSettings =>
-  cloudInitSettings(vmid, config, nodeNameService());
+  cloudInitSettings(vmid, config, nodeNameService(), listedNameService());
 
 /** Regenerates the image during VM start so that it reflects the current config and snippets. */
 export async function refreshCloudInitAtStart(start: {
@@ -60,7 +60,10 @@ export async function writeCloudInit(
   context: ChangeContext,
 ): Promise<void> {
   const custom = await readCustomFiles(services, config);
-  const content = cloudInitContent(settingsOf(vmid, config), custom);
+  const settings = settingsOf(vmid, config);
+  const notice = missingDnsNotice(settings.dns, settings.netDevices);
+  if (notice && custom.network === undefined) context.log(notice);
+  const content = cloudInitContent(settings, custom);
   await writeImage(services, volid, content, user, context);
   context.log(msg('qemu.cloudInitMade')`generated the cloud-init image '${volid}'`);
 }

@@ -41,15 +41,29 @@ export interface CloudInitSettings {
   readonly sshKeys: readonly string[];
   readonly upgrade: boolean;
   readonly dns: NameService;
+  /**
+   * The DNS settings that are hashed into the instance ID. The servers behind the node's local resolver do not count,
+   * because a new ID makes the guest replace its SSH host keys.
+   */
+  readonly instanceDns: NameService;
   /** Network devices that have a matching ipconfigN key. */
   readonly netDevices: readonly CloudInitNetDevice[];
 }
 
 /**
  * Builds the settings from a VM config. `node` holds the node's DNS settings, which apply unless the config
- * overrides them.
+ * overrides them. `listed` holds those in its /etc/resolv.conf.
  */
-export function cloudInitSettings(vmid: number, config: QemuConfig, node: NameService): CloudInitSettings {
+export function cloudInitSettings(
+  vmid: number,
+  config: QemuConfig,
+  node: NameService,
+  listed = node,
+): CloudInitSettings {
+  const withOverrides = ({ servers, search }: NameService): NameService => ({
+    servers: config.nameserver === undefined ? servers : splitList(config.nameserver),
+    search: config.searchdomain === undefined ? search : splitList(config.searchdomain),
+  });
   const windows = /^w/.test(config.ostype ?? '');
   const { ciuser, cipassword } = config;
   return {
@@ -60,10 +74,8 @@ export function cloudInitSettings(vmid: number, config: QemuConfig, node: NameSe
     ...(cipassword ? { password: cipassword } : {}),
     sshKeys: sshKeys(config.sshkeys),
     upgrade: config.ciupgrade ?? true,
-    dns: {
-      servers: config.nameserver === undefined ? node.servers : splitList(config.nameserver),
-      search: config.searchdomain === undefined ? node.search : splitList(config.searchdomain),
-    },
+    dns: withOverrides(node),
+    instanceDns: withOverrides(listed),
     netDevices: netDevices(config),
   };
 }

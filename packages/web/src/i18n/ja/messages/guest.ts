@@ -66,6 +66,8 @@ export const guest = {
   'guest.moveTargetTwice': '移動先には storage と target-vmid のどちらか一方だけを指定してください。',
   'guest.movedMeanwhile': 'ゲスト {0} は同時に変更されました。再試行してください。',
   'guest.named': '{0} {1}',
+  'guest.noDnsServer':
+    'ノードの DNS サーバにはゲストから到達できないため、ゲストに DNS サーバが設定されません。ゲストのオプション「nameserver」を設定してください',
   'guest.noBaseImage':
     '「{0}」のストレージは {1} イメージのリンククローンに対応していません。ディスクを別のストレージに移動してください。',
   'guest.noCommand': '実行するプログラムを指定してください。',
