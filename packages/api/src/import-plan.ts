@@ -3,6 +3,7 @@
  */
 import type { ResultOf } from './method.ts';
 import type { importMetadata } from './methods/storage/storage-import.ts';
+import { uefiBootsFrom } from './schema/qemu-drive.ts';
 
 export type ImportMetadata = ResultOf<typeof importMetadata>;
 
@@ -24,6 +25,8 @@ export interface ImportChoices {
    * can move to that controller once the guest has the drivers.
    */
   readonly prepareVirtio?: boolean;
+  /** Firmware, `seabios` or `ovmf`. Overrides the detected one. */
+  readonly bios?: string | undefined;
   /** Options that override the detected values. */
   readonly options?: Readonly<Record<string, string | number>>;
 }
@@ -33,8 +36,13 @@ const defaultCpu = 'x86-64-v2-AES';
 const gibibyte = 1024 ** 3;
 
 /** Returns the parameters for POST /nodes/{node}/qemu, except `node`. */
-export function planImport(metadata: ImportMetadata, choices: ImportChoices): Record<string, string> {
-  const renamed = choices.prepareVirtio ? sataKeys(metadata) : new Map<string, string>();
+export function planImport(detected: ImportMetadata, choices: ImportChoices): Record<string, string> {
+  const metadata = withFirmware(detected, choices.bios);
+  const args = metadata['create-args'] as Readonly<Record<string, unknown>>;
+  const scsihw = String(choices.options?.scsihw ?? args.scsihw ?? 'lsi');
+  // The node has already chosen a controller that suits the detected firmware.
+  const needsSata = metadata !== detected && choices.bios === 'ovmf' && !uefiBootsFrom(scsihw);
+  const renamed = choices.prepareVirtio || needsSata ? sataKeys(metadata) : new Map<string, string>();
   const keyOf = (key: string) => renamed.get(key) ?? key;
   const params: Record<string, string> = { vmid: String(choices.vmid), cpu: defaultCpu };
   const skipped = new Set(
@@ -48,11 +56,23 @@ export function planImport(metadata: ImportMetadata, choices: ImportChoices): Re
   for (const key of Object.keys(metadata.disks)) {
     if (!skipped.has(keyOf(key))) params[keyOf(key)] = diskText(key, metadata, choices);
   }
-  for (const key of Object.keys(metadata.net)) {
+  const netKeys = Object.keys(metadata.net);
+  // A machine that was exported without a network device may be isolated on purpose, so it gets one only on request.
+  if (netKeys.length === 0 && (choices.bridge || choices.nets?.net0)) netKeys.push('net0');
+  for (const key of netKeys) {
     if (!choices.nets?.[key]?.skip) params[key] = netText(key, metadata, choices);
   }
   for (const [key, value] of Object.entries(choices.options ?? {})) params[key] = String(value);
   return params;
+}
+
+/** Returns the metadata for a VM with the firmware `bios`, adding or removing the EFI disk. */
+export function withFirmware(metadata: ImportMetadata, bios: string | undefined): ImportMetadata {
+  const args = metadata['create-args'] as Readonly<Record<string, unknown>>;
+  if (bios === undefined || bios === (args.bios ?? 'seabios')) return metadata;
+  const { efidisk0: _efiDisk, ...disks } = metadata.disks;
+  if (bios !== 'ovmf') return { ...metadata, 'create-args': { ...args, bios }, disks };
+  return { ...metadata, 'create-args': { ...args, bios, machine: 'q35' }, disks: { ...disks, efidisk0: 1 } };
 }
 
 /** Maps the keys of SCSI disks and CD drives to free SATA slots, as long as slots are left. */
@@ -87,7 +107,8 @@ function diskText(key: string, metadata: ImportMetadata, choices: ImportChoices)
     if (key === 'tpmstate0') return `${storage}:1,version=v2.0`;
     return `${storage}:1,efitype=4m${metadata['secure-boot'] ? ',pre-enrolled-keys=1' : ''}${format}`;
   }
-  if (disk.volid !== undefined) return `${storage}:0,import-from=${disk.volid}${format}`;
+  const stated = disk['import-format'] ? `,import-format=${disk['import-format']}` : '';
+  if (disk.volid !== undefined) return `${storage}:0,import-from=${disk.volid}${stated}${format}`;
   return `${storage}:${Math.max(1, Math.ceil((disk.size ?? 0) / gibibyte))}${format}`;
 }
 

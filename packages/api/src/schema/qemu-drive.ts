@@ -5,6 +5,7 @@
 import { allowLaterMembers } from '../later-members.ts';
 import { PropertyString } from './property-string.ts';
 import { Enum, Format, type Static, Type } from './types.ts';
+import { importableFormats } from './volume-id.ts';
 
 const Optional = Type.Optional;
 const flag = (description: string, rest: Record<string, unknown> = {}) =>
@@ -20,6 +21,11 @@ const file = Format('pve-volume-id-or-qm-path', {
 const size = Optional(Format('disk-size', { description: 'Size of the volume, for information.' }));
 const importFrom = Optional(
   Format('pve-volume-id-or-absolute-path', { description: 'Fill the new volume with a copy of this image.' }),
+);
+export const importFormat = Optional(
+  Enum(importableFormats, {
+    description: 'Format of the image to import (extension). Default: detected from its content.',
+  }),
 );
 
 /** Returns the schemas of an I/O limit and its burst limit, such as `iops_rd` and `iops_rd_max`. */
@@ -73,6 +79,7 @@ const commonFields = {
   volume: alias('file'),
   size,
   'import-from': importFrom,
+  'import-format': importFormat,
   format: Optional(
     Enum(['raw', 'qcow', 'qed', 'qcow2', 'vmdk', 'cloop', 'luks'], {
       description: 'Image format. Default: format of the volume. luks: encrypted (extension).',
@@ -149,6 +156,7 @@ export const efidiskFields = Type.Object({
   volume: alias('file'),
   size,
   'import-from': importFrom,
+  'import-format': importFormat,
   format: plainFormat,
   efitype: Optional(
     Enum(['2m', '4m'], { default: '2m', description: 'Size of the firmware; 4m for new guests.' }),
@@ -169,6 +177,7 @@ export const tpmstateFields = Type.Object({
   volume: alias('file'),
   size,
   'import-from': importFrom,
+  'import-format': importFormat,
   format: Optional(
     Enum(['raw', 'qcow2', 'vmdk'], { description: 'Image format. Default: format of the volume.' }),
   ),
@@ -182,6 +191,7 @@ export const unusedFields = Type.Object({
   volume: alias('file'),
   // Only used when `qm disk import` creates a volume. Never stored in the config.
   'import-from': importFrom,
+  'import-format': importFormat,
   format: commonFields.format,
 });
 
@@ -216,3 +226,6 @@ export const UnusedDrive = PropertyString(unusedFields, {
 
 /** First major version of QEMU on which a VM with `iothread=1` gets incremental backups and replication. */
 export const minIoThreadBackupQemu = 10;
+
+/** Debian builds OVMF without drivers for the LSI, MegaRAID and PVSCSI controllers. */
+export const uefiBootsFrom = (scsihw = 'lsi'): boolean => scsihw.startsWith('virtio');

@@ -200,7 +200,7 @@ describe('upload file names', () => {
       uploadFileName('import', 'x.iso');
     } catch (error) {
       expect((error as ParameterError).errors.filename).toContain(
-        '.ova, .ovf, .qcow2, .raw, .img, .vmdk, .vdi, .vhd or .vhdx',
+        '.ova, .ovf, .qcow2, .raw, .img, .vmdk, .vdi, .vhd, .vhdx, .gz, .xz, .zst, .bz2, .zip or .tar',
       );
     }
     expect(() => uploadFileName('vztmpl', 'x.tgz')).toThrow(ParameterError);

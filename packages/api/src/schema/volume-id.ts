@@ -27,8 +27,11 @@ export type ImageFormat = (typeof imageFormats)[number];
 /** Disk formats that can be imported. */
 export const importableFormats = ['raw', 'qcow2', 'vmdk', 'vdi', 'vhd', 'vhdx'] as const;
 export type ImportableFormat = (typeof importableFormats)[number];
+/** Compression and archive formats in which disk images are published. */
+export const packedFormats = ['gz', 'xz', 'zst', 'bz2', 'zip', 'tar'] as const;
+export type PackedFormat = (typeof packedFormats)[number];
 /** Formats of the content type `import`: single disks and complete VMs. */
-export type ImportFormat = ImportableFormat | 'ova' | 'ovf';
+export type ImportFormat = ImportableFormat | PackedFormat | 'ova' | 'ovf';
 
 type Compression = 'gz' | 'lzo' | 'zst' | 'bz2';
 /** Formats of file volumes, as named by the public API. */
@@ -235,7 +238,8 @@ const extensions: Readonly<Record<FileContent, RegExp>> = {
   vztmpl: /\.tar(?:\.(gz|xz|zst|bz2))?$/,
   backup: /\.(tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/,
   snippets: /(?:)$/,
-  import: /\.(qcow2|raw|img|vmdk|vdi|vhd|vhdx|ova|ovf)$/i,
+  // A compressed ISO image, backup or OVA is not a disk image.
+  import: /\.(qcow2|raw|img|vmdk|vdi|vhd|vhdx|ova|ovf|(?<!\.(?:iso|vma|ova)\.)(?:gz|xz|zst|bz2|zip|tar))$/i,
 };
 
 /** Human-readable lists of the allowed extensions, for error messages. */
@@ -244,7 +248,7 @@ export const extensionHelp: Readonly<Record<FileContent, string>> = {
   vztmpl: '.tar.gz, .tar.xz, .tar.zst, .tar.bz2 or .tar',
   backup: '.vma or .tar, with .zst, .gz, .lzo or .bz2, or .tgz',
   snippets: 'any',
-  import: '.ova, .ovf, .qcow2, .raw, .img, .vmdk, .vdi, .vhd or .vhdx',
+  import: '.ova, .ovf, .qcow2, .raw, .img, .vmdk, .vdi, .vhd, .vhdx, .gz, .xz, .zst, .bz2, .zip or .tar',
 };
 
 /**
@@ -272,6 +276,14 @@ export function importableFormat(file: string): ImportableFormat | undefined {
   const extension = /\.([a-z0-9]+)$/i.exec(file)?.[1]?.toLowerCase();
   return extension === 'img' ? 'raw' : importableFormats.find((format) => format === extension);
 }
+
+/** Returns the compression or archive format that matches the extension of `file`, if any. */
+export const packedFormat = (file: string): PackedFormat | undefined =>
+  packedFormats.find((format) => file.toLowerCase().endsWith(`.${format}`));
+
+/** Returns true if the extension of `file` is that of a disk image, which may be compressed or archived. */
+export const isDiskImageName = (file: string): boolean =>
+  (importableFormat(file) ?? packedFormat(file)) !== undefined;
 
 /**
  * Parses the part of a volume name after the content type. Returns undefined if it is not valid for

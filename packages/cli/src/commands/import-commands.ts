@@ -4,6 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { type ImportMetadata, planImport } from '@ryokan/api/import-plan.ts';
+import { importableFormats } from '@ryokan/api/schema/volume-id.ts';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
@@ -14,6 +15,8 @@ import { followAndReport, upidNode } from '../task-follow.ts';
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
 const format = { type: 'string', enum: ['raw', 'qcow2', 'vmdk'] } as const;
 const storage = { type: 'string', format: 'pve-storage-id' } as const;
+const importFormat = { type: 'string', enum: importableFormats } as const;
+const importFormatHelp = { description: 'Format of the source image. Default: detected from its content.' };
 const formatHelp = { description: 'Format of the new disks. Default: setting of the storage.' };
 const bridgeHelp = { description: 'Bridge of the network devices. Default: user-mode networking.' };
 const dryrunHelp = { description: 'Only show the new configuration.' };
@@ -22,6 +25,12 @@ const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(sess
 
 /** Returns a volume ID unchanged, and resolves a file path against the current directory. */
 const resolveSource = (text: string): string => (/^[^/]+:/.test(text) ? text : resolve(text));
+
+/** Returns the `import-format` parameter, or no parameter if the user did not state a format. */
+function statedFormat(parsed: ParsedArguments): Record<string, string> {
+  const stated = singleParam(parsed, 'import-format');
+  return stated === undefined ? {} : { 'import-format': stated };
+}
 
 /** Follows the task if the response is a UPID. Returns the exit code. */
 async function followTaskIfAny(session: Session, response: unknown): Promise<number> {
@@ -41,6 +50,7 @@ async function importDisk(session: Session, parsed: ParsedArguments): Promise<nu
   const disk = [
     `${singleParam(parsed, 'storage')}:0`,
     `import-from=${resolveSource(singleParam(parsed, 'source') ?? '')}`,
+    ...Object.entries(statedFormat(parsed)).map((entry) => entry.join('=')),
     ...(wanted === undefined ? [] : [`format=${wanted}`]),
   ];
   const response = await session.api.call('POST', path, {
@@ -68,6 +78,7 @@ const diskSpec = {
     source: { type: 'string' },
     storage,
     format,
+    'import-format': importFormat,
     'target-disk': { type: 'string' },
   },
   required: ['vmid', 'source', 'storage'],
@@ -75,9 +86,13 @@ const diskSpec = {
 } as const;
 const diskHelp = {
   vmid: { description: 'The unique ID of the guest.' },
-  source: { description: 'Image file or volume: qcow2, raw, vmdk, vdi, vhd, vhdx; also file.ova/disk.vmdk.' },
+  source: {
+    description:
+      'Image (qcow2, raw, vmdk, vdi, vhd, vhdx; may be compressed), volume, block device or file.ova/disk.vmdk.',
+  },
   storage: { description: 'Storage of the new disk.' },
   format: formatHelp,
+  'import-format': importFormatHelp,
   'target-disk': { description: 'Target (scsi1, sata0, …). Default: an unused disk.' },
 };
 const diskDescription = 'Copies a disk image into a storage, as a new disk of a guest.';
@@ -99,6 +114,7 @@ async function create(session: Session, parsed: ParsedArguments, metadata: Impor
     storage: text('storage') ?? '',
     ...(wantedFormat === undefined ? {} : { format: wantedFormat }),
     ...(bridge === undefined ? {} : { bridge }),
+    bios: text('bios'),
     prepareVirtio: text('prepare-virtio') === '1',
     options: Object.fromEntries(given),
   });
@@ -115,7 +131,10 @@ async function create(session: Session, parsed: ParsedArguments, metadata: Impor
 
 async function importOvf(session: Session, parsed: ParsedArguments): Promise<number> {
   const path = resolve(singleParam(parsed, 'manifest') ?? '');
-  const { data } = await session.api.call('GET', `${nodePath(session)}/import-metadata`, { path });
+  const { data } = await session.api.call('GET', `${nodePath(session)}/import-metadata`, {
+    path,
+    ...statedFormat(parsed),
+  });
   return create(session, parsed, data as ImportMetadata);
 }
 
@@ -126,7 +145,7 @@ async function importVolume(session: Session, parsed: ParsedArguments): Promise<
     throw new UsageError(`'${volume}' is no volume id; 'qm importovf' takes a file`, 'qm import');
   }
   const path = `${nodePath(session)}/storage/${encodeURIComponent(owner)}/import-metadata`;
-  const { data } = await session.api.call('GET', path, { volume });
+  const { data } = await session.api.call('GET', path, { volume, ...statedFormat(parsed) });
   return create(session, parsed, data as ImportMetadata);
 }
 
@@ -134,6 +153,8 @@ const machineParams = {
   vmid,
   storage,
   format,
+  'import-format': importFormat,
+  bios: { type: 'string', enum: ['seabios', 'ovmf'] },
   bridge: { type: 'string' },
   dryrun: { type: 'boolean' },
   'prepare-virtio': { type: 'boolean' },
@@ -145,6 +166,8 @@ const machineHelp = {
   vmid: { description: 'The unique ID of the new guest.' },
   storage: { description: 'Storage of the new disks.' },
   format: formatHelp,
+  'import-format': importFormatHelp,
+  bios: { description: 'Firmware. Default: detected from the source.' },
   bridge: bridgeHelp,
   dryrun: dryrunHelp,
   'prepare-virtio': {
@@ -161,7 +184,10 @@ const ovfCommand: LocalCommand = {
     implied: [],
   },
   description: 'Creates a guest from an OVF or OVA file on this machine.',
-  paramHelp: { ...machineHelp, manifest: { description: 'Path of the .ovf or .ova file.' } },
+  paramHelp: {
+    ...machineHelp,
+    manifest: { description: 'Path of the .ovf or .ova file, or of a disk image.' },
+  },
   run: importOvf,
 };
 

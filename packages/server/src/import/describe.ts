@@ -5,14 +5,11 @@
 
 import { access } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { importMetadata } from '@ryokan/api/methods/storage/storage-import.ts';
-import { importableFormat } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
-import { examineImage } from '../storage/import/foreign-image.ts';
-import { detectImageFormat } from '../storage/import/image-format.ts';
+import { type ImportableFormat, isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import { queryParser } from '../storage/import/parser-process.ts';
+import { describeDisk } from './describe-disk.ts';
 import type { ImportWarning, RecognizedDisk, RecognizedMachine } from './recognized.ts';
 
 export type ImportDescription = ResultOf<typeof importMetadata>;
@@ -22,31 +19,22 @@ export interface ImportFile {
   readonly path: string;
   /** Value to pass as `import-from`: a volume ID or a host path. */
   readonly source: string;
+  /** Format of a disk image, if the user states it. */
+  readonly format?: ImportableFormat | undefined;
 }
 
 /**
  * Describes the VM that importing the file would create. Throws 'unsupported', with the reason, if the file
- * cannot be imported.
+ * cannot be imported. `scratch` is a local directory for temporary files.
  */
-export async function describeImport(file: ImportFile, signal: AbortSignal): Promise<ImportDescription> {
+export async function describeImport(
+  file: ImportFile,
+  scratch: string,
+  signal: AbortSignal,
+): Promise<ImportDescription> {
   const extension = extname(file.source).slice(1).toLowerCase();
   if (extension === 'ova' || extension === 'ovf') return describeMachine(extension, file, signal);
-  if (!importableFormat(file.source)) {
-    throw new RyokanError(
-      'unsupported',
-      msg('import.unknownFile')`'${file.source}' is not an OVA file, an OVF file or a disk image`,
-    );
-  }
-  const format = await detectImageFormat(file.source, file.path, signal);
-  const { virtual, damage } = await examineImage({ name: file.source, path: file.path, format }, signal);
-  return {
-    type: 'vm',
-    source: 'disk',
-    'create-args': { scsihw: 'virtio-scsi-single', boot: 'order=scsi0' },
-    disks: { scsi0: { volid: file.source, size: virtual } },
-    net: {},
-    warnings: damage === undefined ? [] : [{ type: 'disk-damaged', key: 'scsi0', value: String(damage) }],
-  };
+  return describeDisk({ name: file.source, path: file.path, format: file.format }, scratch, signal);
 }
 
 interface ParsedMachine {
@@ -69,7 +57,7 @@ async function describeMachine(
   for (const [key, disk] of Object.entries(machine.disks)) {
     if (disk === 1 || disk.file === undefined) disks[key] = disk;
     // A file on a storage counts as a volume only if its extension identifies the format.
-    else if (kind === 'ovf' && !file.source.startsWith('/') && !importableFormat(disk.file))
+    else if (kind === 'ovf' && !file.source.startsWith('/') && !isDiskImageName(disk.file))
       warnings.push({ type: 'disk-unsupported', key, value: disk.file });
     else if (await diskFileExists(kind, file, disk.file, parsed.files))
       disks[key] = withSource(kind, file, disk);

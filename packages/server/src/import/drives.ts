@@ -1,5 +1,8 @@
 /** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
-import { importableFormat, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
+import { uefiBootsFrom } from '@ryokan/api/schema/qemu-drive.ts';
+import { isDiskImageName, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
+import { isRawDiskName } from '../storage/images/untrusted-image.ts';
+import type { BootNeeds } from './boot-sectors.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
 import type { RecognizedDisk } from './recognized.ts';
 import type { Warnings } from './warnings.ts';
@@ -17,18 +20,31 @@ interface Controller {
   readonly scsihw?: string;
 }
 
+/** Every firmware and current operating system has a driver for this controller. */
+const sata: Controller = { bus: 'sata', base: 0 };
+
 export interface PlacedDrives {
   readonly config: Readonly<Record<string, string>>;
   readonly disks: Readonly<Record<string, RecognizedDisk>>;
 }
 
-export function placeDrives(machine: OvfMachine, efi: boolean, warnings: Warnings): PlacedDrives {
-  const controllers = controllersOf(machine.items, warnings);
+export function placeDrives(
+  machine: OvfMachine,
+  { efi, windows }: BootNeeds,
+  warnings: Warnings,
+): PlacedDrives {
+  const controllers = controllersOf(machine.items, windows, warnings);
+  const scsihw = scsiModel(machine, controllers);
+  // QEMU's LSI and MegaRAID controllers are not the models that VMware emulates, so Windows does not boot from them.
+  const needsSata = efi ? !uefiBootsFrom(scsihw) : windows && ['lsi', 'megasas'].includes(scsihw);
+  let movedToSata = false;
   const taken = new Set<string>();
   const disks: Record<string, RecognizedDisk> = {};
   const config: Record<string, string> = {};
   for (const item of sortedDrives(machine.items)) {
-    const controller = controllers.get(item.parent ?? '') ?? controllerByInterface(machine, item);
+    const original = controllers.get(item.parent ?? '') ?? controllerByInterface(machine, item);
+    const controller = needsSata && original.bus === 'scsi' ? sata : original;
+    if (controller !== original) movedToSata = true;
     if (item.type === itemType.disk) {
       const disk = diskOf(machine, item, warnings);
       if (disk) disks[assignSlot(controller, item, taken)] = disk;
@@ -39,20 +55,24 @@ export function placeDrives(machine: OvfMachine, efi: boolean, warnings: Warning
     const image = imageOf(machine, item);
     if (image !== undefined) warnings.add('cdrom-image-ignored', key, image);
   }
-  const scsihw = scsiModel(machine, controllers);
   const usesScsi = [...Object.keys(disks), ...Object.keys(config)].some((key) => key.startsWith('scsi'));
   if (usesScsi) config.scsihw = scsihw;
-  if (usesScsi && efi && scsihw === 'lsi') warnings.add('ovmf-with-lsi-unsupported', 'scsihw', scsihw);
+  if (movedToSata && efi) warnings.add('ovmf-with-lsi-unsupported', 'scsihw', scsihw);
+  else if (movedToSata) warnings.add('device-replaced', 'scsihw', `${scsihw} → SATA`);
   if (Object.keys(disks).length === 0) warnings.add('no-disks');
   const boot = bootOrder(disks, config);
   return { config: { ...config, ...(boot ? { boot } : {}) }, disks };
 }
 
-function controllersOf(items: readonly OvfItem[], warnings: Warnings): Map<string, Controller> {
+function controllersOf(
+  items: readonly OvfItem[],
+  windows: boolean,
+  warnings: Warnings,
+): Map<string, Controller> {
   const controllers = new Map<string, Controller>();
   let ideChannels = 0;
   for (const item of items) {
-    const controller = controllerOf(item, ideChannels, warnings);
+    const controller = controllerOf(item, ideChannels, windows, warnings);
     if (!controller) continue;
     if (controller.bus === 'ide') ideChannels++;
     controllers.set(item.id, controller);
@@ -60,7 +80,12 @@ function controllersOf(items: readonly OvfItem[], warnings: Warnings): Map<strin
   return controllers;
 }
 
-function controllerOf(item: OvfItem, ideChannels: number, warnings: Warnings): Controller | undefined {
+function controllerOf(
+  item: OvfItem,
+  ideChannels: number,
+  windows: boolean,
+  warnings: Warnings,
+): Controller | undefined {
   const kind = item.subType.toLowerCase();
   if (item.type === itemType.ideController) {
     // The address identifies the channel. Some tools omit it, so fall back to the order of the controllers.
@@ -71,10 +96,14 @@ function controllerOf(item: OvfItem, ideChannels: number, warnings: Warnings): C
     return { bus: 'scsi', base: 0, scsihw: scsiModelOf(item, warnings) };
   }
   if (item.type !== itemType.otherStorage) return undefined;
-  if (/ahci|sata/.test(kind)) return { bus: 'sata', base: 0 };
+  if (/ahci|sata/.test(kind)) return sata;
   if (/virtio-?scsi/.test(kind)) return { bus: 'scsi', base: 0, scsihw: 'virtio-scsi-single' };
   if (/virtio/.test(kind)) return { bus: 'virtio', base: 0 };
   if (!/nvme/.test(kind)) return undefined;
+  if (windows) {
+    warnings.add('device-replaced', item.name, 'NVMe → SATA');
+    return sata;
+  }
   warnings.add('nvme-unsupported', item.name, 'scsi');
   return { bus: 'scsi', base: 0, scsihw: 'virtio-scsi-single' };
 }
@@ -174,9 +203,11 @@ function diskOf(machine: OvfMachine, item: OvfItem, warnings: Warnings): Recogni
     return undefined;
   }
   const file = fileName(disk.file.href);
-  const isReadable = !disk.hasParent && !disk.file.compressed && !disk.file.chunked;
+  // The content of a raw file is never probed, so its compression would go unnoticed.
+  const hidesCompression = disk.file.compressed && isRawDiskName(file ?? '');
+  const isReadable = !disk.hasParent && !hidesCompression && !disk.file.chunked;
   // If the name has no extension, the format is detected from the file contents.
-  if (!isReadable || file === undefined || (file.includes('.') && !importableFormat(file))) {
+  if (!isReadable || file === undefined || (file.includes('.') && !isDiskImageName(file))) {
     warnings.add('disk-unsupported', name, disk.file.href);
     return undefined;
   }

@@ -19,7 +19,7 @@ export async function handleQuery(
     case 'archive':
       return checkArchive(parserInput, { ...query, onProgress });
     case 'format':
-      return { format: await imageFormatOf(query.name, parserInput) };
+      return { format: await imageFormatOf(query.name, parserInput, query.range) };
     case 'missing-end':
       return withImageBytes(parserInput, query.range, async (image) => ({
         end: await detectTruncation(image, query.format),

@@ -45,11 +45,10 @@ describe('import warnings', () => {
     ['/etc/shadow', ''],
     ['..%2f..%2fetc%2fshadow', ''],
     ['https://example.com/a.vmdk', ''],
-    ['a.vmdk', 'compression="gzip"'],
+    ['a.raw', 'compression="gzip"'],
     ['a.vmdk', 'chunkSize="1000"'],
     ['a.iso', ''],
     ['%zz.vmdk', ''],
-    ['a.qcow2.gz', ''],
   ])('reports the disk %s %s as unsupported', (href, attributes) => {
     const machine = diskAt(href, attributes);
     expect(machine.disks).toEqual({});
@@ -58,6 +57,7 @@ describe('import warnings', () => {
 
   it.each([
     ['a.vhd', '', 'a.vhd'],
+    ['a.vmdk.gz', 'compression="gzip"', 'a.vmdk.gz'],
     ['DISK.QCOW2', '', 'DISK.QCOW2'],
     ['./disk%20%281%29.vmdk', '', 'disk (1).vmdk'],
     ['web/disk1.vmdk', '', 'disk1.vmdk'],
@@ -173,4 +173,22 @@ it.each([
   ['hertz * 10^6', undefined],
 ])('parses the allocation unit %s', (units, bytes) => {
   expect(unitBytes(units)).toBe(bytes);
+});
+
+it.each([
+  ['efi', 'lsilogic', 'sata0'],
+  ['efi', 'lsilogicsas', 'sata0'],
+  ['efi', 'VirtualSCSI', 'sata0'],
+  ['efi', 'virtio-scsi', 'scsi0'],
+  ['bios', 'VirtualSCSI', 'scsi0'],
+])('boots a machine with the firmware %s and the controller %s from %s', (firmware, controller, key) => {
+  const machine = recognize(
+    '<DiskSection><Disk diskId="d" capacity="1024"/></DiskSection>',
+    [
+      item({ ResourceType: 6, ResourceSubType: controller, InstanceID: 1 }),
+      item({ ResourceType: 17, InstanceID: 2, Parent: 1, HostResource: '/disk/d' }),
+      `<Config key="firmware" value="${firmware}"/>`,
+    ].join(''),
+  );
+  expect(machine.config.boot).toBe(`order=${key}`);
 });

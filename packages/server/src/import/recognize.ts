@@ -23,7 +23,11 @@ export function recognizeMachine(machine: OvfMachine): RecognizedMachine {
     ...osOf(machine, warnings),
   };
   const firmware = firmwareOf(machine, warnings);
-  const drives = placeDrives(machine, firmware.efi, warnings);
+  const drives = placeDrives(
+    machine,
+    { efi: firmware.efi, windows: String(config.ostype).startsWith('w') },
+    warnings,
+  );
   const nets = netsOf(machine, warnings);
   const ports = portsOf(machine, warnings);
   return {

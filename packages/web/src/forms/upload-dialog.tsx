@@ -35,7 +35,7 @@ const accepted = {
   iso: '.iso,.img',
   // Browsers match only the last file extension.
   vztmpl: '.gz,.xz,.zst,.bz2,.tar',
-  import: '.ova,.ovf,.qcow2,.raw,.img,.vmdk,.vdi,.vhd,.vhdx',
+  import: '.ova,.ovf,.qcow2,.raw,.img,.vmdk,.vdi,.vhd,.vhdx,.gz,.xz,.zst,.bz2,.zip,.tar',
 } as const;
 
 /** Suggests a name that the server accepts unchanged. */

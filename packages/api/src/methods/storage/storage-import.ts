@@ -3,12 +3,14 @@
  * Proxmox VE config files.
  */
 import { defineMethod } from '../../method.ts';
+import { importFormat } from '../../schema/qemu-drive.ts';
 import { Bytes, Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
 const ImportDisk = Type.Object({
   volid: Optional(Type.String({ description: 'Value for import-from; absent for an empty disk.' })),
+  'import-format': importFormat,
   size: Optional(Bytes('Size of the disk as the guest sees it.')),
 });
 const ImportNet = Type.Object({
@@ -45,6 +47,7 @@ export const importMetadata = defineMethod({
     node: Node(),
     storage: StorageId(),
     volume: Type.String({ description: 'Volume ID, or volume name in the storage: import/web.ova.' }),
+    'import-format': importFormat,
   }),
   returns: ImportMetadata,
   permission: { user: 'all' },
@@ -83,7 +86,12 @@ export const hostImportMetadata = defineMethod({
   description: 'Preview of an import from a file on the node, for qm importovf.',
   params: Type.Object({
     node: Node(),
-    path: Type.String({ pattern: '/.+', maxLength: 4096, description: 'Absolute path of an OVA or OVF.' }),
+    path: Type.String({
+      pattern: '/.+',
+      maxLength: 4096,
+      description: 'Absolute path of an OVA, an OVF or a disk image.',
+    }),
+    'import-format': importFormat,
   }),
   returns: ImportMetadata,
   permission: { user: 'root' },

@@ -426,7 +426,7 @@ const Url = Type.String({
   maxLength: 8192,
   description: 'URL of the file (http or https).',
 });
-const Compression = Enum(['gz', 'bz2', 'lzo', 'zst'], {
+const Compression = Enum(['gz', 'bz2', 'lzo', 'zst', 'xz', 'zip'], {
   description: 'Decompress the file after verifying the checksum.',
 });
 const verify = Optional(

@@ -44,6 +44,11 @@ export async function prepareDrive(
   context: ChangeContext,
 ): Promise<string> {
   const drive = parseDrive(key, text);
+  if (drive['import-format'] !== undefined && drive['import-from'] === undefined)
+    throw new RyokanError(
+      'parameter',
+      msg('qemu.importFormatAlone')`${key}: import-format requires import-from`,
+    );
   const cloudInit = newCloudInitStorage(drive);
   if (cloudInit !== undefined) {
     return formatDrive(key, await createCloudInitDrive(services, vmid, drive, cloudInit, context));
@@ -101,7 +106,7 @@ async function createVolume(
     context.log(msg('storage.volumeCreated')`created volume '${volid}'`);
   };
   const onStaged = (path: string) => context.undo(stagedFileUndo, { path });
-  const { 'import-from': source, ...rest } = drive;
+  const { 'import-from': source, 'import-format': sourceFormat, ...rest } = drive;
   if (source !== undefined) {
     if (request.gib !== 0) {
       throw new RyokanError(
@@ -111,7 +116,7 @@ async function createVolume(
         )`${key}: with import-from, the size comes from the image; specify ${request.storage}:0`,
       );
     }
-    const importRequest = { key, source, storage: request.storage, format, onStaged, onPlaced };
+    const importRequest = { key, source, sourceFormat, storage: request.storage, format, onStaged, onPlaced };
     const created = await importVolume(services, vmid, importRequest, context);
     return { ...withoutFormat(rest), file: created.volid, size: formatSize(created.size) };
   }
@@ -150,13 +155,44 @@ function withoutFormat(drive: DriveValue): DriveValue {
   return rest as DriveValue;
 }
 
+/**
+ * Adds the VM's volumes to the error for a missing one. Guides assume a name, but the name of an imported disk depends
+ * on the storage, the format and the VM's other disks.
+ */
+async function withExistingVolumes(
+  services: GuestServices,
+  vmid: number,
+  volid: string,
+  cause: unknown,
+): Promise<unknown> {
+  const stemOf = (id: string) => new RegExp(`[:/](?:vm|base)-(${vmid}-[^/.]+)[^/]*$`).exec(id)?.[1];
+  if (!(cause instanceof RyokanError) || !['not-found', 'parameter'].includes(cause.code) || !stemOf(volid))
+    return cause;
+  const volumes = await services.storage
+    .list(parseVolumeId(volid).storage, { content: 'images', vmid })
+    .catch(() => []);
+  const all = volumes.map((volume) => volume.volid);
+  const similar = all.filter((other) => stemOf(other) === stemOf(volid));
+  if (all.length === 0 || all.includes(volid)) return cause;
+  const names = (similar.length > 0 ? similar : all).map((other) => `'${other}'`).join(', ');
+  return new RyokanError(
+    cause.code,
+    msg(
+      'qemu.volumeNamedDifferently',
+    )`volume '${volid}' does not exist. On this storage, VM ${vmid} has ${names}`,
+    { cause },
+  );
+}
+
 async function checkVolume(
   services: GuestServices,
   vmid: number,
   key: string,
   drive: DriveValue,
 ): Promise<DriveValue> {
-  const volume = await services.storage.info(drive.file);
+  const volume = await services.storage.info(drive.file).catch(async (error: unknown) => {
+    throw await withExistingVolumes(services, vmid, drive.file, error);
+  });
   if (volume.content === 'import') {
     throw new RyokanError(
       'parameter',

@@ -5,6 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
+import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { fieldsOf } from './config.ts';
@@ -16,6 +17,7 @@ export interface DriveValue {
   readonly format?: string;
   readonly size?: string;
   readonly 'import-from'?: string;
+  readonly 'import-format'?: ImportableFormat;
   readonly [option: string]: unknown;
 }
 

@@ -4,11 +4,18 @@
  * User-supplied images are untrusted and are read only in a sandbox. See storage/import/foreign-image.ts.
  */
 
-import { stat } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { constants } from 'node:fs';
+import { access, open, readdir, stat } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { importableFormat, importableFormats, tryParseArchiveMember } from '@ryokan/api/schema/volume-id.ts';
+import {
+  type ImportableFormat,
+  isDiskImageName,
+  tryParseArchiveMember,
+} from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../host/files.ts';
+import { run } from '../../host/process/exec.ts';
 import type { ImageSource, VolumeFormat } from '../../storage/driver.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
@@ -18,8 +25,13 @@ import {
   inspectImage,
   withImageServer,
 } from '../../storage/import/foreign-image.ts';
-import { detectImageFormat } from '../../storage/import/image-format.ts';
 import { inspectArchive } from '../../storage/import/parser-process.ts';
+import {
+  type OpenOptions,
+  type PublishedFile,
+  withPublishedImage,
+} from '../../storage/import/published-image.ts';
+import { usableBytes } from '../../storage/uploads/sparse-output.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import { canSkipZeros } from '../../storage/volumes.ts';
@@ -31,8 +43,10 @@ import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 export interface ImportRequest {
   /** Config key of the disk, used in messages. */
   readonly key: string;
-  /** A volume ID, a file inside an OVA, or a host path (root only). */
+  /** A volume ID, a file inside an OVA, or the path of a file or block device (root only). */
   readonly source: string;
+  /** Format of the source, if the user states it. */
+  readonly sourceFormat?: ImportableFormat | undefined;
   readonly storage: string;
   readonly format: VolumeFormat;
   readonly onStaged: (path: string) => void;
@@ -53,8 +67,33 @@ export async function importVolume(
   request: ImportRequest,
   context: ChangeContext,
 ): Promise<{ volid: string; size: number }> {
+  const source = await resolveSource(services, request, context);
+  if ('read' in source) return copyToNewVolume(services, vmid, request, source, context);
+  await warnOfVmwareSnapshots(source, context);
+  const options: OpenOptions = {
+    signal: context.signal,
+    log: (line) => context.log(line),
+    warn: (line) => context.warn(line),
+    progress: (fraction, note) => context.progress?.(fraction, note),
+    async scratchPath() {
+      const path = stagingPath(await scratchFolder(services, request));
+      context.undo(stagedFileUndo, { path });
+      return path;
+    },
+  };
+  return withPublishedImage({ ...source, format: request.sourceFormat }, options, async (image) =>
+    copyToNewVolume(services, vmid, request, await untrustedOrigin(services, image, context), context),
+  );
+}
+
+async function copyToNewVolume(
+  services: GuestServices,
+  vmid: number,
+  request: ImportRequest,
+  origin: Origin,
+  context: ChangeContext,
+): Promise<{ volid: string; size: number }> {
   const { key, source, storage, format, onStaged, onPlaced } = request;
-  const origin = await originOf(services, request, context);
   const { virtual } = origin.size;
   const isSparse = await canSkipZeros(await services.storage.driver(storage));
   await assertStorageFreeSpace(services, storage, 'the imported disk', isSparse ? origin.size.data : virtual);
@@ -83,34 +122,72 @@ function storagesOf({ source, storage }: ImportRequest): string[] {
   return source.startsWith('/') ? [storage] : [storage, source.slice(0, source.indexOf(':'))];
 }
 
-async function originOf(
+/** Returns the directory with the most free space among the node's own and those of the storages involved. */
+async function scratchFolder(services: GuestServices, request: ImportRequest): Promise<string> {
+  let best = services.paths.run;
+  for (const storage of storagesOf(request)) {
+    const driver = await services.storage.driver(storage);
+    try {
+      const folder = await driver.stagingFolder('import');
+      if (folder === undefined) continue;
+      await access(folder, constants.W_OK);
+      if ((await usableBytes(folder)) > (await usableBytes(best))) best = folder;
+    } catch {
+      // The storage of the source may be read-only.
+    }
+  }
+  return best;
+}
+
+/** Returns an `Origin` for a guest volume or block device. Their content is never probed, as a guest controls it. */
+async function resolveSource(
   services: GuestServices,
   request: ImportRequest,
   context: ChangeContext,
-): Promise<Origin> {
-  const { key, source } = request;
-  if (source.startsWith('/')) return untrustedOrigin(services, await hostFile(request, context), context);
+): Promise<Origin | PublishedFile> {
+  const { source } = request;
+  if (source.startsWith('/')) return hostSource(request, context);
   const inside = tryParseArchiveMember(source);
   const volume = await services.storage.info(inside?.archive ?? source);
-  if (inside) {
-    const path = await services.storage.path(inside.archive);
-    return untrustedOrigin(services, await memberOf(path, inside.member, source, context), context);
-  }
-  if (volume.content === 'images') {
-    const from = await services.storage.imageSource(source);
-    const size = { virtual: volume.size, data: volume.size };
-    return { size, read: (work) => work(from) };
-  }
+  if (inside) return memberOf(await services.storage.path(inside.archive), inside.member, source, context);
+  if (volume.content === 'images')
+    return directOrigin(request, await services.storage.imageSource(source), volume.size);
   // Terraform providers download cloud images into the ISO folder, as .img files.
-  if (!['import', 'iso'].includes(volume.content) || !importableFormat(source)) {
+  if (!['import', 'iso'].includes(volume.content) || !isDiskImageName(source))
+    throw notImportableError(request);
+  return { name: source, path: await services.storage.path(source) };
+}
+
+const notImportableError = ({ key, source }: ImportRequest): RyokanError =>
+  new RyokanError(
+    'parameter',
+    msg('qemu.notImportable')`${key}: '${source}' is not a disk image that can be imported`,
+  );
+
+function directOrigin({ key, source, sourceFormat }: ImportRequest, from: ImageSource, size: number): Origin {
+  if (sourceFormat !== undefined && sourceFormat !== from.format)
     throw new RyokanError(
       'parameter',
-      msg('qemu.notImportable')`${key}: '${source}' is not a disk image that can be imported`,
+      msg(
+        'qemu.importFormatFixed',
+      )`${key}: '${source}' can only be read as ${from.format}. Omit import-format, or copy its content to a file first`,
     );
-  }
-  const path = await services.storage.path(source);
-  const format = await detectImageFormat(source, path, context.signal);
-  return untrustedOrigin(services, { name: source, path, format }, context);
+  return { size: { virtual: size, data: size }, read: (work) => work(from) };
+}
+
+/** After a snapshot, ESXi writes to files such as `web-000001-sesparse.vmdk` and leaves the flat file unchanged. */
+async function warnOfVmwareSnapshots({ name, path }: PublishedFile, context: ChangeContext): Promise<void> {
+  const disk = /^(.+)-flat\.vmdk$/i.exec(basename(path))?.[1];
+  if (disk === undefined) return;
+  const snapshot = (await readdir(dirname(path))).find(
+    (file) => /^(.+)-\d{6}(?:-delta|-sesparse)?\.vmdk$/i.exec(file)?.[1] === disk,
+  );
+  if (snapshot === undefined) return;
+  context.warn(
+    msg(
+      'qemu.importFlatSnapshot',
+    )`'${name}' lacks the newer data in the snapshot file '${snapshot}'. To get the current data, delete the snapshots in VMware, and copy and import the disk again`,
+  );
 }
 
 async function untrustedOrigin(
@@ -137,7 +214,7 @@ async function memberOf(
   member: string,
   name: string,
   context: ChangeContext,
-): Promise<ForeignImage> {
+): Promise<PublishedFile> {
   const { size } = await stat(path);
   const members = await inspectArchive(path, size, {
     only: member,
@@ -145,33 +222,45 @@ async function memberOf(
     onProgress: (fraction) => context.progress?.(fraction, 'checksum'),
   });
   const range = members.find((entry) => entry.name === member);
-  const format = range?.format;
-  if (!range || !format)
+  if (!range)
     throw new RyokanError(
       'not-found',
       msg('qemu.noSuchMember')`'${name}' does not contain a disk '${member}'`,
     );
-  return { name, path, format, range };
+  return { name, path, range };
 }
 
 /** Resolves a host path, which only root may import (see permissions.ts). */
-async function hostFile({ key, source }: ImportRequest, context: ChangeContext): Promise<ForeignImage> {
+async function hostSource(request: ImportRequest, context: ChangeContext): Promise<Origin | PublishedFile> {
+  const { key, source } = request;
   const [, archive, member] = /^(.+\.ova)\/([^/]+)$/i.exec(source) ?? [];
   const path = archive ?? source;
-  const stats = await stat(path).catch(() => undefined);
-  if (!stats?.isFile())
+  const stats = await stat(path).catch((error: unknown) => {
+    if (!['ENOENT', 'ENOTDIR'].includes(errorCode(error))) throw error;
     throw new RyokanError(
       'not-found',
       msg('qemu.importFileMissing')`${key}: the file '${path}' does not exist`,
     );
-  if (member !== undefined) return memberOf(path, member, source, context);
-  const name = basename(source);
-  if (name.includes('.') && !importableFormat(name)) {
-    const extensions = importableFormats.map((extension) => `.${extension}`).join(', ');
-    throw new RyokanError(
-      'parameter',
-      msg('qemu.importExtension')`${key}: unknown extension of '${source}'. Supported: ${extensions}`,
+  });
+  if (stats.isBlockDevice()) return deviceOrigin(request, context);
+  if (!stats.isFile() || /\.ov[af]$/i.test(source)) throw notImportableError(request);
+  return member === undefined ? { name: source, path } : memberOf(path, member, source, context);
+}
+
+async function deviceOrigin(request: ImportRequest, context: ChangeContext): Promise<Origin> {
+  const { source } = request;
+  const size = Number((await run('blockdev', ['--getsize64', source], { signal: context.signal })).stdout);
+  if (size === 0) throw notImportableError(request);
+  try {
+    // An exclusive open fails if the device or one of its partitions is mounted, or belongs to an array or pool.
+    await (await open(source, constants.O_RDONLY | constants.O_EXCL)).close();
+  } catch (error) {
+    if (errorCode(error) !== 'EBUSY') throw error;
+    context.warn(
+      msg(
+        'qemu.importDeviceInUse',
+      )`'${source}' is in use on this node, so the copy may be inconsistent. Unless it is only being read, unmount it and import it again`,
     );
   }
-  return { name: source, path, format: await detectImageFormat(name, path, context.signal) };
+  return directOrigin(request, { source: { driver: 'host_device', filename: source }, format: 'raw' }, size);
 }

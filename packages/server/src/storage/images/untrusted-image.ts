@@ -5,8 +5,14 @@
  * unvalidated header.
  */
 import { type FileHandle, open } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type ImportableFormat, importableFormat } from '@ryokan/api/schema/volume-id.ts';
+import {
+  type ImportableFormat,
+  importableFormat,
+  type PackedFormat,
+  packedFormat,
+} from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 /** Location of an image within a file, either the whole file or a member of an archive. */
@@ -65,53 +71,72 @@ export async function withImageBytes<T>(
 }
 
 /** Files that hold a guest's bytes as they are. The guest may have written the header of any format into them. */
-const rawDiskName = /(?:\.raw|-flat\.vmdk|(?:^|\/)(?:vm|base)-\d+-disk-\d+)$/i;
+export const isRawDiskName = (name: string): boolean =>
+  /(?:\.raw|-flat\.vmdk|(?:^|\/)(?:vm|base)-\d+-disk-\d+)$/i.test(name);
+
+export type DetectedFormat = ImportableFormat | PackedFormat;
 
 /**
  * Returns the format of the image named `name`. A signature in the content overrides the extension. Without a
  * signature, the extension counts, so that a damaged qcow2 file is rejected instead of being imported as raw data.
  */
-export async function imageFormatOf(
-  name: string,
-  path: string,
-  range?: ByteRange,
-): Promise<ImportableFormat> {
-  if (rawDiskName.test(name)) return 'raw';
-  const named = importableFormat(name);
-  // A VHD of fixed size also begins with the guest's bytes.
-  if (named === 'vhd' && (await withImageBytes(path, range, hasVhdFooter))) return named;
-  return (await formatBySignature(path, range)) ?? named ?? 'raw';
+export async function imageFormatOf(name: string, path: string, range?: ByteRange): Promise<DetectedFormat> {
+  if (isRawDiskName(name)) return 'raw';
+  const named = importableFormat(name) ?? packedFormat(name);
+  return withImageBytes<DetectedFormat>(path, range, async (image) => {
+    const hasFooter = await hasVhdFooter(image);
+    // A VHD of fixed size also begins with the guest's bytes.
+    if (named === 'vhd' && hasFooter) return named;
+    const head = (await image.read(0, sector)).toString('latin1');
+    const [signed] = signatures.find(([, magic, offset]) => head.startsWith(magic, offset)) ?? [];
+    const looksRaw = !basename(name).includes('.') || head.startsWith('\x55\xaa', 510);
+    const format = signed ?? (hasFooter ? 'vhd' : named) ?? (looksRaw ? 'raw' : 'unsupported');
+    if (format !== 'unsupported') return format;
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'import.unknownFormat',
+      )`'${name}' is not a disk image in a supported format. Convert it with 'qemu-img convert', or if it is a raw disk, specify import-format=raw`,
+    );
+  });
 }
 
 async function hasVhdFooter(image: ImageBytes): Promise<boolean> {
   return (await image.read(Math.max(0, image.size - sector), 8)).toString('latin1') === vhdSignature;
 }
 
-function formatBySignature(path: string, range?: ByteRange): Promise<ImportableFormat | undefined> {
-  return withImageBytes(path, range, async (image) => {
-    const head = await image.read(0, 80);
-    const isText = (text: string) => head.toString('latin1', 0, text.length) === text;
-    const compression = compressions.find(({ magic }) => isText(magic));
-    if (compression)
-      throw new RyokanError(
-        'unsupported',
-        msg('import.compressed')`The disk is compressed with ${compression.name}. Decompress it first.`,
-      );
-    if (isText('QFI\xfb')) return 'qcow2';
-    if (isText('KDMV') || isText('# Disk DescriptorFile')) return 'vmdk';
-    if (isText('vhdxfile')) return 'vhdx';
-    if (head.length === 80 && head.readUInt32LE(64) === vdiSignature) return 'vdi';
-    return isText(vhdSignature) || (await hasVhdFooter(image)) ? 'vhd' : undefined;
-  });
-}
-
-const compressions = [
-  { name: 'gzip', magic: '\x1f\x8b\x08' },
-  { name: 'xz', magic: '\xfd7zXZ\0' },
-  { name: 'zstd', magic: '\x28\xb5\x2f\xfd' },
-  { name: 'bzip2', magic: 'BZh' },
-  { name: 'zip', magic: 'PK\x03\x04' },
-] as const;
+const signatures: readonly (readonly [
+  format: DetectedFormat | 'unsupported',
+  magic: string,
+  offset?: number,
+])[] = [
+  ['qcow2', 'QFI\xfb'],
+  ['vmdk', 'KDMV'],
+  ['vmdk', '# Disk DescriptorFile'],
+  ['vhdx', 'vhdxfile'],
+  ['vhd', 'conectix'],
+  ['gz', '\x1f\x8b\x08'],
+  ['xz', '\xfd7zXZ\0'],
+  ['zst', '\x28\xb5\x2f\xfd'],
+  // pzstd begins with a skippable frame.
+  ['zst', '\x50\x2a\x4d\x18'],
+  ['bz2', 'BZh'],
+  ['zip', 'PK\x03\x04'],
+  ['vdi', '\x7f\x10\xda\xbe', 64],
+  ['tar', 'ustar', 257],
+  // QED, Parallels (two versions), an ESXi snapshot, a VMA backup, 7z, RAR, LZ4 and lzop.
+  ...[
+    'QED\0',
+    'WithoutFreeSpace',
+    'WithouFreSpacExt',
+    'COWD',
+    'VMA\0',
+    '7z\xbc\xaf',
+    'Rar!',
+    '\x04\x22\x4d\x18',
+    '\x89LZO',
+  ].map((magic) => ['unsupported', magic] as const),
+];
 
 export class ImageBytes {
   constructor(
@@ -164,7 +189,7 @@ async function vmdkProblem(image: ImageBytes): Promise<Text | undefined> {
   if (head.toString('latin1', 0, 21).startsWith('# Disk DescriptorFile')) {
     return msg(
       'import.descriptorOnly',
-    )`it is only a descriptor of other files. Merge them with 'qemu-img convert' first`;
+    )`it is only a descriptor of other files. Import the file that ends in -flat.vmdk, or if the disk has snapshots or several parts, merge them with 'qemu-img convert' first`;
   }
   if (head.length < sector || head.toString('latin1', 0, 4) !== 'KDMV') return noHeader;
   // QEMU treats an image with capacity 0 as a descriptor, which could refer to any file.

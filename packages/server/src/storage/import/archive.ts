@@ -5,7 +5,7 @@
 import { open } from 'node:fs/promises';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type ImportableFormat, importableFormat } from '@ryokan/api/schema/volume-id.ts';
+import { importableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertSelfContainedImage, imageFormatOf } from '../images/untrusted-image.ts';
 import { compareWithManifest, manifestOf, parseManifest } from './manifest.ts';
@@ -47,29 +47,21 @@ export async function openArchive(path: string): Promise<OpenedArchive> {
   }
 }
 
-/** An archive member. For a disk that was checked, it includes the detected format. */
-export interface CheckedMember extends TarMember {
-  readonly format?: ImportableFormat;
-}
-
 /**
  * Verifies that the archive is intact and that its disks do not reference other files. `only` restricts the
- * check to one disk member. By default, all members are checked.
+ * check to the checksum of one disk, which the caller then inspects itself.
  */
 export async function checkArchive(
   path: string,
   options: { readonly only?: string; readonly onProgress: (fraction: number) => void },
-): Promise<{ readonly members: readonly CheckedMember[] }> {
+): Promise<{ readonly members: readonly TarMember[] }> {
   const archive = await openArchive(path);
   const { only, onProgress } = options;
-  const members: CheckedMember[] = [];
-  for (const member of archive.members) {
+  const { members } = archive;
+  for (const member of only === undefined ? members : []) {
     const { name } = member;
     const isDisk = !name.includes('.') || importableFormat(name) !== undefined;
-    const isSelected = only === undefined ? isDisk : name === only;
-    const format = isSelected ? await imageFormatOf(name, path, member) : undefined;
-    if (format) await assertSelfContainedImage(path, format, member);
-    members.push(format ? { ...member, format } : member);
+    if (isDisk) await assertSelfContainedImage(path, await imageFormatOf(name, path, member), member);
   }
   if (archive.manifest !== undefined) {
     const entries = parseManifest(archive.manifest);

@@ -95,15 +95,45 @@ export async function examineImage(image: ForeignImage, signal?: AbortSignal): P
   return { virtual: details.virtualSize, data: Math.min(required ?? Infinity, details.virtualSize) };
 }
 
+/** Returns the size that the image's own tables require, if the file is shorter than that. */
+export async function missingEnd(
+  { path, format, range }: ForeignImage,
+  signal?: AbortSignal,
+): Promise<number | undefined> {
+  const request = { ask: 'missing-end', format, ...(range ? { range } : {}) } as const;
+  const { end } = (await queryParser(request, path, signal ? { signal } : {})) as { end?: unknown };
+  return typeof end === 'number' ? end : undefined;
+}
+
+/** Returns the size of the disk according to the image's header, without checking the rest of the file. */
+export async function declaredSize(image: ForeignImage, signal: AbortSignal): Promise<number> {
+  const args = ['info', '--output=json', '--image-opts', optionsOf(image)];
+  return parseImageDetails(await qemuImg(image, args, signal)).virtualSize;
+}
+
+/** Returns the first bytes of the disk as the guest sees them, or an empty buffer if they cannot be read. */
+export async function readDiskStart(
+  image: ForeignImage,
+  length: number,
+  signal: AbortSignal,
+): Promise<Buffer> {
+  const args = ['-r', '-c', `read -v 0 ${length}`, '--image-opts', optionsOf(image)];
+  const { stdout } = await runSandboxed(image, inspectionLimits, '/usr/bin/qemu-io', args, {
+    signal,
+    okCodes: [0, 1],
+  });
+  const rows = [...stdout.matchAll(/^[0-9a-f]{8}: +((?:[0-9a-f]{2} ){16})/gm)].map(([, bytes]) => bytes);
+  return Buffer.from(rows.join('').replaceAll(' ', ''), 'hex');
+}
+
 /**
  * If the file is truncated, returns a message with its actual and expected end. QEMU would silently read
  * zeros for the missing part.
  */
 async function truncation(image: ForeignImage, signal?: AbortSignal): Promise<Text | undefined> {
   const { path, format, range } = image;
-  const request = { ask: 'missing-end', format, ...(range ? { range } : {}) } as const;
-  const { end } = (await queryParser(request, path, signal ? { signal } : {})) as { end?: unknown };
-  if (typeof end !== 'number') return undefined;
+  const end = await missingEnd(image, signal);
+  if (end === undefined) return undefined;
   const size = range?.size ?? (await stat(path)).size;
   return format === 'raw'
     ? msg(

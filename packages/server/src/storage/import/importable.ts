@@ -3,13 +3,16 @@
  * at import time.
  */
 import { stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportFormat, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { stagingPath } from '../uploads/staging.ts';
+import { stagedFileUndo } from '../uploads/undos.ts';
 import { inspectImage } from './foreign-image.ts';
-import { detectImageFormat } from './image-format.ts';
 import { inspectArchive, queryParser } from './parser-process.ts';
+import { type OpenOptions, withPublishedImage } from './published-image.ts';
 
 /**
  * Throws 'unsupported' with the reason if the file cannot be imported. `file` is its final name, and `path`
@@ -32,6 +35,17 @@ export async function assertImportable(file: string, path: string, task: TaskCon
     const onProgress = (fraction: number) => task.progress(fraction, msg('import.checkingShort')`checking`);
     await inspectArchive(path, size, { signal, onProgress });
     await queryParser({ ask: 'ova' }, path, { signal });
-  } else
-    await inspectImage({ name: file, path, format: await detectImageFormat(file, path, signal) }, signal);
+  } else {
+    const options: OpenOptions = {
+      signal,
+      log: (line) => task.log(line),
+      progress: (fraction, note) => task.progress(fraction, note),
+      async scratchPath() {
+        const folder = stagingPath(dirname(path));
+        task.undo(stagedFileUndo, { path: folder });
+        return folder;
+      },
+    };
+    await withPublishedImage({ name: file, path }, options, (image) => inspectImage(image, signal));
+  }
 }

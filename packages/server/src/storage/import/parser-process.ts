@@ -3,13 +3,13 @@
  * Each request gets a new process, so that one untrusted file cannot affect the next.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type ImportableFormat, importableFormats, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
+import { type ImportableFormat, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textFromWire, type WireText } from '@ryokan/api/text.ts';
 import { installedPath } from '../../host/install-layout.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ByteRange } from '../images/untrusted-image.ts';
-import type { CheckedMember } from './archive.ts';
+import type { TarMember } from './tar-index.ts';
 
 /**
  * A request to verify an archive, detect the format or the truncation of a disk image, or read the VM description
@@ -18,7 +18,7 @@ import type { CheckedMember } from './archive.ts';
 export type ParserRequest =
   | { readonly ask: 'archive'; readonly only?: string }
   | { readonly ask: 'missing-end'; readonly format: ImportableFormat; readonly range?: ByteRange }
-  | { readonly ask: 'format'; readonly name: string }
+  | { readonly ask: 'format'; readonly name: string; readonly range?: ByteRange }
   | { readonly ask: 'ova' }
   | { readonly ask: 'ovf' };
 
@@ -100,22 +100,19 @@ export async function inspectArchive(
   path: string,
   size: number,
   options: ParserOptions & { readonly only?: string } = {},
-): Promise<CheckedMember[]> {
+): Promise<TarMember[]> {
   const { only, ...rest } = options;
   const request = { ask: 'archive', ...(only === undefined ? {} : { only }) } as const;
   const { members } = (await queryParser(request, path, rest)) as { members?: unknown };
   if (!Array.isArray(members)) throw new Error('the parser gave no list of members');
-  return members.map((member) => checkedMember(member as Partial<CheckedMember>, size));
+  return members.map((member) => checkedMember(member as Partial<TarMember>, size));
 }
 
 /**
  * Validates a member reported by the parser. The input may have compromised the parser, and these values are
  * used as file offsets.
  */
-function checkedMember(
-  { name, offset, size, format }: Partial<CheckedMember>,
-  fileSize: number,
-): CheckedMember {
+function checkedMember({ name, offset, size }: Partial<TarMember>, fileSize: number): TarMember {
   const isNonNegativeInteger = (value: number | undefined): value is number =>
     Number.isSafeInteger(value) && Number(value) >= 0;
   if (
@@ -127,6 +124,5 @@ function checkedMember(
   ) {
     throw new Error('the parser gave a member that cannot be');
   }
-  const known = importableFormats.find((candidate) => candidate === format);
-  return { name, offset, size, ...(known ? { format: known } : {}) };
+  return { name, offset, size };
 }

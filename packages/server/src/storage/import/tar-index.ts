@@ -127,7 +127,8 @@ function readExtra(type: string, body: Buffer): Extra {
  * Returns true for metadata files that macOS adds, such as file attributes (`._disk.vmdk`) and Finder
  * settings (`.DS_Store`).
  */
-const isMacMetadata = (name: string): boolean => /(?:^|\/)(?:\._[^/]*|\.DS_Store)$|^__MACOSX\//.test(name);
+export const isMacMetadata = (name: string): boolean =>
+  /(?:^|\/)(?:\._[^/]*|\.DS_Store)$|^__MACOSX\//.test(name);
 
 /**
  * Strips the top-level directory if all members share it, which happens when a user archives a directory

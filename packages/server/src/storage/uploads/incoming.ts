@@ -1,11 +1,16 @@
 /** Preflight checks and tasks for uploads and downloads. */
 
-import { chown, lstat, realpath, rm, statfs } from 'node:fs/promises';
+import { chown, lstat, realpath, rename, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
-import { type FileContent, formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
+import {
+  type FileContent,
+  formatVolumeId,
+  importableFormat,
+  uploadFileName,
+} from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -22,7 +27,7 @@ import { download, withoutPassword } from './download.ts';
 import { replaceFile } from './replace.ts';
 import { moveIntoStaging, stagingPath } from './staging.ts';
 import { stagedFileUndo } from './undos.ts';
-import { unpack } from './unpack.ts';
+import { type Packing, unpack } from './unpack.ts';
 
 export type UploadParams = ParamsOf<typeof storageUpload>;
 export type DownloadParams = Omit<ParamsOf<typeof storageDownload>, 'node'>;
@@ -193,15 +198,28 @@ export async function fetchUrl(
       assertDigestMatches(expected, hash.digest('hex'));
       task.log(msg('upload.checksumOfKindMatches')`the ${expected.algorithm} checksum matches`);
     }
-    if (compression) {
-      task.log(msg('upload.decompressing')`decompressing (${compression})`);
-      await unpack(compression, fetched, unpacked, { maxBytes: available - size, signal: task.signal });
+    for (const [index, packing] of layersOf(params).entries()) {
+      if (index > 0) await rename(unpacked, fetched);
+      task.log(msg('upload.decompressing')`decompressing (${packing})`);
+      await unpack(packing, fetched, unpacked, {
+        maxBytes: available - size,
+        signal: task.signal,
+        onProgress: (fraction, bytes) => task.progress(0.9 + fraction * 0.1, readableSize(bytes)),
+      });
     }
     await finalizeIncomingFile(storage, params, unpacked, task);
   } finally {
     await rm(fetched, { force: true });
     await rm(unpacked, { force: true });
   }
+}
+
+/** Returns the layers to unpack. A `.tar.xz` that is stored under the name of a disk image has two. */
+function layersOf({ compression, url, filename }: DownloadParams): Packing[] {
+  if (!compression) return [];
+  const isArchivedDisk =
+    importableFormat(filename) !== undefined && /\.tar\.\w+$/.test(new URL(url).pathname);
+  return isArchivedDisk ? [compression, 'tar'] : [compression];
 }
 
 /** Returns true if the file exists and has the requested checksum. Throws 'exists' if another file has the name. */
@@ -271,15 +289,21 @@ async function finalizeIncomingFile(
 
 /**
  * Returns a staging path. It is in the volume's final directory if the storage allows, so that the last step
- * is a rename. Otherwise it is in the spool directory.
+ * is a rename. Otherwise it is in the spool directory, unless the sandbox, which cannot enter that
+ * directory, has to open the file.
  */
 export async function newStagingPath(
   storage: StorageManager,
   paths: DataPaths,
-  params: { readonly storage: string; readonly content: FileContent },
+  params: {
+    readonly storage: string;
+    readonly content: FileContent;
+    readonly compression?: string | undefined;
+  },
 ): Promise<string> {
   const driver = await storage.driver(params.storage);
-  return stagingPath((await driver.stagingFolder(params.content)) ?? paths.spool);
+  const fallback = params.content === 'import' || params.compression === 'zip' ? paths.run : paths.spool;
+  return stagingPath((await driver.stagingFolder(params.content)) ?? fallback);
 }
 
 /**

@@ -9,6 +9,7 @@ export const importing = {
   'import.change': 'VM configuration',
   'import.choose': 'Select a file',
   'import.controller': 'SCSI controller',
+  'import.detectFormat': 'Detect from the content',
   'import.devices': 'Other devices',
   'import.diskCount_one': '{{count}} disk, {{size}}',
   'import.diskCount_other': '{{count}} disks, {{size}}',
@@ -17,7 +18,7 @@ export const importing = {
   'import.failed': 'Failed to start the import',
   'import.file': 'File',
   'import.fileHelp':
-    'OVA or OVF exported from VMware, VirtualBox and others, or a disk image: qcow2, raw, vmdk, vdi, vhd, vhdx.',
+    'OVA or OVF exported from VMware, VirtualBox and others, or a disk image: qcow2, raw, vmdk, vdi, vhd, vhdx. The image may be packed with xz, gz, zst, bz2, zip or tar.',
   'import.firmware': 'Firmware',
   'import.newMacs': 'Generate new MAC addresses',
   'import.newMacsHelp': 'Required if the original VM keeps running in the same network.',
@@ -31,6 +32,8 @@ export const importing = {
     'Attaches the disks to SATA, which every operating system supports. Install the VirtIO drivers in the guest, then change the disks to SCSI.',
   'import.recognised': 'Detected configuration',
   'import.secureBoot': 'Secure Boot',
+  'import.sizeUnknown': 'size unknown',
+  'import.sourceFormat': 'Source format',
   'import.start': 'Start after import',
   'import.title': 'Import VM',
   'import.unreadable': 'This file cannot be imported',
@@ -53,7 +56,7 @@ export const importing = {
     '{{key}}: NVMe is not supported. The disk is attached to SCSI, which requires VirtIO drivers.',
   'import.warning.os-unknown': 'Unknown operating system: {{value}}. Select the OS type in Options.',
   'import.warning.ovmf-with-lsi-unsupported':
-    'UEFI cannot boot from an LSI controller. Enable "Prepare for VirtIO SCSI" or select another controller.',
+    'UEFI cannot boot from the SCSI controller {{value}}. The disks are attached to SATA instead.',
   'import.warning.serial-port-socket-only':
     '{{key}}: the serial port is connected to the console of this node.',
   'import.warning.tpm-state-lost':

@@ -8,6 +8,7 @@ export const importing = {
   'import.change': 'VM の構成',
   'import.choose': 'ファイルを選択',
   'import.controller': 'SCSI コントローラ',
+  'import.detectFormat': '内容から判別',
   'import.devices': 'その他のデバイス',
   'import.diskCount_other': 'ディスク {{count}} 個、{{size}}',
   'import.disks': 'ディスク',
@@ -15,7 +16,7 @@ export const importing = {
   'import.failed': 'インポートを開始できませんでした',
   'import.file': 'ファイル',
   'import.fileHelp':
-    'VMware や VirtualBox などからエクスポートした OVA / OVF、またはディスクイメージ (qcow2、raw、vmdk、vdi、vhd、vhdx)。',
+    'VMware や VirtualBox などからエクスポートした OVA / OVF、またはディスクイメージ (qcow2、raw、vmdk、vdi、vhd、vhdx)。イメージは xz、gz、zst、bz2、zip、tar のままでも使えます。',
   'import.firmware': 'ファームウェア',
   'import.newMacs': '新しい MAC アドレスを生成',
   'import.newMacsHelp': '元の VM を同じネットワークで動かし続ける場合に必要です。',
@@ -29,6 +30,8 @@ export const importing = {
     'すべての OS が対応する SATA にディスクを接続します。ゲストに VirtIO ドライバをインストールしてから、ディスクを SCSI に変更してください。',
   'import.recognised': '検出された構成',
   'import.secureBoot': 'セキュアブート',
+  'import.sizeUnknown': 'サイズ不明',
+  'import.sourceFormat': 'インポート元の形式',
   'import.start': 'インポート後に起動',
   'import.title': 'VM をインポート',
   'import.unreadable': 'このファイルはインポートできません',
@@ -52,7 +55,7 @@ export const importing = {
     '{{key}}: NVMe には対応していません。ディスクは SCSI に接続されるため、VirtIO ドライバが必要です。',
   'import.warning.os-unknown': '不明な OS です: {{value}}。「オプション」で OS の種類を選択してください。',
   'import.warning.ovmf-with-lsi-unsupported':
-    'UEFI は LSI コントローラから起動できません。「VirtIO SCSI への移行準備」を有効にするか、別のコントローラを選択してください。',
+    'UEFI は SCSI コントローラ {{value}} から起動できないため、ディスクは SATA に接続されます。',
   'import.warning.serial-port-socket-only':
     '{{key}}: シリアルポートは、このノードのコンソールに接続されます。',
   'import.warning.tpm-state-lost':

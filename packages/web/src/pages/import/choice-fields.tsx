@@ -1,4 +1,4 @@
-import type { ImportMetadata } from '@ryokan/api/import-plan.ts';
+import { type ImportMetadata, withFirmware } from '@ryokan/api/import-plan.ts';
 import { useStorages, volumeName } from '../../api/volumes.ts';
 import { BridgeField } from '../../forms/bridge-field.tsx';
 import { newDiskFormats, offeredFormat } from '../../forms/disk-formats.ts';
@@ -20,12 +20,14 @@ interface ChoiceProps {
 /** Fields for the target storage and format of each disk. */
 export function DiskChoiceFields(props: ChoiceProps) {
   const { metadata, draft, change } = props;
-  return Object.entries(draft.disks).map(([key, choice]) => (
+  const { disks } = withFirmware(metadata, draft.bios);
+  const choices = Object.entries(draft.disks).filter(([key]) => key in disks);
+  return choices.map(([key, choice]) => (
     <DiskFields
       key={key}
       {...props}
       name={key}
-      disk={metadata.disks[key]}
+      disk={disks[key]}
       choice={choice}
       onChange={(part) => change({ disks: { ...draft.disks, [key]: { ...choice, ...part } } })}
     />

@@ -48,3 +48,21 @@ it("applies the user's changes and reports invalid fields", () => {
   expect(params).not.toHaveProperty('scsi1');
   expect(Object.keys(problemsOf('pve1', metadata, draft))).toEqual(['vmid']);
 });
+
+it('adds an EFI disk and leaves the LSI controller when the user selects UEFI', () => {
+  const draft = draftOf(metadata, first);
+  expect(importParams('pve1', metadata, draft)).not.toHaveProperty('efidisk0');
+  expect(importParams('pve1', metadata, { ...draft, bios: 'ovmf' })).toMatchObject({
+    bios: 'ovmf',
+    efidisk0: 'local:1,efitype=4m',
+    boot: 'order=sata0',
+  });
+});
+
+it('offers a network device for a machine that was exported without one', () => {
+  const isolated = { ...metadata, net: {} };
+  const draft = draftOf(isolated, first);
+  expect(draft.nets.net0?.use).toBe(false);
+  const nets = { net0: { use: true, bridge: 'vmbr0', model: 'e1000' } };
+  expect(importParams('pve1', isolated, { ...draft, nets }).net0).toBe('e1000,bridge=vmbr0');
+});

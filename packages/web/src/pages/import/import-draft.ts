@@ -28,6 +28,8 @@ export interface ImportDraft {
   readonly cores: string;
   /** Memory size in MiB. */
   readonly memory: string;
+  readonly bios: string;
+  /** Includes the EFI disk, which applies only with UEFI. */
   readonly disks: Readonly<Record<string, DiskChoice>>;
   readonly nets: Readonly<Record<string, NetChoice>>;
   readonly newMacs: boolean;
@@ -46,14 +48,20 @@ export function draftOf(
   const args = metadata['create-args'] as Readonly<Record<string, unknown>>;
   const all = <T>(keys: readonly string[], make: (key: string) => T) =>
     Object.fromEntries(keys.map((key) => [key, make(key)]));
+  const netKeys = Object.keys(metadata.net);
   return {
     vmid: first.vmid,
     name: String(args.name ?? ''),
     cores: String(args.cores ?? 2),
     memory: String(args.memory ?? 2048),
-    disks: all(Object.keys(metadata.disks), () => ({ use: true, storage: first.storage, format: '' })),
-    nets: all(Object.keys(metadata.net), (key) => ({
+    bios: String(args.bios ?? 'seabios'),
+    disks: all([...Object.keys(metadata.disks), 'efidisk0'], () => ({
       use: true,
+      storage: first.storage,
+      format: '',
+    })),
+    nets: all(netKeys.length > 0 ? netKeys : ['net0'], (key) => ({
+      use: netKeys.length > 0,
       bridge: first.bridge,
       model: metadata.net[key]?.model ?? 'virtio',
     })),
@@ -81,6 +89,7 @@ export function importParams(
     nets: Object.fromEntries(
       Object.entries(draft.nets).map(([key, { use, bridge, model }]) => [key, { skip: !use, bridge, model }]),
     ),
+    bios: draft.bios,
     newMacs: draft.newMacs,
     prepareVirtio: draft.prepareVirtio,
     options: {

@@ -12,7 +12,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { useBridges } from '../../forms/bridge-field.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
-import { CheckField, NumberField, TextField } from '../../forms/fields.tsx';
+import { CheckField, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
 import { VmidField } from '../../forms/vmid-field.tsx';
 import { useWizardStorages } from '../../forms/wizard/storage-field.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -109,6 +109,16 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
             value={draft.memory}
             onChange={(memory) => change({ memory })}
             problem={problem('memory')}
+          />
+          <SelectField
+            id="bios"
+            label={t('import.firmware')}
+            value={draft.bios}
+            onChange={(bios) => change({ bios })}
+            choices={[
+              { value: 'seabios', label: 'SeaBIOS (BIOS)' },
+              { value: 'ovmf', label: 'OVMF (UEFI)' },
+            ]}
           />
         </div>
         <DiskChoiceFields node={node} metadata={metadata} draft={draft} change={change} problem={problem} />

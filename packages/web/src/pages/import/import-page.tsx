@@ -1,11 +1,13 @@
 import { Form } from '@patternfly/react-core';
 import { importMetadata } from '@ryokan/api/methods/storage/storage-import.ts';
+import { type ImportableFormat, importableFormats, isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import { useEffect } from 'react';
 import { useSearchParams } from 'react-router';
 import { useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
+import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import { ImportForm } from './import-form.tsx';
 import { SourceField } from './source-field.tsx';
@@ -20,10 +22,11 @@ export default function ImportPage() {
   const nodes = useNodeNames();
   const node = search.get('node') ?? nodes[0] ?? '';
   const volume = search.get('volume') ?? '';
+  const format = importableFormats.find((candidate) => candidate === search.get('format'));
   useEffect(() => {
     document.title = `${t('import.title')} – Ryokan`;
   }, [t]);
-  const choose = (next: { node?: string; volume: string }) =>
+  const choose = (next: { node?: string; volume: string; format?: string }) =>
     setSearch({ node, ...next }, { replace: volume !== '' });
   return (
     <div className="ry-page">
@@ -35,19 +38,34 @@ export default function ImportPage() {
       <div className="ry-page-body ry-import">
         <Form className="ry-wizard-form" onSubmit={(event) => event.preventDefault()}>
           <SourceField node={node} volume={volume} onChange={choose} />
+          {isDiskImageName(volume) ? (
+            <SelectField
+              id="import-format"
+              label={t('import.sourceFormat')}
+              value={format ?? ''}
+              onChange={(next) => choose({ volume, format: next })}
+              choices={[
+                { value: '', label: t('import.detectFormat') },
+                ...importableFormats.map((value) => ({ value, label: value })),
+              ]}
+            />
+          ) : null}
         </Form>
-        {node !== '' && volume !== '' ? <Description key={volume} node={node} volume={volume} /> : null}
+        {node !== '' && volume !== '' ? (
+          <Description key={`${volume} ${format}`} node={node} volume={volume} format={format} />
+        ) : null}
       </div>
     </div>
   );
 }
 
-function Description({ node, volume }: { node: string; volume: string }) {
+function Description(props: { node: string; volume: string; format: ImportableFormat | undefined }) {
+  const { node, volume, format } = props;
   const t = useT();
   const storage = volume.slice(0, volume.indexOf(':'));
   const { data, error, refetch } = useCall(
     importMetadata,
-    { node, storage, volume },
+    { node, storage, volume, ...(format ? { 'import-format': format } : {}) },
     { staleTime: Number.POSITIVE_INFINITY },
   );
   if (error) return <ErrorNotice title={t('import.unreadable')} error={error} onRetry={refetch} />;

@@ -11,7 +11,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useShownState } from '../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { checksumProblem } from '../../forms/file-checks.ts';
-import { fileNameHelp, isFileName } from '../../forms/file-name.ts';
+import { compressionToUndo, fileNameHelp, isFileName, storedFileName } from '../../forms/file-name.ts';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
@@ -34,7 +34,11 @@ export default function DownloadDialog(props: {
   const [algorithm, setAlgorithm] = useState('');
   const [checksum, setChecksum] = useShownState(algorithm !== '', '');
   const [verify, setVerify] = useState(true);
-  const [found, setFound] = useState<{ size?: number | undefined; mimetype?: string | undefined }>();
+  const [found, setFound] = useState<{
+    size?: number | undefined;
+    mimetype?: string | undefined;
+    filename?: string | undefined;
+  }>();
   const [querying, setQuerying] = useState(false);
   const [queryError, setQueryError] = useState<unknown>();
 
@@ -43,8 +47,8 @@ export default function DownloadDialog(props: {
     setQueryError(undefined);
     try {
       const answer = await api.call(queryUrlMetadata, { node, url, 'verify-certificates': verify });
-      setFound({ size: answer.size, mimetype: answer.mimetype });
-      if (answer.filename) setFilename(answer.filename);
+      setFound({ size: answer.size, mimetype: answer.mimetype, filename: answer.filename });
+      if (answer.filename) setFilename(storedFileName(content, answer.filename));
     } catch (error) {
       setQueryError(error);
     }
@@ -52,6 +56,7 @@ export default function DownloadDialog(props: {
   };
   const start = async () => {
     const known = checksumAlgorithms.find((candidate) => candidate === algorithm);
+    const compression = compressionToUndo(found?.filename ?? url, filename);
     trackTask(
       await api.call(storageDownload, {
         node,
@@ -60,6 +65,7 @@ export default function DownloadDialog(props: {
         url,
         filename,
         'verify-certificates': verify,
+        ...(compression ? { compression } : {}),
         ...(known ? { checksum: checksum.trim().toLowerCase(), 'checksum-algorithm': known } : {}),
       }),
     );

@@ -9,6 +9,7 @@ import {
   lxcImportConfig,
   qemuImportConfig,
 } from '@ryokan/api/methods/storage/storage-import.ts';
+import { isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
@@ -25,7 +26,7 @@ export function storageImportHandlers(table: HandlerTable, services: Services): 
     authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
     authorizeVolumeRead(call, { ...volume, storage });
-    if (volume.content !== 'import') {
+    if (volume.content !== 'import' && !(volume.content === 'iso' && isDiskImageName(volid))) {
       throw new RyokanError(
         'unsupported',
         msg(
@@ -33,7 +34,8 @@ export function storageImportHandlers(table: HandlerTable, services: Services): 
         )`'${volid}' has the content type '${volume.content}'. Upload the file again with the content type 'import'`,
       );
     }
-    return describeImport({ path: await manager.path(volid), source: volid }, call.signal);
+    const file = { path: await manager.path(volid), source: volid, format: params['import-format'] };
+    return describeImport(file, services.paths.run, call.signal);
   });
 
   table.on(isoInfo, async (params, call) => {
@@ -46,11 +48,11 @@ export function storageImportHandlers(table: HandlerTable, services: Services): 
     return detectIsoSystem(await manager.path(volid), call.signal);
   });
 
-  table.on(hostImportMetadata, async ({ path }, call) => {
+  table.on(hostImportMetadata, async ({ path, 'import-format': format }, call) => {
     const stats = await stat(path).catch(() => undefined);
     if (!stats?.isFile())
       throw new RyokanError('not-found', msg('import.noFile')`file '${path}' does not exist`);
-    return describeImport({ path, source: path }, call.signal);
+    return describeImport({ path, source: path, format }, services.paths.run, call.signal);
   });
 
   table.on(qemuImportConfig, async ({ vmid, config }, call) => ({

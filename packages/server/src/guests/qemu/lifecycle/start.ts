@@ -35,6 +35,7 @@ import { describeIgnoredVmMembers, requireQemuConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
+import { logUnreadableBootDisk } from '../firmware/boot-controller.ts';
 import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
 import { networkBootNotes } from '../firmware/network-boot.ts';
 import { certificateNotes, warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
@@ -102,6 +103,7 @@ export async function startVm(
   assertEnoughMemory(config, vmid);
   assertFirmwareInstalled(config);
   if (!hardware) {
+    logUnreadableBootDisk(config, context);
     warnIfSecureBootIsOff(config, context);
     for (const note of [...certificateNotes(config, vmid), ...networkBootNotes(config, vmid)])
       context.log(note);

@@ -1,14 +1,20 @@
 /** Japanese messages about importing disk images and VMs. */
 export const imports = {
   'import.backingFile': 'バッキングファイルが必要です。先に「qemu-img convert」で 1 つにまとめてください。',
-  'import.compressed': 'ディスクが {0} で圧縮されています。先に展開してください。',
   'import.corrupted':
     'メタデータが破損しています ({0})。「qemu-img check -r all FILE」で修復するか、コピーし直してください。',
   'import.corruptedArchive': '破損しています',
   'import.corruptedHeader': 'ヘッダが破損しています',
   'import.dataFile': 'データが別のファイルにあります。先に「qemu-img convert」で 1 つにまとめてください。',
   'import.descriptorOnly':
-    'ほかのファイルを参照する記述ファイルだけです。先に「qemu-img convert」で 1 つにまとめてください。',
+    'ほかのファイルを参照する記述ファイルです。名前が -flat.vmdk で終わるファイルをインポートしてください。スナップショットがある場合や分割されている場合は、先に「qemu-img convert」で 1 つにまとめてください。',
+  'import.unknownFormat':
+    '「{0}」は対応している形式のディスクイメージではありません。「qemu-img convert」で変換してください。raw ディスクの場合は import-format=raw を指定してください。',
+  'import.notOneImage':
+    'アーカイブ内のディスクイメージを 1 つに特定できません ({0})。展開してから、イメージを個別にインポートしてください。',
+  'import.nestedArchives': '「{0}」はアーカイブが入れ子になっています。先に展開してください。',
+  'import.extended':
+    '「{0}」内のイメージはパーティションより短いため、ゼロで {1} まで拡張します。ファームウェアのイメージでは正常です。それ以外のイメージは圧縮前に途中で切れているため、データを確認してください。',
   'import.duplicateName': '「{0}」という名前のファイルが 2 つあります',
   'import.emptyArchive': '中身が空です',
   'import.emptyConfig': 'ファイルにゲストの設定がありません。移行元のノードからコピーし直してください。',
@@ -54,7 +60,6 @@ export const imports = {
   'import.wrongContent':
     '「{0}」のコンテンツの種類は「{1}」です。コンテンツの種類を import にしてアップロードし直してください。',
   'import.noFile': 'ファイル「{0}」は存在しません。',
-  'import.unknownFile': '「{0}」は OVA、OVF、ディスクイメージのいずれでもありません。',
   'import.noMachine': 'OVF 記述ファイルに仮想マシンの定義がありません。',
   'import.invalidOvf': 'OVF 記述ファイルの {0} 行目が正しくありません: {1}',
   'import.ovfTooLong': '長すぎます',

@@ -273,8 +273,18 @@ export const qemu = {
     'hugepages: {0} MiB はページサイズ {1} MiB の倍数ではありません。memory または hugepages を変更してください。',
   'qemu.notImportable': '{0}: 「{1}」はインポートできるディスクイメージではありません',
   'qemu.noSuchMember': '「{0}」にディスク「{1}」は含まれていません',
+  'qemu.importFormatAlone': '{0}: import-format は import-from と一緒に指定してください',
+  'qemu.importFormatFixed':
+    '{0}: 「{1}」は {2} としてのみ読み取れます。import-format を省略するか、先に内容をファイルにコピーしてください',
+  'qemu.importFlatSnapshot':
+    '「{0}」には、スナップショットファイル「{1}」にある新しいデータが含まれていません。最新のデータが必要な場合は、VMware でスナップショットを削除してから、ディスクのコピーとインポートをやり直してください',
+  'qemu.importDeviceInUse':
+    '「{0}」はこのノードで使用中のため、コピーの整合性が取れない可能性があります。書き込みがある場合は、アンマウントしてからインポートし直してください',
+  'qemu.volumeNamedDifferently':
+    'ボリューム「{0}」は存在しません。このストレージにある VM {1} のボリューム: {2}',
+  'qemu.uefiController':
+    'UEFI ファームウェアには SCSI コントローラ「{0}」のドライバがないため、{1} からは起動できません。「scsihw」を virtio-scsi-single にするか、ディスクを SATA に接続してください',
   'qemu.importFileMissing': '{0}: ファイル「{1}」は存在しません',
-  'qemu.importExtension': '{0}: 「{1}」の拡張子には対応していません。対応する拡張子: {2}',
   'qemu.notKilled':
     'VM {1} の QEMU プロセス {0} を強制終了できません。ストレージが応答しているか確認してください。',
   'qemu.connectionEnded': '{0} を待っている間に QEMU との接続が切れました: ゲストは停止しています',
