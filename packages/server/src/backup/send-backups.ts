@@ -3,6 +3,7 @@
  * from this one.
  */
 
+import { workingAddress } from '../cluster/links/working-address.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { backupFetch } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -40,7 +41,7 @@ export async function sendBackups(
       'unsupported',
       msg('backup.copyThere')`'${from}' is not a directory of this node. Copy its backups on node '${node}'`,
     );
-  const host = readMembers(services.store)?.nodes[services.settings.node]?.address ?? '127.0.0.1';
+  const host = await workingAddress(services.store, services.settings.node, node);
   const served = await serveFolder(datastore.place, host);
   try {
     const params = { from, ...served.address, ...(vmids ? { vmids: [...vmids].join(',') } : {}) };

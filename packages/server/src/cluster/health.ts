@@ -51,7 +51,7 @@ function voteFindings(members: Members, missing: readonly string[], hasQuorum: b
     const text = msg('health.singleVote')`The cluster loses its quorum if node '${only}' fails.`;
     return [
       finding('single-vote', 'warning', text, {
-        evidence: msg('health.singleVoteEvidence')`With two nodes, only the first one has a vote.`,
+        evidence: msg('health.singleVoteEvidence')`With two nodes, only one of them has a vote.`,
         remedy: msg('health.singleVoteRemedy')`Add a third node, or a witness with 'pvecm qdevice setup'.`,
       }),
     ];

@@ -3,6 +3,8 @@
  * etcd membership is derived from cluster.json (cluster/etcd/reconciler.ts), so the reconciler or a repeated
  * call completes any interrupted step.
  */
+import { every, type Periodic } from '../host/every.ts';
+import { LinkMonitor, linkProbeIntervalMs } from './links/monitor.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { documentsWhere } from '../config-store/catalog/catalog.ts';
@@ -51,6 +53,8 @@ export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
 const removalTimeoutMs = 25_000;
 
 export class Membership {
+  readonly links: LinkMonitor;
+  private timers: Periodic[] = [];
   private readonly etcd: EtcdProcess;
   private readonly reconciler: EtcdReconciler;
   private readonly quorumProbe: QuorumProbe;
@@ -61,6 +65,7 @@ export class Membership {
     this.reconciler = new EtcdReconciler(parts, this.etcd);
     this.quorumProbe = new QuorumProbe(parts);
     this.linkWatch = new LinkWatch(parts);
+    this.links = new LinkMonitor(parts.settings.node);
   }
 
   get members(): Members | undefined {
@@ -81,12 +86,17 @@ export class Membership {
   open(): void {
     this.reconciler.loop.open();
     this.linkWatch.open();
+    const { log } = this.parts;
+    this.timers.push(
+      every('the probes of the cluster links', linkProbeIntervalMs, () => this.links.probe(this.members), { log }),
+    );
   }
 
   close(): void {
     this.reconciler.loop.close();
     this.quorumProbe.close();
     this.linkWatch.close();
+    for (const timer of this.timers.splice(0)) void timer.stop();
   }
 
   /** True if etcd is running, even if it was left over from an interrupted attempt. */

@@ -59,6 +59,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
   });
   return [
     quorumCheck(paths),
+    membership.links.healthCheck,
     votesCheck(
       () => membership.members,
       (members) => missingVoters(services, members),

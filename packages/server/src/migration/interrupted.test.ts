@@ -69,7 +69,7 @@ test('kills the paused source QEMU if the takeover wins against the undo', async
 
 test('records the undo that unlocks a container before taking it over', async () => {
   await registerGuest(services.store, 'lxc', 'pve2', 100, 'lock: migrate\n', 'test');
-  vi.spyOn(endpoint, 'migrationAddress').mockReturnValue('127.0.0.1');
+  vi.spyOn(endpoint, 'migrationAddress').mockResolvedValue('127.0.0.1');
   vi.spyOn(nodeStream, 'listenForNode').mockResolvedValue(partial({ server: { close: () => ({}) } }));
   vi.spyOn(treeTransfer, 'withTreeReceiver').mockResolvedValue(undefined);
   vi.spyOn(handover, 'takeOver').mockRejectedValue(new Error('outcome unknown'));

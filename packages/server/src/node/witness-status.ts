@@ -2,7 +2,7 @@
 import { clientPort, type Members, votersOf } from '../cluster/members-document.ts';
 import { currentHaState, type HaServices } from '../ha/cluster-state.ts';
 import type { HaClusterState } from '../ha/forecast.ts';
-import { probePort } from './join/port-probe.ts';
+import { probePort } from '../host/net/port-probe.ts';
 
 export async function witnessOf(members: Members) {
   const { witness } = members;

@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
+import { workingAddress } from '../cluster/links/working-address.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 
@@ -27,9 +27,9 @@ export const streamAddressOf = ({ host, port = 0, key = '' }: TargetEndpoint): S
   key,
 });
 
-/** Returns this node's address in the migration network, or its cluster address if no network is given. */
-export function migrationAddress({ store, settings }: GuestServices, network: string | undefined): string {
-  if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
+/** Returns this node's address on a link that reaches `peer`. A migration network restricts transfers to itself. */
+export async function migrationAddress({ store, settings }: GuestServices, peer: string | undefined, network: string | undefined): Promise<string> {
+  if (network === undefined) return workingAddress(store, settings.node, peer);
   const wanted = parseNetwork(network);
   const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   const found = own.find(({ address }) => {

@@ -5,12 +5,11 @@
  * The watch probes both addresses of each member, and aborts the connections to an address that is silent while the
  * other responds. A mistake costs only a reconnection.
  */
-import { urlHost } from '@ryokan/api/host-port.ts';
 import { EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
 import { prefix } from '../../config-store/etcd-connection.ts';
 import { generationKey } from '../../config-store/generation.ts';
 import { every, type Periodic } from '../../host/every.ts';
-import { run } from '../../host/process/exec.ts';
+import { abortConnections } from '../links/abort-connections.ts';
 import {
   addressesOf,
   allMembers,
@@ -75,7 +74,7 @@ export class LinkWatch {
       if (!this.failed.has(address)) log.warn({ member, address }, 'a cluster link has failed');
       this.failed.add(address);
       // This is repeated in every round, because etcd first redials the same address.
-      await abortConnections(address);
+      await abortConnections(address, `dport = :${peerPort} or sport = :${peerPort} or dport = :${clientPort}`);
     }
   }
 
@@ -95,10 +94,4 @@ export class LinkWatch {
     for (const client of this.clients.values()) client.close();
     this.clients.clear();
   }
-}
-
-/** Aborts the etcd connections of all local processes to `address`. Needs CONFIG_INET_DIAG_DESTROY. */
-async function abortConnections(address: string): Promise<void> {
-  const ports = `( dport = :${peerPort} or sport = :${peerPort} or dport = :${clientPort} )`;
-  await run('ss', ['--kill', '--tcp', '--numeric', 'dst', urlHost(address), 'and', ports], { timeout: 5000 });
 }

@@ -55,6 +55,9 @@ export interface PeerHttpsAgentOptions {
 
 /** Delay in ms before the second link is tried in parallel with the first. */
 const fallbackDelayMs = 700;
+/** How long the second link is tried first after it has won, so that only one connection suffers the delay. */
+const avoidMs = 30_000;
+const avoidedUntil = new Map<string, number>();
 
 export class PeerHttpsAgent extends Agent {
   constructor(
@@ -74,6 +77,7 @@ export class PeerHttpsAgent extends Agent {
       return;
     }
     // Try the second link if the first fails or is slow, and use whichever connects first.
+    const isAvoided = performance.now() < (avoidedUntil.get(address) ?? 0);
     let failed = 0;
     let isDone = false;
     const settle = (error: Error | null, socket: Duplex) => {
@@ -87,10 +91,13 @@ export class PeerHttpsAgent extends Agent {
     const tryOther = () => {
       if (isTried) return;
       isTried = true;
-      this.open(address1, settle);
+      this.open(isAvoided ? address : address1, (error, socket) => {
+        if (!error && !isDone) avoidedUntil.set(address, isAvoided ? 0 : performance.now() + avoidMs);
+        settle(error, socket);
+      });
     };
     const timer = setTimeout(tryOther, fallbackDelayMs);
-    this.open(address, settle);
+    this.open(isAvoided ? address1 : address, settle);
   }
 
   /**

@@ -138,10 +138,10 @@ async function receiveTrees(
   services: GuestServices,
   vmid: number,
   trees: readonly PlacedTree[],
-  { network }: ContainerOffer,
+  { source, network }: ContainerOffer,
   signal: AbortSignal,
 ): Promise<void> {
-  const { server, address } = await listenForNode(migrationAddress(services, network));
+  const { server, address } = await listenForNode(await migrationAddress(services, source, network));
   const incoming = trees.map(({ key, placed, placedFormat }) => ({
     key,
     volid: placed,

@@ -93,7 +93,7 @@ async function receiveRunning({
   const { store, settings, paths } = services;
   const running = offer.running as NonNullable<VmOffer['running']>;
   assertEnoughMemory(file, vmid, settings.node);
-  const host = migrationAddress(services, offer.network);
+  const host = await migrationAddress(services, offer.source, offer.network);
   const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
   const prepare = async () => {
     // Connect to the cluster store early, because the guest is paused during the takeover transaction below.
@@ -204,7 +204,7 @@ async function receiveStopped({
   task,
 }: IncomingVm): Promise<void> {
   if (empty.size > 0) {
-    const host = migrationAddress(services, offer.network);
+    const host = await migrationAddress(services, offer.source, offer.network);
     await whileSourceResponds(services, offer, task, (watch) =>
       receiveImages(services, vmid, empty, offer.encrypted, host, watch),
     );

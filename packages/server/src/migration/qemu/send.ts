@@ -71,7 +71,7 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
   const keepsReplica =
     differences.length > 0 && differences.length === volumes.filter(isWrittenReplica).length;
   const moment = randomBytes(16).toString('hex');
-  const streams = await offerStreams(services, volumes, network);
+  const streams = await offerStreams(services, volumes, request.target, network);
   const encrypted = request.channel !== 'insecure';
   const offer: VmOffer = {
     source: services.settings.node,
@@ -162,12 +162,13 @@ const addressOfStream = ({ volid, stream: { host, port, key } }: OfferedVolume) 
 async function offerStreams(
   services: GuestServices,
   volumes: readonly MovingVolume[],
+  target: string,
   network: string | undefined,
 ): Promise<OfferedVolume[]> {
   const offered: OfferedVolume[] = [];
   for (const { volid, stream: format } of volumes)
     if (format)
-      offered.push({ volid, format, stream: await offerStream(migrationAddress(services, network)) });
+      offered.push({ volid, format, stream: await offerStream(await migrationAddress(services, target, network)) });
   return offered;
 }
 

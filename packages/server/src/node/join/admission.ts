@@ -16,7 +16,7 @@ import type { Services } from '../services.ts';
 import { realmsPreview } from './documents/realms.ts';
 import { policyOf } from './documents/rules.ts';
 import { comparableConfigs } from './guest-comparison.ts';
-import { probePort } from './port-probe.ts';
+import { probePort } from '../../host/net/port-probe.ts';
 import { joinApiVersion } from './preflight.ts';
 
 /** Returns what an applicant needs for its preflight checks. `port` is its API port, or 0 for a witness. */

@@ -26,7 +26,7 @@ import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { Services } from '../services.ts';
-import { probePort } from './port-probe.ts';
+import { probePort } from '../../host/net/port-probe.ts';
 import {
   type Check,
   check,

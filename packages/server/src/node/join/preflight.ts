@@ -19,7 +19,7 @@ import {
   votersOf,
 } from '../../cluster/members-document.ts';
 import { apiVersion } from '../../host/version.ts';
-import { probePort } from './port-probe.ts';
+import { probePort } from '../../host/net/port-probe.ts';
 
 export interface Check {
   readonly state: 'ok' | 'warning' | 'error';

@@ -1,5 +1,6 @@
 /** Copies volumes to other nodes of the cluster. */
 
+import { workingAddress } from '../../cluster/links/working-address.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { volumeFetch } from '@ryokan/api/methods/storage/storage-streams.ts';
@@ -44,7 +45,7 @@ export async function copyToNode(
   if (!format) throw new Error(`'${source}' cannot be sent`);
   const { storage: targetStorage, name } = parseVolumeId(target);
   const wanted = parseVolumeName(name);
-  const offer = await offerStream(readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1');
+  const offer = await offerStream(await workingAddress(store, settings.node, node));
   const refused = new AbortController();
   const signal = AbortSignal.any([task.signal, refused.signal]);
   try {

@@ -118,7 +118,10 @@ export const health = {
   'health.noAnswerFrom': '応答がないメンバー: {0}',
   'health.quorumRemedy': '応答がないメンバーを起動するか、メンバー間のネットワークを復旧してください。',
   'health.singleVote': 'ノード「{0}」に障害が発生すると、クラスタはクォーラムを失います。',
-  'health.singleVoteEvidence': 'ノードが 2 台の場合、投票権を持つのは最初のノードだけです。',
+  'health.clusterLinkDown': '一部のノード間でクラスタネットワーク {0} が切断されており、もう一方のネットワークだけで通信しています。',
+  'health.clusterLinkEvidence': 'ノード「{0}」から接続できないノード: {1}',
+  'health.clusterLinkRemedy': 'そのネットワークのケーブル、スイッチ、アドレスを確認してください。',
+  'health.singleVoteEvidence': 'ノードが 2 台の場合、投票権を持つのはどちらか 1 台だけです。',
   'health.singleVoteRemedy':
     '3 台目のノードを追加するか、pvecm qdevice setup でウィットネスを追加してください。',
   'health.votesMissing': 'クラスタの票は {1} 票中 {0} 票です。クォーラムには {2} 票が必要です。',

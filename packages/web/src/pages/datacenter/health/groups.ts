@@ -37,6 +37,7 @@ const checksByImpact = [
   'ceph',
   ...['zfs-pools', 'btrfs-pools', 'md-arrays', 'lvm-raid', 'smart', 'storage-usage'],
   ...['backups', 'boot-tests', 'replicas', 'votes', 'ha-failover', 'ha-protection', 'capacity', 'bonds'],
+  'cluster-links',
   ...['firewall', 'initial-password', 'notification-delivery', 'notification-targets', 'certificates'],
 ];
 const severities = ['danger', 'warning', 'unknown', 'info'];
