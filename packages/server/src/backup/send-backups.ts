@@ -3,11 +3,11 @@
  * from this one.
  */
 
-import { workingAddress } from '../cluster/links/working-address.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { backupFetch } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { workingAddress } from '../cluster/links/working-address.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';

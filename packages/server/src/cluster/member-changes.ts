@@ -25,7 +25,8 @@ export const batchSize = 40;
 export async function changeMembers(store: ConfigStore, edit: (members: Members) => Members): Promise<void> {
   await update(store, membersPath, (text) => {
     const now = requireMembers(membersDocument.parse(text));
-    return membersText({ ...edit(now), version: now.version + 1 });
+    const next = edit(now);
+    return membersText(next === now ? now : { ...next, version: now.version + 1 });
   });
 }
 

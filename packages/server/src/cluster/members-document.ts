@@ -60,6 +60,10 @@ export interface Members {
   readonly nodes: Readonly<Record<string, Member>>;
   /** A voter that is not a node. It breaks ties when the number of nodes is even. */
   readonly witness?: Member & { readonly name: string };
+  /** IDs of the nodes in the order in which they get votes. Absent until a vote has moved; see votes/moves.ts. */
+  readonly voteOrder?: readonly number[];
+  /** Nodes that have announced a shutdown and must not be given a vote. */
+  readonly stopping?: readonly string[];
   /** Highest ID ever assigned. */
   readonly lastId?: number;
   readonly removed?: Readonly<Record<string, FormerMember>>;
@@ -89,16 +93,22 @@ export const allMembers = ({ nodes, witness }: Members): ReadonlyMap<string, Mem
 /** Maximum number of voting nodes. Additional nodes are only etcd clients. */
 const maxVoters = 5;
 
+/** Returns the nodes that may vote: those in `voteOrder`, followed by the others in join order. */
+export function voteCandidates({ nodes, voteOrder = [] }: Members): string[] {
+  const rank = (id = 0) => (voteOrder.includes(id) ? voteOrder.indexOf(id) : voteOrder.length + id);
+  return Object.keys(nodes)
+    .filter((name) => !nodes[name]?.leaving)
+    .sort((a, b) => rank(nodes[a]?.id) - rank(nodes[b]?.id));
+}
+
 /**
- * Returns the voting members. Their number is always odd, and they are chosen in join order. Two voters would
+ * Returns the voting members, which are the first candidates. Their number is always odd. Two voters would
  * tolerate no more failures than a single voter, and would lose quorum if either failed. The second node
  * therefore becomes a voter only together with a third node or a witness.
  */
-export function votersOf({ nodes, witness }: Members): string[] {
-  const names = Object.keys(nodes)
-    .filter((name) => !nodes[name]?.leaving)
-    .sort((a, b) => (nodes[a]?.id ?? 0) - (nodes[b]?.id ?? 0))
-    .slice(0, maxVoters);
+export function votersOf(members: Members): string[] {
+  const { witness } = members;
+  const names = voteCandidates(members).slice(0, maxVoters);
   if (names.length % 2 === 1) return names;
   return witness && !witness.leaving && names.length > 0 ? [...names, witness.name] : names.slice(0, -1);
 }

@@ -3,13 +3,13 @@
  * etcd membership is derived from cluster.json (cluster/etcd/reconciler.ts), so the reconciler or a repeated
  * call completes any interrupted step.
  */
-import { every, type Periodic } from '../host/every.ts';
-import { LinkMonitor, linkProbeIntervalMs } from './links/monitor.ts';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { documentsWhere } from '../config-store/catalog/catalog.ts';
 import { ownConnection } from '../config-store/etcd-connection.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { every, type Periodic } from '../host/every.ts';
 import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import { clusterFiles } from '../host/paths.ts';
 import { waitUntil } from '../util/wait-until.ts';
@@ -21,9 +21,10 @@ import type { EtcdMember } from './etcd/members.ts';
 import { EtcdProcess, type Links } from './etcd/process.ts';
 import { QuorumProbe } from './etcd/quorum-probe.ts';
 import { EtcdReconciler, type EtcdReconcilerOptions } from './etcd/reconciler.ts';
-import { isFormerMember } from './former-member.ts';
+import { isFormerMember, nodeResponds } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
 import { askToRemove, detachFromCluster, type LeaveOptions } from './leave.ts';
+import { LinkMonitor, linkProbeIntervalMs } from './links/monitor.ts';
 import { changeMembers, markLeaving, setMember } from './member-changes.ts';
 import {
   addressesOf,
@@ -45,6 +46,8 @@ import {
   storeTrusted,
 } from './pki/cluster-certificates.ts';
 import { membersWithStaleTrust } from './pki/trust.ts';
+import { quorumLoss } from './quorum.ts';
+import { VoteMoves, voteCheckIntervalMs } from './votes/moves.ts';
 
 /** The addresses, port and fingerprint that a node advertises. */
 export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
@@ -54,6 +57,7 @@ const removalTimeoutMs = 25_000;
 
 export class Membership {
   readonly links: LinkMonitor;
+  readonly votes: VoteMoves;
   private timers: Periodic[] = [];
   private readonly etcd: EtcdProcess;
   private readonly reconciler: EtcdReconciler;
@@ -66,6 +70,15 @@ export class Membership {
     this.quorumProbe = new QuorumProbe(parts);
     this.linkWatch = new LinkWatch(parts);
     this.links = new LinkMonitor(parts.settings.node);
+    this.votes = new VoteMoves({
+      ...parts,
+      node: parts.settings.node,
+      members: () => (this.removed === undefined ? this.members : undefined),
+      etcdVoters: () => this.reconciler.probeVoters(),
+      daemonResponds: nodeResponds,
+      isQuorumLost: () => quorumLoss(parts.paths) !== undefined,
+      reconcile: () => this.reconciler.loop.run(),
+    });
   }
 
   get members(): Members | undefined {
@@ -88,7 +101,10 @@ export class Membership {
     this.linkWatch.open();
     const { log } = this.parts;
     this.timers.push(
-      every('the probes of the cluster links', linkProbeIntervalMs, () => this.links.probe(this.members), { log }),
+      every('the check of the votes', voteCheckIntervalMs, () => this.votes.check(), { log, level: 'warn' }),
+      every('the probes of the cluster links', linkProbeIntervalMs, () => this.links.probe(this.members), {
+        log,
+      }),
     );
   }
 

@@ -28,7 +28,11 @@ export const streamAddressOf = ({ host, port = 0, key = '' }: TargetEndpoint): S
 });
 
 /** Returns this node's address on a link that reaches `peer`. A migration network restricts transfers to itself. */
-export async function migrationAddress({ store, settings }: GuestServices, peer: string | undefined, network: string | undefined): Promise<string> {
+export async function migrationAddress(
+  { store, settings }: GuestServices,
+  peer: string | undefined,
+  network: string | undefined,
+): Promise<string> {
   if (network === undefined) return workingAddress(store, settings.node, peer);
   const wanted = parseNetwork(network);
   const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);

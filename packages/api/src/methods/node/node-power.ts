@@ -29,7 +29,7 @@ export const nodeLeaveHa = defineMethod({
   path: '/nodes/{node}/leave-ha',
   extension: true,
   description:
-    'Prepares HA for the shutdown of this node according to the shutdown policy: its guests are migrated, or wait for the node. Repeat until `done` is 1.',
+    'Prepares HA for the shutdown of this node according to the shutdown policy: its guests are migrated, or wait for the node. Its vote moves to a node that has none. Repeat until `done` is 1.',
   params: Type.Object({
     node: Node(),
     ending: Enum(['reboot', 'poweroff', 'cluster', 'none'], {

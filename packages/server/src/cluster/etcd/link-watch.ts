@@ -5,9 +5,7 @@
  * The watch probes both addresses of each member, and aborts the connections to an address that is silent while the
  * other responds. A mistake costs only a reconnection.
  */
-import { EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
-import { prefix } from '../../config-store/etcd-connection.ts';
-import { generationKey } from '../../config-store/generation.ts';
+import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { every, type Periodic } from '../../host/every.ts';
 import { abortConnections } from '../links/abort-connections.ts';
 import {
@@ -20,6 +18,7 @@ import {
   votersOf,
 } from '../members-document.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
+import { etcdResponds } from './member-probe.ts';
 import type { EtcdReconcilerOptions } from './reconciler.ts';
 
 /** The detection and the following election must end well before the guard's deadline. */
@@ -74,7 +73,10 @@ export class LinkWatch {
       if (!this.failed.has(address)) log.warn({ member, address }, 'a cluster link has failed');
       this.failed.add(address);
       // This is repeated in every round, because etcd first redials the same address.
-      await abortConnections(address, `dport = :${peerPort} or sport = :${peerPort} or dport = :${clientPort}`);
+      await abortConnections(
+        address,
+        `dport = :${peerPort} or sport = :${peerPort} or dport = :${clientPort}`,
+      );
     }
   }
 
@@ -82,12 +84,7 @@ export class LinkWatch {
     const client =
       this.clients.get(address) ?? new EtcdClient([clientUrl({ address })], clusterTls(this.parts.paths));
     this.clients.set(address, client);
-    // A serializable read needs no quorum.
-    const request = { key: generationKey(prefix), keys_only: true, serializable: true };
-    return client.ping('/v3/kv/range', request, responseTimeoutMs).then(
-      () => true,
-      (error: unknown) => error instanceof EtcdError,
-    );
+    return etcdResponds(client, responseTimeoutMs);
   }
 
   private closeClients(): void {

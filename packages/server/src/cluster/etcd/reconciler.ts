@@ -3,6 +3,7 @@
  * trusts. Each node manages its own member, and any node may remove the members of removed nodes. Every step
  * is idempotent, so the next run completes an interrupted one.
  */
+
 import { existsSync, renameSync } from 'node:fs';
 import type { NodeStore } from '../../config-store/config-store.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -42,6 +43,9 @@ import {
   trustedAuthorities,
 } from '../pki/trust.ts';
 import { RestoredCluster } from '../restored-cluster.ts';
+import type { EtcdVoter } from '../votes/moves.ts';
+import { spareNodes } from '../votes/order.ts';
+import { respondingUrls } from './member-probe.ts';
 import { type EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
 import { ReconcileLoop } from './reconcile-loop.ts';
@@ -94,6 +98,8 @@ export class EtcdReconciler {
     const known = await this.knownMembers(round);
     if (!this.etcd.isRunning && this.etcd.hasData && (await this.hasChangedSince(members))) return;
     await this.announce(stored, self);
+    // A node that gives up the only vote must know its successor first.
+    if (members.voteOrder) await this.connect(known, round);
     await this.withMembers((etcd) => this.voters.reconcile(etcd, known, round));
     await this.connect(known, round);
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self))
@@ -153,7 +159,10 @@ export class EtcdReconciler {
       // etcd could not report its members' current addresses, so also try those in cluster.json.
       const own = this.etcd.isRunning ? clientUrls(self) : [];
       const voters = votersOf(members).flatMap((name) => allMembers(members).get(name) ?? []);
-      const urls = [...new Set([...own, ...voters.flatMap(clientUrls)])];
+      // The votes may have moved while this node was away.
+      const spares = spareNodes(members).flatMap((name) => members.nodes[name] ?? []);
+      const successors = await respondingUrls(this.parts.paths, spares.flatMap(clientUrls));
+      const urls = [...new Set([...own, ...successors, ...voters.flatMap(clientUrls)])];
       if (urls.some((url) => !store.endpoints.includes(url)))
         await this.connectTo([...new Set([...urls, ...store.endpoints])]);
       throw error;
@@ -228,6 +237,18 @@ export class EtcdReconciler {
 
   list(timeoutMs?: number): Promise<EtcdMember[]> {
     return this.withMembers((etcd) => etcd.list(timeoutMs));
+  }
+
+  async probeVoters(): Promise<EtcdVoter[]> {
+    const voters = (await this.list()).filter(({ isLearner }) => !isLearner);
+    const urls = await respondingUrls(
+      this.parts.paths,
+      voters.flatMap(({ clientURLs }) => clientURLs),
+    );
+    return voters.map(({ name, clientURLs }) => ({
+      name,
+      responds: clientURLs.some((url) => urls.includes(url)),
+    }));
   }
 
   async withMembers<Result>(

@@ -1,7 +1,9 @@
 /** Adds, promotes, restarts and removes etcd members, one voter at a time. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ConfigStore } from '../../config-store/store.ts';
+import type { NodeStore } from '../../config-store/config-store.ts';
 import type { Logger } from '../../host/log.ts';
+import type { DataPaths } from '../../host/paths.ts';
 import {
   allMembers,
   clientUrls,
@@ -9,9 +11,11 @@ import {
   type Member,
   type Members,
   peerUrls,
+  readMembers,
   votersOf,
 } from '../members-document.ts';
 import { RestartLock } from '../pki/trust.ts';
+import { respondingUrls } from './member-probe.ts';
 import type { EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
 import type { ReconcileLoop } from './reconcile-loop.ts';
@@ -41,7 +45,8 @@ export class VoterChanges {
 
   constructor(
     private readonly parts: {
-      readonly store: ConfigStore;
+      readonly store: NodeStore;
+      readonly paths: DataPaths;
       readonly settings: { readonly node: string };
       readonly log: Logger;
     },
@@ -59,7 +64,7 @@ export class VoterChanges {
   }
 
   /**
-   * Removes an etcd member whose node has left or is leaving the cluster, provided that another voter exists.
+   * Removes an etcd member whose node has left, is leaving or has been replaced, provided that another voter exists.
    * Returns true if it found such a member.
    */
   private async removeOthers(
@@ -70,7 +75,7 @@ export class VoterChanges {
     const all = allMembers(members);
     for (const etcdMember of known) {
       const member = memberOf(etcdMember, all);
-      if (member && !member.leaving) continue;
+      if (member && !member.leaving && !(await this.isReplaced(etcdMember, member, members))) continue;
       if (!hasOtherVoter(etcdMember, known)) continue;
       if (await this.expel(etcd, etcdMember, known)) this.reconciler.loop.isDue = true;
       // Another member is restarting. Keep this node's etcd running, because its vote may be needed for
@@ -79,6 +84,26 @@ export class VoterChanges {
       return true;
     }
     return false;
+  }
+
+  /**
+   * Returns true for the member of another node that has lost its vote and keeps the successor out: etcd adds no
+   * member while a voter is down or a learner exists. A live voter removes itself once its successor votes.
+   */
+  private async isReplaced(etcdMember: EtcdMember, member: Member, members: Members): Promise<boolean> {
+    const { paths, settings } = this.parts;
+    const kept = [settings.node, ...votersOf(members)].map((name) => allMembers(members).get(name));
+    if (!members.voteOrder || kept.includes(member)) return false;
+    const isLiveVoter = !etcdMember.isLearner && (await respondingUrls(paths, clientUrls(member))).length > 0;
+    return !isLiveVoter && this.isCurrent(members);
+  }
+
+  /** Keeps a node that was cut off from acting on votes that have moved since. */
+  private async isCurrent({ version }: Members): Promise<boolean> {
+    await this.parts.store.catchUp();
+    const isCurrent = readMembers(this.parts.store)?.version === version;
+    this.reconciler.loop.isDue ||= !isCurrent;
+    return isCurrent;
   }
 
   /**
@@ -141,7 +166,13 @@ export class VoterChanges {
     const { node } = this.parts.settings;
     const mine = known.find((member) => memberOf(member, new Map([[node, self]])));
     if (!votersOf(members).includes(node)) {
-      if (mine && !hasOtherVoter(mine, known)) return;
+      // Keep voting until the successor does, so that a handover never reduces the failures that are tolerated.
+      const needed = members.voteOrder && !mine?.isLearner ? votersOf(members).length : 1;
+      if (mine && otherVoters(mine, known).length < needed) {
+        this.reconciler.loop.isUnfinished = true;
+        return this.etcd.resume(node, self);
+      }
+      if (mine && !(await this.isCurrent(members))) return;
       if (mine && !(await this.expel(etcd, mine, known))) return;
       await this.etcd.discard();
     } else if (mine) {
@@ -156,10 +187,14 @@ export class VoterChanges {
       await this.etcd.resume(node, self, initialCluster(known, node, self));
       if (!mine.isLearner) return;
       this.reconciler.loop.isUnfinished = true;
-      if (mine.name !== '') await etcd.promote(mine.id);
+      if (mine.name === '') return;
+      await etcd.promote(mine.id);
+      // The next run connects this node to its own member, which may soon be the only one.
+      this.reconciler.loop.isDue = true;
     } else {
       this.reconciler.loop.isUnfinished = true;
       if (known.some(({ isLearner }) => isLearner) || !this.isNext(known, members)) return;
+      if (!(await this.isCurrent(members))) return;
       const all = await etcd.add(peerUrls(self));
       await this.etcd.discard();
       await this.etcd.resume(node, self, initialCluster(all, node, self));

@@ -40,7 +40,9 @@ export class LinkMonitor {
   private async silentLinks(peer: string, member: Member): Promise<SilentLink[]> {
     const { port } = member;
     const addresses = addressesOf(member);
-    const states = await Promise.all(addresses.map((host) => this.network.portState(host, port, probeTimeoutMs)));
+    const states = await Promise.all(
+      addresses.map((host) => this.network.portState(host, port, probeTimeoutMs)),
+    );
     // The node is down, which says nothing about its links.
     if (states.every((state) => state === 'silent')) return [];
     return addresses.flatMap((address, link) => {
@@ -57,10 +59,14 @@ export class LinkMonitor {
         if (failed.length === 0) return [];
         const name = `link${index}`;
         const peers = listOf(failed.map(({ peer, address }) => `${peer} (${address})`));
-        const text = msg('health.clusterLinkDown')`The cluster network ${name} has failed between some nodes, which now depend on the other network.`;
+        const text = msg(
+          'health.clusterLinkDown',
+        )`The cluster network ${name} has failed between some nodes, which now depend on the other network.`;
         return finding(`cluster-${name}-down`, 'warning', text, {
           evidence: msg('health.clusterLinkEvidence')`Node '${this.node}' gets no response from: ${peers}`,
-          remedy: msg('health.clusterLinkRemedy')`Check the cables, the switch and the addresses of that network.`,
+          remedy: msg(
+            'health.clusterLinkRemedy',
+          )`Check the cables, the switch and the addresses of that network.`,
           isShared: true,
         });
       }),

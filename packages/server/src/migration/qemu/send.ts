@@ -168,7 +168,11 @@ async function offerStreams(
   const offered: OfferedVolume[] = [];
   for (const { volid, stream: format } of volumes)
     if (format)
-      offered.push({ volid, format, stream: await offerStream(await migrationAddress(services, target, network)) });
+      offered.push({
+        volid,
+        format,
+        stream: await offerStream(await migrationAddress(services, target, network)),
+      });
   return offered;
 }
 

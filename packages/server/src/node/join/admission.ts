@@ -11,12 +11,12 @@ import { membersPath, peerPort, requireMembers } from '../../cluster/members-doc
 import { documentsWhere } from '../../config-store/catalog/catalog.ts';
 import { anyGuestHasUid } from '../../guests/core/identity.ts';
 import { endMaintenance } from '../../ha/documents.ts';
+import { probePort } from '../../host/net/port-probe.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
 import type { Services } from '../services.ts';
 import { realmsPreview } from './documents/realms.ts';
 import { policyOf } from './documents/rules.ts';
 import { comparableConfigs } from './guest-comparison.ts';
-import { probePort } from '../../host/net/port-probe.ts';
 import { joinApiVersion } from './preflight.ts';
 
 /** Returns what an applicant needs for its preflight checks. `port` is its API port, or 0 for a witness. */

@@ -24,9 +24,9 @@ import { parseGuestPath } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
+import { probePort } from '../../host/net/port-probe.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { Services } from '../services.ts';
-import { probePort } from '../../host/net/port-probe.ts';
 import {
   type Check,
   check,

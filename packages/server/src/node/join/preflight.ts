@@ -18,8 +18,8 @@ import {
   peerPort,
   votersOf,
 } from '../../cluster/members-document.ts';
-import { apiVersion } from '../../host/version.ts';
 import { probePort } from '../../host/net/port-probe.ts';
+import { apiVersion } from '../../host/version.ts';
 
 export interface Check {
   readonly state: 'ok' | 'warning' | 'error';

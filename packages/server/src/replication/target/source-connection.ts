@@ -20,7 +20,9 @@ export async function withSource<T>(
   { services, job, offer, task }: IncomingReplica,
   work: (connection: TLSSocket, server: Server) => Promise<T>,
 ): Promise<T> {
-  const { server, address } = await listenForNode(await migrationAddress(services, offer.source, offer.network));
+  const { server, address } = await listenForNode(
+    await migrationAddress(services, offer.source, offer.network),
+  );
   try {
     announceTargetEndpoint(services.paths, replicaEndpointName(job), address);
     const signal = withTimeLimit(task.signal, connectTimeoutMs);

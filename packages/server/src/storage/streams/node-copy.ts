@@ -1,11 +1,11 @@
 /** Copies volumes to other nodes of the cluster. */
 
-import { workingAddress } from '../../cluster/links/working-address.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { volumeFetch } from '@ryokan/api/methods/storage/storage-streams.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { workingAddress } from '../../cluster/links/working-address.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ClusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';

@@ -24,6 +24,7 @@ async function setUp(rows: { type: string; id: string }[], more: object = {}) {
     table,
     testServices({
       store: new MemoryStore(),
+      membership: { votes: { announceShutdown: async () => true } },
       ...more,
       paths,
       settings: { node: 'pve1' },

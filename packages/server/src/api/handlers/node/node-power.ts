@@ -20,6 +20,8 @@ import { replicationParts } from '../migration/replication.ts';
 /** Maximum time in ms that a request waits for the node to leave HA. */
 const haLeaveTimeoutMs = 10_000;
 const unmountTimeoutMs = 8000;
+/** A forwarded request must be answered within 30 s. */
+const voteTimeoutMs = 25_000;
 
 export function powerHandlers(table: HandlerTable, services: DaemonServices): void {
   const assertPowerSafe = () => {
@@ -48,6 +50,7 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
   );
   const finalRuns = new FinalRuns(replicationParts(services));
   table.on(nodeLeaveHa, async ({ ending }) => {
+    const handover = services.membership.votes.announceShutdown(ending, voteTimeoutMs);
     // `leave` comes first, because it marks the node as shutting down, which keeps Ceph's hold in place.
     const [hasLeft] = await Promise.all([
       services.ha.leave(ending === 'none' ? undefined : ending, haLeaveTimeoutMs),
@@ -62,7 +65,7 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
     // systemd would unmount CephFS too late, when the nodes that are already off have cost Ceph its quorum.
     if (ending === 'cluster' && isDone && runningVmids(paths).length === 0)
       await suspendCephFs(host, unmountTimeoutMs);
-    const done: 0 | 1 = isDone ? 1 : 0;
+    const done: 0 | 1 = (await handover) && isDone ? 1 : 0;
     return { done };
   });
   const assertResetSafe = () => {

@@ -118,7 +118,8 @@ export const health = {
   'health.noAnswerFrom': '応答がないメンバー: {0}',
   'health.quorumRemedy': '応答がないメンバーを起動するか、メンバー間のネットワークを復旧してください。',
   'health.singleVote': 'ノード「{0}」に障害が発生すると、クラスタはクォーラムを失います。',
-  'health.clusterLinkDown': '一部のノード間でクラスタネットワーク {0} が切断されており、もう一方のネットワークだけで通信しています。',
+  'health.clusterLinkDown':
+    '一部のノード間でクラスタネットワーク {0} が切断されており、もう一方のネットワークだけで通信しています。',
   'health.clusterLinkEvidence': 'ノード「{0}」から接続できないノード: {1}',
   'health.clusterLinkRemedy': 'そのネットワークのケーブル、スイッチ、アドレスを確認してください。',
   'health.singleVoteEvidence': 'ノードが 2 台の場合、投票権を持つのはどちらか 1 台だけです。',
