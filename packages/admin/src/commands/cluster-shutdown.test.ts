@@ -1,20 +1,56 @@
-import { expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { shutDownNodes } from './cluster-shutdown.ts';
 
-test('powers off the other nodes and then fails with the name of an offline node', async () => {
-  const poweredOff: string[] = [];
-  const steps = {
-    leaveHa: async () => true,
-    stopGuests: async () => {},
+const members = [
+  { name: 'pve1', online: 1, local: 1 },
+  { name: 'pve2', online: 1 },
+];
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] }));
+afterEach(() => void vi.useRealTimers());
+
+/** Guest N has the startup order N and needs `seconds[N - 1]` to shut down. Returns the events with their times. */
+async function shutDown(seconds: readonly number[], nodes = members): Promise<string[]> {
+  const begin = performance.now();
+  const events: string[] = [];
+  const record = (event: string) => void events.push(`${event} at ${(performance.now() - begin) / 1000}`);
+  let guests = seconds.map((_seconds, at) => ({ node: `pve${(at % 2) + 1}`, vmid: at + 1, order: at + 1 }));
+  const steps: Parameters<typeof shutDownNodes>[1] = {
+    prepare: async () => {},
+    runningGuests: async (node) => guests.filter((guest) => guest.node === node),
+    async stopGuests(_node, vmids, timeout) {
+      const [vmid = 0] = vmids ?? [];
+      record(`ask ${vmid}`);
+      await new Promise((resolve) => setTimeout(resolve, Math.min(timeout, seconds[vmid - 1] ?? 0) * 1000));
+      guests = guests.filter((guest) => guest.vmid !== vmid);
+    },
     finish: async () => {},
-    powerOff: async (node: string) => void poweredOff.push(node),
+    powerOff: async (node) => record(`off ${node}`),
   };
-  const members = [
-    { type: 'node', name: 'pve1', online: 1, local: 1 },
-    { type: 'node', name: 'pve2', online: 1 },
-    { type: 'node', name: 'pve3', online: 0 },
-  ];
-  await expect(shutDownNodes(members, steps, () => {})).rejects.toThrow('may still run: pve3.');
-  expect(poweredOff).toEqual(['pve2', 'pve1']);
-  await shutDownNodes(members.slice(0, 2), steps);
+  const done = shutDownNodes(nodes, steps, 120, () => {}).catch((error: unknown) => record(String(error)));
+  await vi.runAllTimersAsync();
+  await done;
+  return events;
+}
+
+test.each([
+  ['follows the startup order across nodes', [5, 5, 5], 5, 10, 15],
+  ['keeps the total timeout if no guest reacts', [999, 999, 999], 40, 80, 120],
+  ['lets a slow guest finish after its share of the time', [5, 5, 70], 40, 70, 75],
+])('a cluster shutdown %s', async (_title, seconds, second, third, end) => {
+  expect(await shutDown(seconds)).toEqual([
+    'ask 3 at 0',
+    `ask 2 at ${second}`,
+    `ask 1 at ${third}`,
+    `off pve2 at ${end}`,
+    `off pve1 at ${end}`,
+  ]);
+});
+
+test('powers off the other nodes and then fails with the name of an offline node', async () => {
+  expect(await shutDown([], [...members, { name: 'pve3', online: 0 }])).toEqual([
+    'off pve2 at 0',
+    'off pve1 at 0',
+    expect.stringContaining('may still run: pve3.'),
+  ]);
 });

@@ -1,47 +1,75 @@
 /**
  * Implements `./ryokan cluster shutdown`, which shuts down all guests and powers off all nodes, for example
- * when a UPS runs low. All nodes finish a step before the next step begins. The cluster therefore keeps its
- * quorum and its storages until the last guest has stopped.
+ * when a UPS runs low. No node powers off before the last guest has stopped, so the cluster keeps its quorum and
+ * its storages until then.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '@ryokan/api/errors.ts';
-import type { DataPaths } from '@ryokan/server/host/paths.ts';
-import { pathsOf } from '../node-settings.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
+import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
+import { lxcConfigGet, lxcList } from '@ryokan/api/methods/lxc/lxc.ts';
+import { nodeLeaveHa, nodePower } from '@ryokan/api/methods/node/node-power.ts';
+import { nodeStopall } from '@ryokan/api/methods/node/nodes.ts';
+import { qemuConfigGet, qemuList } from '@ryokan/api/methods/qemu/qemu.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { type ClusterClient, daemonClient } from '@ryokan/server/cluster/rpc/cluster-client.ts';
+import { parseStartup } from '@ryokan/server/guests/startup-order.ts';
+import { waitUntil } from '@ryokan/server/util/wait-until.ts';
+import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
-import { client } from './shutdown-guests.ts';
 
-const defaultGuestTimeoutSeconds = 120;
-/** How long HA and the final replication may take after the guests of a node have stopped. */
-const haTimeoutMs = 120_000;
+const defaultTimeoutSeconds = 120;
+/** The longest timeout that `stopall` accepts. */
+const maxGuestSeconds = 7200;
+/** The time that a guest gets even if it is asked late, for example because it was migrating. */
+const minGuestSeconds = 3;
+/** The time that HA and the final replication get even if the guests have used up the timeout. */
+const minHaSeconds = 30;
+/** The share of the timeout that is reserved for the lowest startup order, on which the other guests depend. */
+const lastOrderShare = 1 / 3;
+/** The share of the timeout for which a slow node may delay the guests of the others. */
+const listingShare = 1 / 4;
 
 interface ClusterNode {
-  readonly type: string;
   readonly name: string;
-  readonly online?: number;
-  readonly local?: number;
+  readonly online?: number | undefined;
+  readonly local?: number | undefined;
+}
+
+interface RunningGuest {
+  readonly node: string;
+  readonly vmid: number;
+  readonly order: number;
 }
 
 export async function cluster(args: string[]): Promise<number> {
   const options = {
     data: { type: 'string' },
-    timeout: { type: 'string', default: String(defaultGuestTimeoutSeconds) },
+    timeout: { type: 'string', default: String(defaultTimeoutSeconds) },
   } as const;
   const { values, positionals } = parseOptions(args, options, true);
   if (positionals.join(' ') !== 'shutdown')
     throw new Problem("use 'ryokan cluster shutdown' or 'ryokan cluster update'", 2);
   if (!/^\d+$/.test(values.timeout)) throw new Problem(`--timeout takes seconds, not '${values.timeout}'`, 2);
   const paths = pathsOf(values.data);
-  const members = (await get<ClusterNode[]>(paths, '/cluster/status')).filter(({ type }) => type === 'node');
-  await shutDownNodes(members, new NodeSteps(paths, values.timeout));
+  if (!runningDaemon(paths))
+    throw new Problem(`no node runs at ${paths.root}; run this command on another node`);
+  const client = daemonClient(paths, { pollMs: 500, retrySeconds: 10 });
+  const members = (await client.getOnce('localhost', clusterStatus, {})).filter(
+    ({ type }) => type === 'node',
+  );
+  await shutDownNodes(members, new NodeSteps(client), Math.min(Number(values.timeout), maxGuestSeconds));
   return 0;
 }
 
 /** A failed step never stops the shutdown, because the power may fail in any case. Rejects at the end instead. */
 export async function shutDownNodes(
   members: readonly ClusterNode[],
-  steps: Pick<NodeSteps, 'leaveHa' | 'stopGuests' | 'finish' | 'powerOff'>,
+  steps: Pick<NodeSteps, 'prepare' | 'runningGuests' | 'stopGuests' | 'finish' | 'powerOff'>,
+  timeoutSeconds: number,
   report: (line: string) => void = note,
 ): Promise<void> {
+  const deadline = performance.now() + timeoutSeconds * 1000;
+  const secondsLeft = () => (deadline - performance.now()) / 1000;
   const failed = new Set<string>();
   const fail = (node: string, reason: string) => {
     failed.add(node);
@@ -52,9 +80,47 @@ export async function shutDownNodes(
   const nodes = members.filter(({ online }) => online);
   const onAll = (step: (node: string) => Promise<unknown>, some = nodes) =>
     Promise.all(some.map(({ name }) => step(name).catch((error: unknown) => fail(name, messageOf(error)))));
-  await onAll((node) => steps.leaveHa(node));
-  await onAll((node) => steps.stopGuests(node));
-  await onAll((node) => steps.finish(node));
+  const prepared = new Map(nodes.map((node) => [node.name, onAll((name) => steps.prepare(name), [node])]));
+  const stop = async (node: string, guests: readonly RunningGuest[] | undefined) => {
+    await prepared.get(node);
+    const seconds = Math.max(Math.round(secondsLeft()), Math.min(minGuestSeconds, timeoutSeconds));
+    if (guests?.length !== 0)
+      await steps.stopGuests(
+        node,
+        guests?.map(({ vmid }) => vmid),
+        seconds,
+      );
+  };
+
+  const list = (node: string) => steps.runningGuests(node).catch(() => undefined);
+  const lists = await Promise.all(nodes.map(({ name }) => within(timeoutSeconds * listingShare, list(name))));
+  const guests = lists.flatMap((listed) => listed ?? []);
+  const stops = [
+    onAll(
+      (node) => stop(node, undefined),
+      nodes.filter((_node, index) => !lists[index]),
+    ),
+  ];
+  const orders = [...new Set(guests.map(({ order }) => order))].sort((a, b) => b - a);
+  for (const [index, order] of orders.entries()) {
+    // A guest that overruns its share no longer delays the next order, but still has until the deadline.
+    const share = (secondsLeft() - timeoutSeconds * lastOrderShare) / (orders.length - index);
+    if (index > 0) await within(share, Promise.all(stops));
+    stops.push(
+      onAll((node) =>
+        stop(
+          node,
+          guests.filter((guest) => guest.node === node && guest.order === order),
+        ),
+      ),
+    );
+  }
+  await Promise.all(stops);
+  await onAll(async (node) => {
+    // A guest that was migrating may have arrived in the meantime.
+    await stop(node, await steps.runningGuests(node));
+    await steps.finish(node, Math.max(secondsLeft(), minHaSeconds));
+  });
   // This node goes last, because it relays the calls to the others.
   for (const isLocal of [false, true])
     await onAll(
@@ -67,40 +133,57 @@ export async function shutDownNodes(
     );
 }
 
+/** Resolves to undefined if `work` takes longer. The work continues. */
+function within<T>(seconds: number, work: Promise<T>): Promise<T | undefined> {
+  const timeout = new Promise<undefined>((resolve) => {
+    setTimeout(() => resolve(undefined), Math.max(0, seconds * 1000)).unref();
+  });
+  return Promise.race([work, timeout]);
+}
+
 class NodeSteps {
-  constructor(
-    private readonly paths: DataPaths,
-    private readonly timeoutSeconds: string,
-  ) {}
+  constructor(private readonly client: ClusterClient) {}
+
+  async prepare(node: string): Promise<void> {
+    // A guest cannot shut down during a backup.
+    const stopBackups = async () => {
+      const upid = String(await this.client.send(node, backupRun, { node, stop: true }));
+      if (parseUpid(upid)) await this.client.waitForTask(upid);
+    };
+    await Promise.all([this.leaveHa(node), stopBackups().catch((error: unknown) => note(messageOf(error)))]);
+  }
 
   /** Tells HA to neither restart nor move the node's guests. Returns whether HA has released the node. */
-  async leaveHa(node: string): Promise<boolean> {
-    const leave = (ending: string) =>
-      this.post(node, 'leave-ha', '--ending', ending, '--output-format', 'json');
+  private async leaveHa(node: string): Promise<boolean> {
+    const leave = (ending: 'cluster' | 'reboot') => this.client.send(node, nodeLeaveHa, { node, ending });
     // Nodes of an earlier release do not know 'cluster'. By default, their guests also wait during a reboot.
-    const { stdout } = await leave('cluster').catch(() => leave('reboot'));
-    return (JSON.parse(stdout) as { done: number }).done === 1;
+    return (await leave('cluster').catch(() => leave('reboot'))).done === 1;
   }
 
-  async stopGuests(node: string): Promise<void> {
-    printLine(`shutting down the guests of node '${node}'`);
-    await this.post(node, 'vzdump', '--stop', '1').catch((error: unknown) => note(messageOf(error)));
-    await this.post(node, 'stopall', '--timeout', this.timeoutSeconds);
+  /** Without `vmids`, shuts down all guests of the node. */
+  async stopGuests(node: string, vmids: readonly number[] | undefined, timeout: number): Promise<void> {
+    printLine(`shutting down the guests of node '${node}' within ${timeout} s: ${vmids?.join(' ') ?? 'all'}`);
+    const params = { node, timeout, ...(vmids ? { vms: vmids.join(',') } : {}) };
+    const upid = await this.client
+      .send(node, nodeStopall, { ...params, 'at-once': true })
+      .catch((error: unknown) => {
+        // Nodes of an earlier release do not know 'at-once'.
+        if (!(error instanceof RyokanError) || error.code !== 'parameter') throw error;
+        return this.client.send(node, nodeStopall, params);
+      });
+    await this.client.waitForTask(upid, (warning) => note(String(warning)));
   }
 
-  async finish(node: string): Promise<void> {
-    // A guest that was migrating may have arrived in the meantime.
-    if ((await this.runningGuests(node)).length > 0) await this.stopGuests(node);
+  async finish(node: string, timeoutSeconds: number): Promise<void> {
     const left = await this.runningGuests(node);
-    if (left.length > 0) throw new Problem(`still running: ${left.join(' ')}`);
-    for (const end = Date.now() + haTimeoutMs; !(await this.leaveHa(node)); await sleep(1000))
-      if (Date.now() > end)
-        throw new Problem('high availability or the final replication has not finished in time');
+    if (left.length > 0) throw new Problem(`still running: ${left.map(({ vmid }) => vmid).join(' ')}`);
+    if (!(await waitUntil(() => this.leaveHa(node), { intervalMs: 1000, timeoutMs: timeoutSeconds * 1000 })))
+      throw new Problem('high availability or the final replication has not finished in time');
   }
 
   async powerOff(node: string): Promise<void> {
     try {
-      await this.post(node, 'status', '--command', 'shutdown');
+      await this.client.send(node, nodePower, { node, command: 'shutdown' });
       printLine(`node '${node}' is powering off`);
     } catch (error) {
       // A node that shares its machine or runs without systemd is ready for the loss of power all the same.
@@ -109,18 +192,20 @@ class NodeSteps {
     }
   }
 
-  private async runningGuests(node: string): Promise<number[]> {
-    const list = (type: string) =>
-      get<{ vmid: number; status: string }[]>(this.paths, `/nodes/${node}/${type}`);
-    const guests = [...(await list('qemu')), ...(await list('lxc'))];
-    return guests.filter(({ status }) => status !== 'stopped').map(({ vmid }) => vmid);
+  async runningGuests(node: string): Promise<RunningGuest[]> {
+    const { client } = this;
+    const [vms, containers] = await Promise.all([
+      client.getOnce(node, qemuList, { node }),
+      client.getOnce(node, lxcList, { node }),
+    ]);
+    const running = [...vms, ...containers].filter(({ status }) => status !== 'stopped');
+    return Promise.all(
+      running.map(async ({ vmid }) => {
+        const method = vms.some((vm) => vm.vmid === vmid) ? qemuConfigGet : lxcConfigGet;
+        // A guest with an unreadable config must be shut down too.
+        const config: object = await client.getOnce(node, method, { node, vmid }).catch(() => ({}));
+        return { node, vmid, order: parseStartup('startup' in config ? String(config.startup) : '').order };
+      }),
+    );
   }
-
-  private post(node: string, path: string, ...options: string[]) {
-    return client(this.paths, ['pvesh', 'create', `/nodes/${node}/${path}`, ...options]);
-  }
-}
-
-async function get<T>(paths: DataPaths, path: string): Promise<T> {
-  return JSON.parse((await client(paths, ['pvesh', 'get', path, '--output-format', 'json'])).stdout) as T;
 }

@@ -142,6 +142,8 @@ export interface BulkStop {
   /** Shutdown timeout in seconds for guests that do not configure their own. */
   readonly timeout: number;
   readonly forceStop: boolean;
+  /** Makes `timeout` the total, which overrides the order, `max_workers` and longer timeouts of the guests. */
+  readonly isAtOnce?: boolean;
   /** Guests that HA would start again. They are skipped with a warning. */
   readonly keptByHa: ReadonlySet<number>;
 }
@@ -160,7 +162,13 @@ export async function stopInOrder(
   const groups = new Map<number, OrderedGuest[]>();
   for (const guest of guests.reverse()) groups.set(guest.order, [...(groups.get(guest.order) ?? []), guest]);
   let done = 0;
-  for (const group of groups.values()) {
+  const deadline = options.isAtOnce ? performance.now() + options.timeout * 1000 : Infinity;
+  const limitsFor = (down = options.timeout) => ({
+    timeout: Math.min(down, Math.max(0, Math.ceil((deadline - performance.now()) / 1000))),
+    forceStop: options.forceStop,
+  });
+  const maxWorkers = options.isAtOnce ? undefined : datacenterOption(services.store, 'max_workers');
+  for (const group of options.isAtOnce ? [guests] : groups.values()) {
     const stop = async ({ vmid, type, down }: OrderedGuest): Promise<void> => {
       const { label } = guestDrivers[type];
       if (options.keptByHa.has(vmid)) {
@@ -173,8 +181,7 @@ export async function stopInOrder(
         );
       }
       try {
-        const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
-        await withLockedGuest(services, { type, vmid }, task, (guest) => guest.shutdown(limits));
+        await withLockedGuest(services, { type, vmid }, task, (guest) => guest.shutdown(limitsFor(down)));
         task.log(msg('guest.hasShutDown')`${label} ${vmid} has shut down`);
       } catch (error) {
         task.warn(msg('guest.notShutDown')`${label} ${vmid} failed to shut down: ${textOf(error)}`);
@@ -182,7 +189,7 @@ export async function stopInOrder(
       task.progress(++done / guests.length, msg('guest.named')`${label} ${vmid}`);
     };
     const queue = group.values();
-    const workers = Number(datacenterOption(services.store, 'max_workers') ?? group.length);
+    const workers = Number(maxWorkers ?? group.length);
     await Promise.all(
       Array.from({ length: workers }, async () => {
         for (const guest of queue) await stop(guest);

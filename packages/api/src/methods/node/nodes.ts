@@ -386,6 +386,13 @@ export const nodeStopall = defineMethod({
         description: 'Shutdown timeout for each guest in seconds.',
       }),
     ),
+    'at-once': Optional(
+      Type.Boolean({
+        default: false,
+        extension: true,
+        description: 'Shut down all selected guests concurrently, and give none of them more than `timeout`.',
+      }),
+    ),
   }),
   returns: Type.String(),
   permission: { user: 'all' },

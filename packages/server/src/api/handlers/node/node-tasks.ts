@@ -46,9 +46,9 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   table.onTask(nodeStopall, {
     check: (params, call) => authorizeGuests(call, vmids(params.vms), 'VM.PowerMgmt'),
     run: (params, task) => {
-      const { timeout = 180, 'force-stop': forceStop = true } = params;
+      const { timeout = 180, 'force-stop': forceStop = true, 'at-once': isAtOnce = false } = params;
       const keptByHa = guestsKeptRunning(services);
-      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop, keptByHa }, task);
+      return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop, keptByHa, isAtOnce }, task);
     },
   });
   table.onTask(nodeRecoverGuests, {
