@@ -2,6 +2,7 @@
  * Keeps real copies of Ceph's configuration and keys in /etc/ceph, so that Ceph starts without Ryokan and etcd.
  * Files that Ryokan did not write are never replaced.
  */
+
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,6 +12,7 @@ import { update } from '../../config-store/store.ts';
 import { ensureDir, readTextIfPresent, type WriteOptions, writeFileAtomic } from '../../host/files.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import { findUser } from '../../host/process/users.ts';
+import { managedConfHeader as header } from '../../storage/tools/managed-ceph.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { localDaemons } from '../daemons/daemon.ts';
@@ -25,8 +27,6 @@ export const localCephFiles = {
   adminKeyring: '/etc/ceph/ceph.client.admin.keyring',
   crashKeyring: '/etc/ceph/ceph.client.crash.keyring',
 } as const;
-
-const header = '# Written by Ryokan. Changes are overwritten; edit /etc/pve/ceph.conf instead.\n';
 
 /**
  * Returns false for a node that shares /etc/ceph with the machine's other nodes, as in a development checkout. A lab

@@ -2,6 +2,7 @@
  * Storage definitions that use the managed cluster. Each has a key that is limited to its pools or its file system,
  * because the unprivileged QEMU processes can read the key of an RBD storage.
  */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,6 +17,7 @@ import {
 } from '../../storage/definitions.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { isOn } from '../../storage/storage-config.ts';
+import { shareMonitor } from '../../storage/tools/managed-ceph.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
 import { type CephOptions, cephChange, cephQuery, queryTimeoutMs } from '../command.ts';
 import { fsidOf, isCephManaged, readCephConf } from '../config/documents.ts';
@@ -114,7 +116,9 @@ export async function managedLogin(
   values: PropertyValues,
 ): Promise<PropertyValues> {
   if ((type !== 'rbd' && type !== 'cephfs') || !usesManagedCluster(services)) return {};
-  if ([values.monhost, values.username, values.keyring].some((value) => value !== undefined)) return {};
+  if (values.username !== undefined || values.keyring !== undefined) return {};
+  const monitors = readCephConf(services.store)?.get('global', 'mon_host') ?? '';
+  if (values.monhost !== undefined && !(await shareMonitor(String(values.monhost), monitors))) return {};
   if (skipInDryRun('creates a Ceph user for the storage')) return {};
   const options = { timeoutMs: queryTimeoutMs() };
   if (type === 'rbd') return issueKey(type, values, options);

@@ -1,4 +1,6 @@
 /** Runs `ceph` and `rbd` with the monitors and keyring of a storage, and translates their errors. */
+
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -10,6 +12,7 @@ import { findUser, guestUser } from '../../host/process/users.ts';
 import { cpuSlowdown, storageTimeoutFactor } from '../../util/slowdown.ts';
 import type { DriverHost, StorageConfig } from '../driver.ts';
 import { imageInUseError } from '../errors.ts';
+import { managedConfHeader, shareMonitor } from './managed-ceph.ts';
 
 /** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
 const commandTimeoutMs = 20_000;
@@ -74,7 +77,7 @@ export class CephClient {
    */
   async writeConfiguration(): Promise<void> {
     const { monhost } = this.properties;
-    const keyring = this.keyring ?? readTextIfPresent(`/etc/ceph/ceph.client.${this.user}.keyring`);
+    const keyring = this.keyring ?? (await this.keyringOfHost());
     const cluster =
       monhost === undefined
         ? readTextIfPresent('/etc/ceph/ceph.conf')
@@ -90,10 +93,22 @@ export class CephClient {
     const path = join(this.folder, 'keyring');
     await ensureDir(this.folder, { mode: 0o711 });
     if (keyring !== undefined) await this.writeIfChanged(path, keyring);
+    else await rm(path, { force: true });
     await this.writeIfChanged(
       this.configurationPath,
       `${cluster}\n[client.${this.user}]\nkeyring = ${path}\n`,
     );
+  }
+
+  /** The managed cluster's admin key is useless for an external cluster, and QEMU could read the copy. */
+  private async keyringOfHost(): Promise<string | undefined> {
+    const { monhost } = this.properties;
+    if (monhost !== undefined && this.user === 'admin') {
+      const conf = readTextIfPresent('/etc/ceph/ceph.conf') ?? '';
+      const monitors = /^\s*mon[_ -]host\s*=(.*)$/m.exec(conf)?.[1] ?? '';
+      if (conf.startsWith(managedConfHeader) && !(await shareMonitor(monhost, monitors))) return undefined;
+    }
+    return readTextIfPresent(`/etc/ceph/ceph.client.${this.user}.keyring`);
   }
 
   private async writeIfChanged(path: string, text: string): Promise<void> {
