@@ -1,17 +1,16 @@
 /** Looks for signs that a node is still running, although the user has declared it powered off. */
-import { connect } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isIp } from '@ryokan/api/ip-syntax.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { errorCode } from '../host/files.ts';
+import { portState } from '../host/net/port-probe.ts';
+import { run } from '../host/process/exec.ts';
 import { formerAddress, nodeResponds } from './former-member.ts';
-import { readMembers } from './members-document.ts';
+import { peerPort, readMembers } from './members-document.ts';
 import { isOwnAddress } from './pki/cluster-certificates.ts';
 
 const probeTimeoutMs = 2000;
-
-type PortState = 'open' | 'refused' | 'silent';
+const sshPort = 22;
 
 /**
  * Throws if a machine responds at an address of the member or former member. With `isAddressReused`, only a response
@@ -21,16 +20,20 @@ export async function assertPoweredOff(
   store: Pick<ConfigStore, 'get'>,
   name: string,
   isAddressReused: boolean,
-  probe: (host: string, port: number) => Promise<PortState> = probePortState,
+  probes = { portState, respondsBehindFirewall },
 ): Promise<void> {
   const member = readMembers(store)?.nodes[name];
   const node = member ?? formerAddress(store, name);
   if (!node) return;
   const addresses = isAddressReused ? [] : [node.address, node.address1].flatMap((host) => host ?? []);
-  const [responds, states] = await Promise.all([
-    nodeResponds(node),
-    Promise.all(addresses.map((host) => probe(host, node.port))),
-  ]);
+  const isUp = async (host: string) => {
+    const state = await probes.portState(host, node.port, probeTimeoutMs);
+    if (state === 'open') return member !== undefined;
+    // Any other response at an address of this machine says nothing about the other node.
+    if (isIp(host) && isOwnAddress(host)) return false;
+    return state === 'refused' || probes.respondsBehindFirewall(host);
+  };
+  const [responds, areUp] = await Promise.all([nodeResponds(node), Promise.all(addresses.map(isUp))]);
   if (responds)
     throw new RyokanError(
       'state',
@@ -38,12 +41,7 @@ export async function assertPoweredOff(
         'cluster.recoverNodeAnswers',
       )`Node '${name}' responds, so it is not powered off. Migrate its guests instead, or power it off first`,
     );
-  const liveAddress = addresses.find((host, index) =>
-    // A refusal at an address of this machine comes from this machine, and says nothing about the other node.
-    states[index] === 'refused'
-      ? !(isIp(host) && isOwnAddress(host))
-      : states[index] === 'open' && member !== undefined,
-  );
+  const liveAddress = addresses.find((_host, index) => areUp[index]);
   if (liveAddress !== undefined)
     throw new RyokanError(
       'state',
@@ -53,15 +51,13 @@ export async function assertPoweredOff(
     );
 }
 
-function probePortState(host: string, port: number): Promise<PortState> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: probeTimeoutMs });
-    const end = (state: PortState) => {
-      socket.destroy();
-      resolve(state);
-    };
-    socket.once('connect', () => end('open'));
-    socket.once('error', (error) => end(errorCode(error) === 'ECONNREFUSED' ? 'refused' : 'silent'));
-    socket.once('timeout', () => end('silent'));
-  });
+/** Returns whether a machine responds at `host` although a firewall drops the requests to its API. */
+async function respondsBehindFirewall(host: string): Promise<boolean> {
+  // The neighbor table would call a host reachable for up to 45 s after its last response.
+  if (isIp(host)) await run('ip', ['neighbor', 'flush', 'to', host]);
+  const states = await Promise.all([sshPort, peerPort].map((port) => portState(host, port, probeTimeoutMs)));
+  if (states.some((state) => state !== 'silent')) return true;
+  return (
+    isIp(host) && (await run('ip', ['neighbor', 'show', 'to', host, 'nud', 'reachable'])).stdout.trim() !== ''
+  );
 }

@@ -7,6 +7,7 @@ import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/c
 import { msg } from '@ryokan/api/text.ts';
 import { cephPreview } from '../../ceph/config/join.ts';
 import { applicantApiVersion } from '../../cluster/features.ts';
+import { nodeResponds } from '../../cluster/former-member.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
 import { documentsWhere } from '../../config-store/catalog/catalog.ts';
 import { anyGuestHasUid } from '../../guests/core/identity.ts';
@@ -14,6 +15,7 @@ import { endMaintenance } from '../../ha/documents.ts';
 import { probePort } from '../../host/net/port-probe.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
 import type { Services } from '../services.ts';
+import { assertRemovalSparesGuests } from './change-checks.ts';
 import { realmsPreview } from './documents/realms.ts';
 import { policyOf } from './documents/rules.ts';
 import { comparableConfigs } from './guest-comparison.ts';
@@ -65,6 +67,7 @@ type AdmitParams = Omit<ParamsOf<typeof clusterAdmit>, 'join-token'>;
 export async function admit(
   { membership, store }: Services,
   params: AdmitParams,
+  liveness: Parameters<typeof assertRemovalSparesGuests>[2],
 ): Promise<ResultOf<typeof clusterAdmit>> {
   const {
     node: name,
@@ -93,6 +96,18 @@ export async function admit(
   // Do not wait for the other members to apply the removal. That way they restart only once, for both the
   // removal and the new node.
   if (force && membership.hasConflictingMember(name, authority)) {
+    const member = membership.members?.nodes[name];
+    // A node that has left without the cluster's knowledge replaces itself.
+    if (member && (member.fingerprint !== fingerprint || member.address !== address)) {
+      if (await nodeResponds(member))
+        throw new RyokanError(
+          'state',
+          msg(
+            'cluster.replacesLiveNode',
+          )`Node '${name}' is still running at ${member.address}, so it was not replaced. Give the new node another name, or power the old one off first`,
+        );
+      assertRemovalSparesGuests(store, name, liveness);
+    }
     await endMaintenance(store, name, 'cluster');
     await membership.remove(name, 'removed', () => false);
   }

@@ -109,10 +109,10 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       fingerprint: certificate.fingerprint,
     };
   });
-  table.on(clusterAddNode, (params) => admit(services, params));
+  table.on(clusterAddNode, (params) => admit(services, params, services.ha.env.nodes()));
   table.on(clusterAdmit, ({ 'join-token': token, ...params }) => {
     assertValidJoinToken(store, settings.node, token);
-    return admit(services, params);
+    return admit(services, params, services.ha.env.nodes());
   });
   table.on(clusterPreview, ({ 'join-token': token, addresses, port = 8006 }) => {
     assertValidJoinToken(store, settings.node, token);

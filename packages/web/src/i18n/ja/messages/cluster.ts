@@ -63,6 +63,8 @@ export const cluster = {
   'cluster.recoverNoGuests': 'ノード「{0}」にゲストはありません。',
   'cluster.recoverNotOnNode':
     'ゲスト {0} はノード「{1}」にないため、復旧されませんでした。VMID とノードを確認してください。',
+  'cluster.replacesLiveNode':
+    'ノード「{0}」は {1} で動作中のため、置き換えませんでした。新しいノードに別の名前を付けるか、先に古いノードの電源を切ってください',
   'cluster.recoverHostUp':
     'ノード「{1}」のアドレス {0} でマシンが動作しています。Ryokan が停止していてもゲストは動き続けるため、先にノードの電源を切ってください。このアドレスを現在は別のマシンが使用している場合は、「pvecm recover-guests」に「--address-reused 1」を付けて実行してください。',
   'cluster.recoverNodeAnswers':
