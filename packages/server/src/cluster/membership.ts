@@ -4,6 +4,7 @@
  * call completes any interrupted step.
  */
 
+import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { documentsWhere } from '../config-store/catalog/catalog.ts';
@@ -25,6 +26,7 @@ import { isFormerMember, nodeResponds } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
 import { askToRemove, detachFromCluster, type LeaveOptions } from './leave.ts';
 import { LinkMonitor, linkProbeIntervalMs } from './links/monitor.ts';
+import { renumberingFile } from './links/renumbering.ts';
 import { changeMembers, markLeaving, setMember } from './member-changes.ts';
 import {
   addressesOf,
@@ -278,6 +280,7 @@ export class Membership {
       documentsWhere(store, ({ scope }) => scope === 'membership').map(({ path }) => ({ path, text: null })),
     );
     await this.etcd.discard();
+    await rm(renumberingFile.path(paths), { force: true });
     await removeIdentity(paths);
   }
 

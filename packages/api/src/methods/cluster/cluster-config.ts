@@ -407,6 +407,24 @@ export const clusterSetLinks = defineMethod({
   cli: { command: 'pvecm links' },
 });
 
+export const clusterRenumber = defineMethod({
+  id: 'cluster.config.renumber',
+  verb: 'POST',
+  path: '/cluster/config/renumber',
+  description:
+    'Tells this node the new addresses of the cluster members. Needs no quorum. Run it on every node with the same list, after the machines have their new addresses.',
+  params: Type.Object({
+    addresses: Type.String({
+      maxLength: 4096,
+      description: 'Comma-separated pairs of IP addresses: OLD=NEW.',
+    }),
+  }),
+  returns: Null(),
+  permission: { user: 'root' },
+  extension: true,
+  cli: { command: 'pvecm renumber', args: ['addresses'] },
+});
+
 export const clusterLeave = defineMethod({
   id: 'cluster.config.leave',
   verb: 'POST',

@@ -2,6 +2,7 @@
  * Manages this node's etcd member. Like a guest, it runs as a separate process that outlives the daemon, so
  * restarting or upgrading the daemon does not cost the cluster a vote.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -15,6 +16,7 @@ import { launch } from '../../host/process/launch.ts';
 import { readPidFile, removePidFile } from '../../host/process/pidfile.ts';
 import { uptime, uptimeOf } from '../../host/process/procfs.ts';
 import { signalProcess, waitForExit } from '../../host/process/terminate.ts';
+import { proxyEnvironment } from '../links/renumbering.ts';
 import { addressesOf, clientUrls, type Member, peerUrls } from '../members-document.ts';
 import { isOwnAddress } from '../pki/cluster-certificates.ts';
 
@@ -114,7 +116,7 @@ export class EtcdProcess {
     launch('etcd', args, {
       log: join(this.paths.log, 'etcd.log'),
       pidFile: this.pidFile,
-      env: { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' },
+      env: { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', ...proxyEnvironment(this.paths) },
     });
     writeFileSync(this.settingsFile, settings);
   }
@@ -162,6 +164,7 @@ export class EtcdProcess {
   private settingsOf(member: Links, missing: readonly string[] = []): string {
     const trusted = createHash('sha256')
       .update(readFileSync(clusterFiles(this.paths).ca))
+      .update(Object.values(proxyEnvironment(this.paths)).join())
       .digest('hex');
     return JSON.stringify([clientUrls(member), trusted, ...(missing.length > 0 ? [missing] : [])]);
   }

@@ -15,8 +15,15 @@ import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { retryWhile } from '../../util/wait-until.ts';
 import { ownFeatures } from '../features.ts';
 import { wasRemoved } from '../former-member.ts';
+import {
+  endRenumberingIfRecorded,
+  RenumberingProxy,
+  renumbered,
+  renumberingFile,
+} from '../links/renumbering.ts';
 import { changeMembers, forgetMembers, setMember } from '../member-changes.ts';
 import {
+  addressesOf,
   allMembers,
   clientUrls,
   type Member,
@@ -65,6 +72,7 @@ export class EtcdReconciler {
   readonly restored: RestoredCluster;
   readonly loop: ReconcileLoop;
   private readonly voters: VoterChanges;
+  private readonly proxy = new RenumberingProxy();
   /** When the node's address in cluster.json was first found missing on this host. */
   private missingSince: number | undefined;
 
@@ -93,7 +101,7 @@ export class EtcdReconciler {
     if (!stored) return this.handleRemoval();
     const trusted = trustedAuthorities(store, members);
     if (trusted !== '') await storeTrusted(paths, trusted);
-    const self = this.currentSelf(stored);
+    const self = this.currentSelf(await this.applyRenumbering(stored, members));
     const round = { members, self };
     const known = await this.knownMembers(round);
     if (!this.etcd.isRunning && this.etcd.hasData && (await this.hasChangedSince(members))) return;
@@ -104,8 +112,29 @@ export class EtcdReconciler {
     await this.connect(known, round);
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self))
       await reportTrust(store, settings.node, trusted, existsSync(clusterFiles(paths).next));
+    await endRenumberingIfRecorded(
+      paths,
+      members,
+      known.flatMap(({ peerURLs }) => peerURLs),
+    );
     await this.settle(members);
     await this.restored.notifyNodes(members);
+  }
+
+  /** Returns this node's entry with the addresses that `pvecm renumber` has given it. */
+  private async applyRenumbering(stored: Member, members: Members): Promise<Member> {
+    const { paths, settings, log } = this.parts;
+    const renumbering = renumberingFile.read(paths);
+    // The port may be in use. etcd must run in any case, because the other members can still dial it.
+    await this.proxy
+      .update(renumbering, members)
+      .catch((err: unknown) => log.warn({ err }, 'the proxy for changed addresses did not start'));
+    if (!renumbering) return stored;
+    const self = renumbered(stored, renumbering);
+    // The other members verify the certificate against the address that they believe they are dialing.
+    const own = Object.entries(renumbering.changes).filter(([, to]) => addressesOf(self).includes(to));
+    await refreshCertificate(paths, settings.node, [...own.flat(), ...addressesOf(self), ...ownAddresses()]);
+    return self;
   }
 
   /**
@@ -159,10 +188,12 @@ export class EtcdReconciler {
       // etcd could not report its members' current addresses, so also try those in cluster.json.
       const own = this.etcd.isRunning ? clientUrls(self) : [];
       const voters = votersOf(members).flatMap((name) => allMembers(members).get(name) ?? []);
+      const renumbering = renumberingFile.read(this.parts.paths);
+      const urlsOf = (member: Member) => clientUrls(renumbered(member, renumbering));
       // The votes may have moved while this node was away.
       const spares = spareNodes(members).flatMap((name) => members.nodes[name] ?? []);
-      const successors = await respondingUrls(this.parts.paths, spares.flatMap(clientUrls));
-      const urls = [...new Set([...own, ...successors, ...voters.flatMap(clientUrls)])];
+      const successors = await respondingUrls(this.parts.paths, spares.flatMap(urlsOf));
+      const urls = [...new Set([...own, ...successors, ...voters.flatMap(urlsOf)])];
       if (urls.some((url) => !store.endpoints.includes(url)))
         await this.connectTo([...new Set([...urls, ...store.endpoints])]);
       throw error;

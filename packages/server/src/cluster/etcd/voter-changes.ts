@@ -138,12 +138,14 @@ export class VoterChanges {
     const { settings, log } = this.parts;
     const isSettled = this.etcd.isUpToDate(self) || !(this.etcd.isRunning || this.etcd.hasData);
     if (this.restartLock.isHeld && isSettled) await this.restartLock.release();
-    if (!this.etcd.isRunning || this.etcd.isUpToDate(self)) return;
+    if (!this.etcd.isRunning) return;
     const mine = known.find(({ name }) => name === settings.node);
     const urls = peerUrls(self);
     // etcd returns the URLs sorted.
     const hasOtherPeerUrls = mine?.peerURLs.join() !== [...urls].sort().join();
     if (mine && !mine.isLearner && hasOtherPeerUrls) await etcd.updatePeerUrls(mine.id, urls);
+    // A member that has restarted without quorum is up to date, but could not record its URLs then.
+    if (this.etcd.isUpToDate(self)) return;
     const others = known.filter((member) => member !== mine && !member.isLearner && member.name !== '');
     const isAlone = others.length === 0 || self.leaving !== undefined;
     if (!isAlone && !(await this.restartLock.tryAcquire())) return;

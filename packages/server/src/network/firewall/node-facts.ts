@@ -1,7 +1,9 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
+
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
+import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { isBridge, routes } from '../bridge.ts';
@@ -28,11 +30,14 @@ export async function nodeFacts(host: FirewallHost): Promise<NodeFacts> {
   };
 }
 
-function peersOf({ store, settings }: Pick<FirewallHost, 'store' | 'settings'>): Peer[] {
+function peersOf({ store, settings, paths }: FirewallHost): Peer[] {
+  const renumbering = renumberingFile.read(paths);
   const members = readMembers(store);
   return [...(members ? allMembers(members) : [])]
     .filter(([name]) => name !== settings.node)
-    .flatMap(([, member]) => addressesOf(member).map((address) => ({ address, port: member.port })));
+    .flatMap(([, member]) =>
+      addressesOf(renumbered(member, renumbering)).map((address) => ({ address, port: member.port })),
+    );
 }
 
 /**

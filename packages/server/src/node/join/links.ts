@@ -1,4 +1,5 @@
 /** Resolves the cluster links of this node, which are the addresses that the other nodes connect to. */
+
 import { lookup } from 'node:dns/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
@@ -6,7 +7,8 @@ import type { clusterSetLinks } from '@ryokan/api/methods/cluster/cluster-config
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { addressesOf } from '../../cluster/members-document.ts';
+import { parseRenumbering, type Renumbering, renumbered } from '../../cluster/links/renumbering.ts';
+import { addressesOf, requireMembers } from '../../cluster/members-document.ts';
 import type { Self } from '../../cluster/membership.ts';
 import { readServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
@@ -58,4 +60,18 @@ export async function resolveLinks(
     await Promise.all(addressesOf(links).map((linkAddress) => checkLink(linkAddress, settings.listen, []))),
   );
   return links;
+}
+
+/** Throws if the list is invalid, or if this node does not have the addresses that it would get. */
+export async function resolveRenumbering(
+  { membership, settings }: Services,
+  list: string,
+): Promise<Renumbering> {
+  const members = requireMembers(membership.members);
+  const renumbering = parseRenumbering(members, list);
+  const self = members.nodes[settings.node];
+  const own = self ? addressesOf(renumbered(self, renumbering)) : [];
+  const changed = own.filter((address) => Object.values(renumbering.changes).includes(address));
+  assertChecksPassed(await Promise.all(changed.map((address) => checkLink(address, settings.listen, []))));
+  return renumbering;
 }

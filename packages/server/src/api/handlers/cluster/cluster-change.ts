@@ -2,6 +2,7 @@
  * Handlers for creating, joining and leaving a cluster, the preflight checks for these operations, and this
  * node's cluster addresses.
  */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   clusterChangeCheck,
@@ -9,16 +10,18 @@ import {
   clusterJoin,
   clusterJoinCheck,
   clusterLeave,
+  clusterRenumber,
   clusterSetLinks,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { renumberingFile } from '../../../cluster/links/renumbering.ts';
 import {
   assertRemovalSparesGuests,
   checkClusterCreation,
   checkNodeRemoval,
 } from '../../../node/join/change-checks.ts';
 import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
-import { resolveLinks, selfOf } from '../../../node/join/links.ts';
+import { resolveLinks, resolveRenumbering, selfOf } from '../../../node/join/links.ts';
 import { createCluster, leaveCluster, leaveFormerCluster } from '../../../node/join/membership-tasks.ts';
 import type { Check } from '../../../node/join/preflight.ts';
 import type { Services } from '../../../node/services.ts';
@@ -99,6 +102,16 @@ export function clusterChangeHandlers(table: HandlerTable, services: DaemonServi
     }
     return { checks: checks.map(checkRow) };
   });
+  table.on(
+    clusterRenumber,
+    async ({ addresses }) => {
+      await renumberingFile.write(services.paths, await resolveRenumbering(services, addresses));
+      // The quorum returns only after the other nodes have been told too.
+      void membership.announce();
+      return null;
+    },
+    { plan: async ({ addresses }) => void (await resolveRenumbering(services, addresses)) },
+  );
   table.on(
     clusterSetLinks,
     async (params) => {

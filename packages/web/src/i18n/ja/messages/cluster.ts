@@ -65,6 +65,9 @@ export const cluster = {
     'ゲスト {0} はノード「{1}」にないため、復旧されませんでした。VMID とノードを確認してください。',
   'cluster.replacesLiveNode':
     'ノード「{0}」は {1} で動作中のため、置き換えませんでした。新しいノードに別の名前を付けるか、先に古いノードの電源を切ってください',
+  'cluster.renumberPair': '「{0}」は OLD=NEW の形式で指定してください。OLD に指定できるアドレス: {1}',
+  'cluster.renumberTaken':
+    '{0} は、別のメンバーの変更前または変更後のアドレスです。アドレスを入れ替える場合は、いったん未使用のアドレスに変更してください',
   'cluster.recoverHostUp':
     'ノード「{1}」のアドレス {0} でマシンが動作しています。Ryokan が停止していてもゲストは動き続けるため、先にノードの電源を切ってください。このアドレスを現在は別のマシンが使用している場合は、「pvecm recover-guests」に「--address-reused 1」を付けて実行してください。',
   'cluster.recoverNodeAnswers':
