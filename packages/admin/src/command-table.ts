@@ -2,6 +2,7 @@
  * The commands of the `ryokan` program. After changing this table, run `./ryokan generate`, which updates the
  * copy that the launcher reads.
  */
+
 import { clientCommands } from './client-commands.ts';
 import type { Command, CommandTable, Installation } from './command.ts';
 import { runClient } from './commands/client.ts';
@@ -12,6 +13,7 @@ import { ha } from './commands/ha-simulate.ts';
 import { checkInstallService, installService } from './commands/install-service.ts';
 import { installer } from './commands/installer.ts';
 import { loginLink } from './commands/login-link.ts';
+import { renameNodeCommand } from './commands/rename-node.ts';
 import { restoreConfigCommand } from './commands/restore-config.ts';
 import { restoreNode } from './commands/restore-node.ts';
 import { serve } from './commands/serve.ts';
@@ -96,6 +98,17 @@ export const commandTable: CommandTable = [
       needsRoot: true,
       ifNotBuilt: 'build',
       run: loginLink,
+    },
+    {
+      name: 'rename-node',
+      help: [
+        {
+          usage: 'rename-node NAME [--data DIR]',
+          description: 'Renames a node that is not in a cluster. Stop the node and its guests first',
+        },
+      ],
+      needsRoot: true,
+      run: renameNodeCommand,
     },
     {
       name: 'restore-config',
