@@ -103,10 +103,6 @@ export function decideSettings(
       2,
     );
   }
-  if (stored?.renamingTo !== undefined)
-    throw new Problem(
-      `a rename of the node was interrupted; run 'ryokan rename-node ${String(stored.renamingTo)}' again`,
-    );
   if (stored?.node !== undefined && stored.node !== node) {
     throw new Problem(
       `this data folder belongs to node '${String(stored.node)}' and cannot be renamed to '${node}' with --node; use 'ryokan rename-node' or another --data`,

@@ -114,6 +114,21 @@ describe('cluster membership changes', () => {
     await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
   });
 
+  test('keeps the quorum while the node with the only vote reboots as announced', async () => {
+    await vi.waitFor(
+      async () => {
+        const output = await first.cli('pvenode', 'leave-ha', 'reboot', '--output-format', 'json');
+        expect(JSON.parse(output)).toEqual({ done: 1 });
+      },
+      { ...waitOptions, timeout: 90_000 },
+    );
+    await first.kill('daemon');
+    await first.kill('etcd');
+    await vi.waitFor(() => second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de'), waitOptions);
+    await first.up();
+    await vi.waitFor(() => first.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'fr'), waitOptions);
+  });
+
   test('keeps quorum through a witness when one of two nodes fails', async () => {
     const text = await first.cli('pvecm', 'qdevice', 'setup');
     const [, hostname = '', fingerprint = ''] = /witness (\S+) --fingerprint (\S+)/.exec(text) ?? [];

@@ -84,7 +84,7 @@ it.each([
   ['refuses a member whose host refuses the connection', 'refused', '192.0.2.1', false, true],
   ['refuses a former member whose host refuses the connection', 'refused', '192.0.2.1', true, true],
   ['refuses a member whose API accepts the connection but hangs', 'open', '192.0.2.1', false, true],
-  ['refuses a member whose firewall hides only its API', 'silent', '192.0.2.2', false, true],
+  ['refuses a member whose firewall hides only its API', 'silent', '198.51.100.2', false, true],
   ['accepts a member whose address is silent', 'silent', '192.0.2.1', false, false],
   ['accepts a refused connection at an address of this machine', 'refused', '127.0.0.2', false, false],
 ] as const)('the power check %s', async (_title, state, address, isFormer, isRefused) => {
@@ -98,7 +98,7 @@ it.each([
   const check = (isReused: boolean) =>
     assertPoweredOff(store, 'pve1', isReused, {
       portState: async () => state,
-      respondsBehindFirewall: async (host) => host === '192.0.2.2',
+      respondsBehindFirewall: async (host) => host === '198.51.100.2',
     });
   expect(await check(false).catch(String)).toEqual(
     isRefused ? expect.stringContaining('--address-reused 1') : undefined,

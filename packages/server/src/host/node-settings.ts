@@ -43,6 +43,10 @@ export const isLabNode = ({ watchdog }: NodeSettings): boolean =>
 
 export function readSettings(paths: DataPaths): NodeSettings {
   const stored = JSON.parse(readFileSync(paths.nodeJson, 'utf8')) as Partial<NodeSettings>;
+  if ('renamingTo' in stored)
+    throw new Error(
+      `a rename of the node was interrupted; run 'ryokan rename-node ${String(stored.renamingTo)}' again`,
+    );
   const node = stored.node ?? 'localhost';
   return {
     node,
