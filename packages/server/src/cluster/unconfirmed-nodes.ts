@@ -3,9 +3,11 @@
  * own at once, which says nothing about the guests that these nodes have taken over. A record ends when its node has
  * switched to the restored config, or when the user has declared the node lost.
  */
+
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { readMembers, votersOf } from './members-document.ts';
+import { spareNodes } from './votes/order.ts';
 
 const prefix = 'cluster-unconfirmed/';
 
@@ -20,7 +22,8 @@ export async function recordUnconfirmedNodes(
   if (!members) return;
   const isSilent = (name: string) => !responding.includes(name);
   const voters = votersOf(members);
-  const mayHaveQuorum = voters.filter(isSilent).length > voters.length / 2;
+  // Votes may have moved since the backup.
+  const mayHaveQuorum = [...voters, ...spareNodes(members)].filter(isSilent).length > voters.length / 2;
   // The backup may contain the records of an earlier restore.
   const writes = Object.keys(members.nodes).map((name) =>
     mayHaveQuorum && isSilent(name) ? { path: prefix + name, text: '1\n' } : forgetUnconfirmed(name),
