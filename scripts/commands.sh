@@ -9,6 +9,7 @@ look_up_command() {
     down) kind=product needs_root=yes if_not_built=build ;;
     status) kind=product if_not_built=not-running ;;
     login-link) kind=product needs_root=yes if_not_built=build ;;
+    rename-node) kind=product needs_root=yes ;;
     restore-config) kind=product needs_root=yes ;;
     restore-node) kind=product needs_root=yes ;;
     install-service) kind=product needs_root=yes sets_up='x86_64' ;;
@@ -51,6 +52,8 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan login-link [--data DIR] [--url URL]
                              Prints a link that logs you in to the Web UI as root@pam without a password. It works once,
                              within five minutes. URL is the address under which your browser reaches this node
+  sudo ./ryokan rename-node NAME [--data DIR]
+                             Renames a node that is not in a cluster. Stop the node and its guests first
   sudo ./ryokan restore-config [FILE] [--data DIR] [--list] [--cluster]
                              Restores a backup of the configuration, by default the newest. Stop the node first. Backups
                              are created daily and before upgrades, in DIR/config-backups. In a cluster, the node then
