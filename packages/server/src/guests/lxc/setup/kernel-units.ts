@@ -1,7 +1,7 @@
 /** Keeps systemd from starting units that need privileges on the node, and so fail in an unprivileged container. */
 import type { Step } from './step.ts';
 
-const units = ['sys-kernel-config.mount', 'systemd-journald-audit.socket'];
+const units = ['sys-kernel-config.mount', 'systemd-journald-audit.socket', 'systemd-modules-load.service'];
 
 export const skipKernelUnits: Step = ({ files, first }) => {
   if (!first) return;
