@@ -32,7 +32,7 @@ it.each([
   };
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(files, 'readTextIfPresent').mockImplementation((path) => texts[path]);
-  vi.spyOn(files, 'ensureDir').mockResolvedValue();
+  vi.spyOn(files, 'ensureDir').mockResolvedValue('/nonexistent');
   const write = vi.spyOn(files, 'writeFileAtomic').mockResolvedValue();
   const host = partial<DriverHost>({ runFolder: '/nonexistent', secret: () => undefined });
   await new CephClient({ storage: 'ceph', type: 'rbd', properties: { monhost } }, host).writeConfiguration();

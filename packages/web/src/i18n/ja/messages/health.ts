@@ -121,7 +121,7 @@ export const health = {
   'health.clusterLinkDown':
     '一部のノード間でクラスタネットワーク {0} が切断されており、もう一方のネットワークだけで通信しています。',
   'health.clusterLinkEvidence': 'ノード「{0}」から接続できないノード: {1}',
-  'health.clusterLinkRemedy': 'そのネットワークのケーブル、スイッチ、アドレスを確認してください。',
+  'health.clusterLinkRemedy': 'そのネットワークの配線、スイッチ、アドレスを確認してください。',
   'health.singleVoteEvidence': 'ノードが 2 台の場合、投票権を持つのはどちらか 1 台だけです。',
   'health.singleVoteRemedy':
     '3 台目のノードを追加するか、pvecm qdevice setup でウィットネスを追加してください。',
