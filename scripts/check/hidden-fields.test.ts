@@ -73,6 +73,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/guest/vm/dialogs/reassign-dialog.tsx': [1, dropped],
   'pages/guest/vm/dialogs/remove-device-dialog.tsx': [1, fixed],
   'pages/import/choice-fields.tsx': [4, 'importParams'],
+  'pages/import/import-page.tsx': [1, cleared],
   'pages/import/source-field.tsx': [1, fixed],
   'pages/login.tsx': [2, dropped],
   'pages/logs/filters.tsx': [1, filter],
