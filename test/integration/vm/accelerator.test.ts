@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { defaultKvmCpu } from '../../../packages/server/src/guests/qemu/command-line/devices/cpu.ts';
+import { cpuFacts } from '../../../packages/server/src/guests/qemu/qemu-facts.ts';
 import { loadAccelerator, testAccelerator } from '../../../packages/server/src/host/hardware/accelerator.ts';
 
 /** Also used as TMPDIR, so that only the temporary files of this test are counted. */
@@ -58,7 +59,7 @@ describe('under TCG', () => {
 
 describe.skipIf(!kvm)('under KVM', () => {
   const options = () =>
-    ({ stateFile: join(folder, 'state.json'), setting: 'auto', cpu: defaultKvmCpu }) as const;
+    ({ stateFile: join(folder, 'state.json'), setting: 'auto', cpu: defaultKvmCpu(cpuFacts()) }) as const;
 
   it('chooses the accelerator within 3 s and leaves no process behind', async () => {
     const result = await loadAccelerator(options());

@@ -16,7 +16,7 @@ import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { ConsoleSessions } from '../console/sessions.ts';
 import { defaultKvmCpu } from '../guests/qemu/command-line/devices/cpu.ts';
 import { guestAccount } from '../guests/qemu/guest-account.ts';
-import { qemuVersion } from '../guests/qemu/qemu-facts.ts';
+import { cpuFacts, qemuVersion } from '../guests/qemu/qemu-facts.ts';
 import { createHighAvailability } from '../ha/service.ts';
 import { installedPath } from '../host/install-layout.ts';
 import { workerFlags } from '../host/process/heap-tuning.ts';
@@ -53,7 +53,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const { core, tasks } = await openCore(dataDir, events);
   const { paths, settings, log, store } = core.services;
   const warningsChanged = () => events.publish({ type: 'warning', dataFor: () => ({}) });
-  const vmSettings = () => ({ cpu: defaultKvmCpu, ...guestAccount() });
+  const vmSettings = () => ({ cpu: defaultKvmCpu(cpuFacts()), ...guestAccount() });
   const accelerator = new NodeAccelerator(paths, vmSettings, (result) => {
     log.info({ ...result, reason: String(result.reason) }, 'accelerator');
     warningsChanged();

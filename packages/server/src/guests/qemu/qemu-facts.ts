@@ -61,9 +61,13 @@ export function ioUringSupport(release: QemuRelease): IoUringSupport {
   return hasIoUringHang(release) ? 'on-request' : 'default';
 }
 
-/** Returns the vendor and physical address width of the node's CPUs, if the kernel reports them. */
-export function cpuFacts(): { readonly cpuVendor?: 'intel' | 'amd'; readonly addressBits?: number } {
-  const [first = ''] = (readTextIfPresent('/proc/cpuinfo') ?? '').split('\n\n');
+/** Returns the properties of the node's CPUs that affect QEMU's arguments, if the kernel reports them. */
+export function cpuFacts(cpuinfo = readTextIfPresent('/proc/cpuinfo') ?? ''): {
+  readonly cpuVendor?: 'intel' | 'amd';
+  readonly addressBits?: number;
+  readonly lacksVme?: boolean;
+} {
+  const [first = ''] = cpuinfo.split('\n\n');
   const vendor = first.includes('GenuineIntel')
     ? 'intel'
     : first.includes('AuthenticAMD')
@@ -73,5 +77,6 @@ export function cpuFacts(): { readonly cpuVendor?: 'intel' | 'amd'; readonly add
   return {
     ...(vendor === undefined ? {} : { cpuVendor: vendor }),
     ...(bits === undefined ? {} : { addressBits: Number(bits) }),
+    ...(/^flags\s*:(?!.* vme\b)/m.test(first) ? { lacksVme: true } : {}),
   };
 }

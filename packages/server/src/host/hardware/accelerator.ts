@@ -8,6 +8,7 @@ import { chmod, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { release, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type AnyText, msg, type Text, textFromWire } from '@ryokan/api/text.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { readTextIfPresent, writeFileAtomic } from '../files.ts';
 import { ExecError, run } from '../process/exec.ts';
 import { parseCpuInfo } from '../process/procfs.ts';
@@ -36,7 +37,7 @@ export interface TestOptions {
   readonly gid?: number;
   /** Defaults to `kvm`. Use `tcg` to verify the test guest itself. */
   readonly accelerator?: Accelerator;
-  /** Timeout for the test guest in ms. Defaults to 2500. */
+  /** Timeout for the test guest in ms. Defaults to 2500, or more on a slow CPU. */
   readonly timeout?: number;
   /** Defaults to `qemu-system-x86_64`. */
   readonly qemu?: string;
@@ -94,7 +95,7 @@ const noDevice = (device: string): Text =>
 
 /** Returns undefined if the test guest passed, or the reason why it failed. */
 async function runTestGuest(accelerator: Accelerator, options: TestOptions): Promise<Text | undefined> {
-  const timeout = options.timeout ?? defaultTimeoutMs;
+  const timeout = options.timeout ?? defaultTimeoutMs * cpuSlowdown();
   const qemu = options.qemu ?? defaultQemu;
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-accelerator-'));
   try {

@@ -60,6 +60,8 @@ export interface QemuHost {
   /** CPU models that this QEMU supports. If provided, unknown models are rejected with a clear error. */
   readonly cpuModels?: ReadonlySet<string>;
   readonly cpuVendor?: 'intel' | 'amd';
+  /** The CPU lacks the virtual 8086 mode extensions. Only virtual CPUs do. */
+  readonly lacksVme?: boolean;
   /** The `-cpu` value that a saved state was created with. Overrides the config. */
   readonly savedCpu?: string;
   /** Machine type of a running or saved VM. Overrides the config. */

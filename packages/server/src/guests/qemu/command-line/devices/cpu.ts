@@ -8,6 +8,7 @@ import { optionOf } from '../../config.ts';
 import { hotplugFeatures } from '../../hotplug-features.ts';
 import { type Arguments, type DeviceSink, type OptionValue, optionText } from '../arguments.ts';
 import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
+import type { QemuHost } from '../host-input.ts';
 import { isNewer } from '../machine-pin.ts';
 import { hasPassthroughGpu } from './extras.ts';
 
@@ -106,9 +107,10 @@ function baseModel(guest: CommandLineContext, name: string | undefined): Model {
   const type = name === undefined ? undefined : (renamed[name] ?? name);
   // Without KVM, default to every feature that QEMU can emulate. Current operating systems need more than
   // kvm64 provides.
-  if (type === undefined) return { model: tcg ? 'max' : 'kvm64', features: tcg ? {} : kvm64Extras };
+  if (type === undefined)
+    return { model: tcg ? 'max' : 'kvm64', features: tcg ? {} : kvm64Features(guest.host) };
   if (type === 'host' && tcg) return { model: 'max', features: {} };
-  if (type === 'kvm64') return { model: type, features: kvm64Extras };
+  if (type === 'kvm64') return { model: type, features: kvm64Features(guest.host) };
   const flags = levels[type];
   if (flags) {
     if (tcg && type === 'x86-64-v4')
@@ -135,8 +137,13 @@ function quirks(model: string): Readonly<Record<string, OptionValue>> {
   return model.startsWith('Opteron') ? { rdtscp: false } : {};
 }
 
-/** Flags conventionally added to kvm64 because 64-bit Windows and current Linux need them. */
-const kvm64Extras: Readonly<Record<string, OptionValue>> = { 'lahf-lm': true, sep: true };
+/**
+ * Adds the flags that 64-bit Windows and current Linux need. `vme` only speeds up DOS programs, and is the one flag of
+ * kvm64 that qemu64 lacks. Requiring it would deny KVM to a node in a VM with a type such as x86-64-v2-AES.
+ */
+function kvm64Features({ lacksVme }: Pick<QemuHost, 'lacksVme'>): Record<string, OptionValue> {
+  return { 'lahf-lm': true, sep: true, ...(lacksVme ? { vme: false } : {}) };
+}
 
 /** KVM paravirtualization features that reduce guest overhead. */
 const paravirtual: Readonly<Record<string, OptionValue>> = { 'kvm-pv-eoi': true, 'kvm-pv-unhalt': true };
@@ -145,7 +152,8 @@ const paravirtual: Readonly<Record<string, OptionValue>> = { 'kvm-pv-eoi': true,
  * The `-cpu` value under KVM for VMs with no configured CPU type. If QEMU cannot start with this value, the
  * node is treated as having no KVM.
  */
-export const defaultKvmCpu = optionText('kvm64', { ...kvm64Extras, enforce: true, ...paravirtual });
+export const defaultKvmCpu = (host: Pick<QemuHost, 'lacksVme'>): string =>
+  optionText('kvm64', { ...kvm64Features(host), enforce: true, ...paravirtual });
 
 function kvmFeatures(guest: CommandLineContext, cpu: QemuCpu, model: string): Record<string, OptionValue> {
   // Some GPU drivers refuse to work when they detect a hypervisor.
