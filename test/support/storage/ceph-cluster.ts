@@ -11,6 +11,13 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { freePort } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 
+interface CephOptions {
+  /** For a private network. It also enables protocol v1, which kernel clients use by default. */
+  readonly standardPorts?: boolean;
+  /** Address to listen on instead of 127.0.0.1, and the command prefix that enters its network namespace. */
+  readonly network?: { readonly host: string; readonly prefix: readonly string[] };
+}
+
 export class CephCluster {
   private readonly daemons: ChildProcess[] = [];
 
@@ -20,14 +27,15 @@ export class CephCluster {
     readonly monitor: string,
     /** Keyring content for `client.admin`. */
     readonly keyring: string,
+    private readonly prefix: readonly string[],
   ) {}
 
-  /** `standardPorts` is for a private network. It also enables protocol v1, which kernel clients use by default. */
-  static async start(pool: string, { standardPorts = false } = {}): Promise<CephCluster> {
+  static async start(pool: string, { standardPorts, network }: CephOptions = {}): Promise<CephCluster> {
+    const { host, prefix } = network ?? { host: '127.0.0.1', prefix: [] };
     const folder = await mkdtemp('/tmp/ryokan-ceph-');
     // The daemons run as root here, but still need their directories to be world-readable.
     await chmod(folder, 0o755);
-    const address = `127.0.0.1:${standardPorts ? 3300 : await freePort()}`;
+    const address = `${host}:${standardPorts ? 3300 : await freePort()}`;
     const keyringPath = join(folder, 'keyring');
     const caps = [
       '--cap',
@@ -56,9 +64,9 @@ export class CephCluster {
     await run('ceph-authtool', [keyringPath, '--gen-key', '-n', 'client.admin', ...caps]);
     const { stdout } = await run('ceph-authtool', [keyringPath, '--print-key', '-n', 'client.admin']);
     const keyring = `[client.admin]\n\tkey = ${stdout.trim()}\n`;
-    const cluster = new CephCluster(folder, address, keyring);
+    const cluster = new CephCluster(folder, address, keyring, prefix);
     try {
-      await cluster.boot(pool, `[v2:${address}${standardPorts ? ',v1:127.0.0.1:6789' : ''}]`);
+      await cluster.boot(pool, host, `[v2:${address}${standardPorts ? `,v1:${host}:6789` : ''}]`);
     } catch (error) {
       await cluster.stop();
       throw error;
@@ -66,7 +74,7 @@ export class CephCluster {
     return cluster;
   }
 
-  private async boot(pool: string, addresses: string): Promise<void> {
+  private async boot(pool: string, host: string, addresses: string): Promise<void> {
     const { folder } = this;
     const fsid = randomUUID();
     const configuration = join(folder, 'ceph.conf');
@@ -75,7 +83,7 @@ export class CephCluster {
       `[global]
 fsid = ${fsid}
 mon_host = ${addresses}
-public_network = 127.0.0.0/8
+public_network = ${host.replace(/\d+$/, '0/24')}
 keyring = ${join(folder, 'keyring')}
 run_dir = ${folder}
 admin_socket = ${folder}/$name.asok
@@ -140,15 +148,17 @@ paxos_propose_interval = 0.1
       '-o',
       join(folder, 'osd/keyring'),
     );
-    await run('ceph-osd', [
-      ...common,
-      '0',
-      '--mkfs',
-      '--osd-uuid',
-      osd,
-      '--keyring',
-      join(folder, 'osd/keyring'),
-    ]);
+    await run(
+      ...this.inNetwork('ceph-osd', [
+        ...common,
+        '0',
+        '--mkfs',
+        '--osd-uuid',
+        osd,
+        '--keyring',
+        join(folder, 'osd/keyring'),
+      ]),
+    );
     this.daemon('ceph-osd', [...common, '0', '--keyring', join(folder, 'osd/keyring')]);
     await this.ceph('osd', 'pool', 'create', pool, '8');
     await this.ceph('osd', 'pool', 'application', 'enable', pool, 'rbd');
@@ -171,11 +181,16 @@ paxos_propose_interval = 0.1
 
   async ceph(...args: readonly string[]): Promise<string> {
     const access = ['--conf', join(this.folder, 'ceph.conf'), '--connect-timeout', '5'];
-    return (await run('ceph', [...access, ...args], { timeout: 30_000 })).stdout;
+    return (await run(...this.inNetwork('ceph', [...access, ...args]), { timeout: 30_000 })).stdout;
+  }
+
+  private inNetwork(program: string, args: readonly string[]): [string, string[]] {
+    const [first = program, ...rest] = [...this.prefix, program, ...args];
+    return [first, rest];
   }
 
   private daemon(program: string, args: readonly string[]): void {
-    this.daemons.push(spawn(program, ['--foreground', ...args], { stdio: 'ignore' }));
+    this.daemons.push(spawn(...this.inNetwork(program, ['--foreground', ...args]), { stdio: 'ignore' }));
   }
 
   /** Kills all daemons without a clean shutdown and removes their data. */

@@ -1,0 +1,200 @@
+/**
+ * Runs guests under KVM on an emulated server that was installed from the package and keeps the shipped timeouts.
+ * The first test installs the node. On a kept machine, each of the others also runs alone.
+ */
+import { cp, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { zfsModules } from '../support/lab/kvm/assets.ts';
+import { diskDevice, KvmMachine, macOf, outsideAddress } from '../support/lab/kvm/machine.ts';
+import { waitFor } from '../support/node/wait.ts';
+import { CephCluster } from '../support/storage/ceph-cluster.ts';
+
+vi.setConfig({ testTimeout: 3_600_000, hookTimeout: 3_600_000 });
+
+let machine: KvmMachine;
+const node = '/nodes/machine13';
+const hardware =
+  '--memory 256 --ostype l26 --vga none --tablet 0 --scsihw virtio-scsi-single --boot order=scsi0';
+const bootDisk = (storage: string) => `--scsi0 ${storage}:0,import-from=/shared/cloud.img`;
+const network = (vmid: number) => `--net0 virtio=${macOf(vmid)},bridge=vmbr0`;
+
+beforeAll(async () => {
+  machine = await KvmMachine.start();
+});
+afterAll(() => machine?.release());
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () => {
+    const logs = 'journalctl -n 30; tail -n 10 /var/lib/ryokan/log/{qemu,lxc}/*.log || true';
+    console.error(await machine.run(logs).catch(String));
+  }),
+);
+
+async function expectBootUnderKvm(vmid: number): Promise<void> {
+  expect(await machine.runInVm(vmid, 'dmesg | grep Hypervisor')).toContain('Hypervisor detected: KVM');
+}
+
+test('the package starts a node that detects KVM', async () => {
+  await machine.run('systemctl is-system-running --wait || systemctl --failed');
+  expect(await machine.installPackages()).toMatch(/^URL: https:/m);
+  const probe = '/var/lib/ryokan/run/accelerator.json';
+  const result = await machine.run(`until [ -e ${probe} ]; do sleep 3; done; cat ${probe}`);
+  expect(JSON.parse(result)).toMatchObject({ accelerator: 'kvm' });
+});
+
+test('a qcow2 image named .img becomes a template whose clone boots and answers over the network', async () => {
+  const output = await machine.run(`qm create 9000 ${hardware}
+    qm importdisk 9000 /shared/cloud.img local
+    qm config 9000`);
+  await machine.run(`qm set 9000 --scsi0 ${/^unused0: (\S+)/m.exec(output)?.[1]} --boot order=scsi0
+    qm template 9000
+    qm clone 9000 100
+    qm set 100 ${network(100)}
+    qm start 100`);
+  await expectBootUnderKvm(100);
+  await machine.run('qm stop 100');
+});
+
+test('a VM runs in huge pages, which are released when it stops', async () => {
+  const pages = 'cat /sys/kernel/mm/hugepages/hugepages-2048kB/{nr,free}_hugepages';
+  await machine.run(
+    `qm create 101 ${hardware} ${bootDisk('local')} ${network(101)} --numa 1 --hugepages 2 --start 1`,
+  );
+  await expectBootUnderKvm(101);
+  expect(await machine.run(pages)).toBe('128\n0');
+  await machine.run('qm stop 101');
+  expect(await machine.run(pages)).toBe('0\n0');
+});
+
+test('a VM answers through an SR-IOV virtual function while the host keeps the adapter', async () => {
+  const adapter = '/sys/class/net/enp1s0/device';
+  const drivers = `basename -a $(readlink ${adapter}/{.,virtfn0,virtfn1}/driver)`;
+  await machine.run(`ip link set enp1s0 arp off up
+    echo 2 >${adapter}/sriov_numvfs
+    udevadm settle
+    ip link set enp1s0 vf 0 mac ${macOf(102)}
+    qm create 102 ${hardware} ${bootDisk('local')} --machine q35 \
+      --hostpci0 $(basename $(readlink ${adapter}/virtfn0)),pcie=1 --start 1`);
+  await expectBootUnderKvm(102);
+  expect(await machine.runInVm(102, 'readlink /sys/class/net/eth0/device/driver')).toMatch(/\/igbvf$/);
+  expect(await machine.run(drivers)).toBe('igb\nvfio-pci\nigbvf');
+  await machine.run('qm stop 102');
+  expect(await machine.run(drivers)).toBe('igb\nigbvf\nigbvf');
+});
+
+test('a VM boots from a 4Kn disk and writes single 512-byte sectors to a directory and LVM-thin', async () => {
+  for (const type of ['directory', 'lvmthin'] as const) {
+    expect(await machine.run(`blockdev --getss ${diskDevice(type)}`)).toBe('4096');
+    await machine.run(
+      `pvesh create ${node}/disks/${type} --device ${diskDevice(type)} --name ${type} --add_storage 1`,
+    );
+  }
+  await machine.run(`qm create 103 ${hardware} ${bootDisk('lvmthin')} ${network(103)} \
+    --scsi1 lvmthin:1,cache=none --scsi2 directory:1,format=raw,cache=none --start 1`);
+  await machine.runInVm(
+    103,
+    `for disk in /sys/block/sd?; do
+      [ $(cat $disk/size) = 2097152 ] || continue
+      echo written | dd of=/dev/$(basename $disk) bs=512 seek=3 conv=sync,fsync oflag=direct
+    done`,
+  );
+  const stored =
+    await machine.run(`for disk in /dev/lvmthin/vm-103-disk-1 /mnt/pve/directory/images/103/*.raw; do
+      dd if=$disk bs=4096 count=1 iflag=direct status=none | grep --text --only-matching --byte-offset written
+    done`);
+  expect(stored).toBe('1536:written\n1536:written');
+  await machine.run('qm stop 103');
+});
+
+test("a Debian 13 container with the CLI's defaults boots under AppArmor without failed units", async () => {
+  await machine.run('pct create 200 /shared/debian-13.tar.zst --start 1');
+  const pid = '$(lxc-info --name 200 --pid --no-humanize)';
+  expect(await machine.run(`cat /proc/${pid}/attr/current`)).toMatch(/^lxc-200_.*\(enforce\)/);
+  const state = await machine.run(`pct exec 200 -- sh -c 'until [ -S /run/systemd/private ]; do sleep 3; done
+    systemctl is-system-running --wait; systemctl --failed --plain --no-legend'`);
+  expect(state).toBe('running');
+  await machine.run('pct stop 200');
+});
+
+test('a container on krbd is snapshotted, rolled back and destroyed without leaving a mapping', async ({
+  onTestFinished,
+}) => {
+  const ceph = await CephCluster.start('guests', {
+    standardPorts: true,
+    network: { host: outsideAddress, prefix: machine.networkPrefix },
+  });
+  onTestFinished(() => ceph.stop());
+  await writeFile(join(machine.shared, 'keyring'), ceph.keyring);
+  await machine.run(`pvesm add rbd ceph --pool guests --monhost ${outsideAddress} --keyring /shared/keyring --content rootdir
+    pct create 201 /shared/busybox.tar.gz --rootfs ceph:0.25 --start 1`);
+  expect(await machine.run("pct exec 201 -- sh -c 'echo before >/file; grep rbd /proc/mounts'")).toContain(
+    ' / ext4 ',
+  );
+  await machine.run(`pct snapshot 201 first
+    pct exec 201 -- sh -c 'echo after >/file; sync'
+    pct rollback 201 first --start 1`);
+  expect(await machine.run('pct exec 201 -- cat /file')).toBe('before');
+  await machine.run('pct destroy 201 --force 1; pvesm remove ceph');
+  expect(await machine.run('ls /sys/bus/rbd/devices')).toBe('');
+});
+
+test('a writing VM migrates live to another node and back with its memory and disk intact', async ({
+  onTestFinished,
+}) => {
+  const lab = '/var/lib/ryokan-lab';
+  // The cable connects the lab's switch with the machine's network.
+  await machine.run(`ryokan lab up --nodes 2 >/dev/null
+    switch=$(cut -d ' ' -f 1 ${lab}/switch.pid)
+    ip link add cable type veth peer name cable netns $switch
+    ip link set cable master vmbr0 up
+    nsenter --target $switch --net ip link set cable master switch up`);
+  onTestFinished(async () => {
+    await machine.run('ryokan lab down');
+  });
+  await machine.run(
+    `qm create 104 ${hardware} ${bootDisk('local')} ${network(104)} --cpu x86-64-v2-AES --start 1 --data ${lab}/pve1`,
+  );
+  await expectBootUnderKvm(104);
+  // The guest runs from memory, so it can overwrite its boot disk.
+  await machine.runInVm(104, 'echo 0 >/tmp/rounds; writer /dev/sda >>/tmp/rounds 2>&1 &');
+  const finishedRounds = async () => {
+    const line = await machine.runInVm(104, 'tail -n 1 /tmp/rounds');
+    expect(line).toMatch(/^\d+$/);
+    return Number(line);
+  };
+  const waitForRound = (round: number) =>
+    waitFor(async () => (await finishedRounds()) >= round, {
+      timeout: 900,
+      every: 10_000,
+      what: `round ${round}`,
+    });
+  await waitForRound(1);
+  for (const [source, target] of [
+    ['pve1', 'pve2'],
+    ['pve2', 'pve1'],
+  ]) {
+    const log = await machine.run(
+      `qm migrate 104 ${target} --online 1 --with-local-disks 1 --data ${lab}/${source}`,
+    );
+    expect(log).toMatch(/the guest was paused for \d+ ms/);
+    // The second round from now starts on the target, so it checks every page there.
+    await waitForRound((await finishedRounds()) + 2);
+  }
+});
+
+test('a VM and a container on a ZFS pool start with their data after a reboot', async () => {
+  await cp(await zfsModules(await machine.run('uname -r')), join(machine.shared, 'zfs'), { recursive: true });
+  // depmod would decompress every module of the kernel.
+  await machine.run(`cp -r /shared/zfs /opt
+    echo 'install zfs test -d /sys/module/zfs || { insmod /opt/zfs/spl.ko; insmod /opt/zfs/zfs.ko; }' >/etc/modprobe.d/zfs.conf
+    modprobe zfs
+    pvesh create ${node}/disks/zfs --devices ${diskDevice('zfs')} --name tank --raidlevel single --add_storage 1
+    qm create 105 ${hardware} ${bootDisk('tank')} ${network(105)} --onboot 1
+    pct create 202 /shared/busybox.tar.gz --rootfs tank:1 --onboot 1 --start 1
+    pct exec 202 -- sh -c 'echo kept >/file'`);
+  await machine.reboot();
+  await expectBootUnderKvm(105);
+  await machine.run('lxc-wait --name 202 --state RUNNING --timeout 600');
+  expect(await machine.run('pct exec 202 -- cat /file')).toBe('kept');
+  await machine.run('qm stop 105; pct stop 202');
+});
