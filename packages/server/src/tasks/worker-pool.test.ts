@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ensureDir } from '../host/files.ts';
 import { processStat } from '../host/process/procfs.ts';
+import * as slowdown from '../util/slowdown.ts';
 import { TaskLogWriter, taskLogPath } from './task-log.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
@@ -143,3 +144,15 @@ test('the task log writer does not throw on a full disk', async () => {
   const writer = new TaskLogWriter(folder, upid);
   expect(() => writer.line('more than there is room for')).not.toThrow();
 });
+
+test('keeps a used worker longer on a slow CPU', async ({ onTestFinished }) => {
+  const slowCpu = vi.spyOn(slowdown, 'cpuSlowdown').mockReturnValue(20);
+  const timers = vi.spyOn(globalThis, 'setTimeout');
+  onTestFinished(() => {
+    slowCpu.mockRestore();
+    timers.mockRestore();
+  });
+  await open(process.execPath, 20_000, idleWorker, 60_000);
+  await runJob(await pool.take());
+  expect(timers).toHaveBeenCalledWith(expect.any(Function), 100_000);
+}, 30_000);

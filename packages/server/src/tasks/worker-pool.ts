@@ -12,6 +12,7 @@ import type { Logger } from '../host/log.ts';
 import { mallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { launch } from '../host/process/launch.ts';
 import { guarded } from '../host/unexpected-errors.ts';
+import { cpuSlowdown } from '../util/slowdown.ts';
 import { jsonLines, type ToDaemon, type ToWorker } from './messages.ts';
 
 export interface Worker {
@@ -62,8 +63,11 @@ const maxShortTaskWorkers = availableParallelism() + 1;
 const reuseWindowMs = 1000;
 /** Exceeds the number of starts that HA runs at once, whose workers would otherwise be restarted for each batch. */
 const maxIdleWorkers = Math.max(8, maxShortTaskWorkers);
-/** How long a worker that has run a task stays idle waiting for another one. */
-const idleTimeoutMs = 5000;
+/**
+ * How long a worker that has run a task stays idle waiting for another one. On a slow CPU, the commands of a script are
+ * further apart, and replacing the worker after each of them would cost more than the tasks.
+ */
+const idleTimeoutMs = () => 5000 * cpuSlowdown();
 /** Tolerance for timers that fire early. */
 const timerSlackMs = 20;
 /** Each worker uses about 60 MB. Beyond this limit, tasks wait for a free worker. */
@@ -114,7 +118,7 @@ export class WorkerPool {
       const timer = setTimeout(() => {
         this.waiting.splice(this.waiting.indexOf(waiter), 1);
         reject(noWorkerError(this.connected.size));
-      }, this.options.workerTimeoutMs ?? defaultWorkerTimeoutMs);
+      }, this.options.workerTimeoutMs ?? defaultWorkerTimeoutMs * cpuSlowdown());
       this.waiting.push(waiter);
       this.refill();
     });
@@ -136,7 +140,7 @@ export class WorkerPool {
     this.spareTimer = setTimeout(() => {
       this.spareTimer = undefined;
       this.refill();
-    }, this.options.spareDelayMs ?? defaultSpareDelayMs).unref();
+    }, this.options.spareDelayMs ?? defaultSpareDelayMs * cpuSlowdown()).unref();
   }
 
   private refillIn(delay: number): void {
@@ -214,7 +218,7 @@ export class WorkerPool {
     if (this.idle.length >= maxIdleWorkers) return worker.dismiss();
     this.used.add(worker);
     this.idle.unshift(worker);
-    setTimeout(() => this.trim(), idleTimeoutMs).unref();
+    setTimeout(() => this.trim(), idleTimeoutMs()).unref();
   }
 
   /**
@@ -222,7 +226,7 @@ export class WorkerPool {
    * behind.
    */
   private trim(): void {
-    if (this.closed || performance.now() - this.lastReuse < idleTimeoutMs - timerSlackMs) return;
+    if (this.closed || performance.now() - this.lastReuse < idleTimeoutMs() - timerSlackMs) return;
     // If no idle worker has run a task, there is nothing to replace. Leave it to `refill` to decide how many
     // workers to start.
     if (!this.idle.some((worker) => this.used.has(worker))) return;
