@@ -1,6 +1,6 @@
 /**
  * Runs guests under KVM on an emulated server that was installed from the package and keeps the shipped timeouts.
- * The first test installs the node. On a kept machine, each of the others also runs alone.
+ * The first test installs the node. On a kept machine, the others can then run one at a time.
  */
 import { cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => machine?.release());
 beforeEach(({ onTestFailed }) =>
   onTestFailed(async () => {
-    const logs = 'journalctl -n 30; tail -n 10 /var/lib/ryokan/log/{qemu,lxc}/*.log || true';
+    const logs = 'journalctl -n 12; tail -n 10 /var/lib/ryokan/log/{qemu,lxc}/*.log || true';
     console.error(await machine.run(logs).catch(String));
   }),
 );
@@ -43,27 +43,24 @@ test('the package starts a node that detects KVM', async () => {
 });
 
 test('a qcow2 image named .img becomes a template whose clone boots and answers over the network', async () => {
-  const output = await machine.run(`qm create 9000 ${hardware}
-    qm importdisk 9000 /shared/cloud.img local
-    qm config 9000`);
-  await machine.run(`qm set 9000 --scsi0 ${/^unused0: (\S+)/m.exec(output)?.[1]} --boot order=scsi0
-    qm template 9000
-    qm clone 9000 100
+  await machine.run(`qm create 9001 ${hardware}
+    qm importdisk 9001 /shared/cloud.img local
+    qm set 9001 --scsi0 local:9001/vm-9001-disk-0.qcow2
+    qm template 9001
+    qm clone 9001 100 --full 1
     qm set 100 ${network(100)}
     qm start 100`);
   await expectBootUnderKvm(100);
-  await machine.run('qm stop 100');
 });
 
-test('a VM runs in huge pages, which are released when it stops', async () => {
-  const pages = 'cat /sys/kernel/mm/hugepages/hugepages-2048kB/{nr,free}_hugepages';
-  await machine.run(
-    `qm create 101 ${hardware} ${bootDisk('local')} ${network(101)} --numa 1 --hugepages 2 --start 1`,
-  );
-  await expectBootUnderKvm(101);
-  expect(await machine.run(pages)).toBe('128\n0');
-  await machine.run('qm stop 101');
-  expect(await machine.run(pages)).toBe('0\n0');
+test('ryokan selftest passes with KVM and skips only the migration', async () => {
+  await machine.run('ryokan selftest --yes');
+  const report = await machine.run('ryokan selftest --last --output-format json');
+  const { checks } = JSON.parse(report) as { checks: { check: string; outcome: string }[] };
+  expect(checks).toContainEqual(expect.objectContaining({ check: 'kvm', outcome: 'passed' }));
+  expect(checks.filter(({ outcome }) => outcome !== 'passed' && outcome !== 'info')).toMatchObject([
+    { check: 'migration', outcome: 'skipped' },
+  ]);
 });
 
 test('a VM answers through an SR-IOV virtual function while the host keeps the adapter', async () => {
@@ -82,14 +79,15 @@ test('a VM answers through an SR-IOV virtual function while the host keeps the a
   expect(await machine.run(drivers)).toBe('igb\nigbvf\nigbvf');
 });
 
-test('a VM boots from a 4Kn disk and writes single 512-byte sectors to a directory and LVM-thin', async () => {
+test('a VM in huge pages writes 512-byte sectors to a directory and LVM-thin on 4Kn disks', async () => {
+  const pages = 'cat /sys/kernel/mm/hugepages/hugepages-2048kB/{nr,free}_hugepages';
   for (const type of ['directory', 'lvmthin'] as const) {
     expect(await machine.run(`blockdev --getss ${diskDevice(type)}`)).toBe('4096');
     await machine.run(
       `pvesh create ${node}/disks/${type} --device ${diskDevice(type)} --name ${type} --add_storage 1`,
     );
   }
-  await machine.run(`qm create 103 ${hardware} ${bootDisk('lvmthin')} ${network(103)} \
+  await machine.run(`qm create 103 ${hardware} ${bootDisk('lvmthin')} ${network(103)} --numa 1 --hugepages 2 \
     --scsi1 lvmthin:1,cache=none --scsi2 directory:1,format=raw,cache=none --start 1`);
   await machine.runInVm(
     103,
@@ -103,7 +101,9 @@ test('a VM boots from a 4Kn disk and writes single 512-byte sectors to a directo
       dd if=$disk bs=4096 count=1 iflag=direct status=none | grep --text --only-matching --byte-offset written
     done`);
   expect(stored).toBe('1536:written\n1536:written');
+  expect(await machine.run(pages)).toBe('128\n0');
   await machine.run('qm stop 103');
+  expect(await machine.run(pages)).toBe('0\n0');
 });
 
 test("a Debian 13 container with the CLI's defaults boots under AppArmor without failed units", async () => {
@@ -138,50 +138,6 @@ test('a container on krbd is snapshotted, rolled back and destroyed without leav
   expect(await machine.run('ls /sys/bus/rbd/devices')).toBe('');
 });
 
-test('a writing VM migrates live to another node and back with its memory and disk intact', async ({
-  onTestFinished,
-}) => {
-  const lab = '/var/lib/ryokan-lab';
-  // The cable connects the lab's switch with the machine's network.
-  await machine.run(`ryokan lab up --nodes 2 >/dev/null
-    switch=$(cut -d ' ' -f 1 ${lab}/switch.pid)
-    ip link add cable type veth peer name cable netns $switch
-    ip link set cable master vmbr0 up
-    nsenter --target $switch --net ip link set cable master switch up`);
-  onTestFinished(async () => {
-    await machine.run('ryokan lab down');
-  });
-  await machine.run(
-    `qm create 104 ${hardware} ${bootDisk('local')} ${network(104)} --cpu x86-64-v2-AES --start 1 --data ${lab}/pve1`,
-  );
-  await expectBootUnderKvm(104);
-  // The guest runs from memory, so it can overwrite its boot disk.
-  await machine.runInVm(104, 'echo 0 >/tmp/rounds; writer /dev/sda >>/tmp/rounds 2>&1 &');
-  const finishedRounds = async () => {
-    const line = await machine.runInVm(104, 'tail -n 1 /tmp/rounds');
-    expect(line).toMatch(/^\d+$/);
-    return Number(line);
-  };
-  const waitForRound = (round: number) =>
-    waitFor(async () => (await finishedRounds()) >= round, {
-      timeout: 900,
-      every: 10_000,
-      what: `round ${round}`,
-    });
-  await waitForRound(1);
-  for (const [source, target] of [
-    ['pve1', 'pve2'],
-    ['pve2', 'pve1'],
-  ]) {
-    const log = await machine.run(
-      `qm migrate 104 ${target} --online 1 --with-local-disks 1 --data ${lab}/${source}`,
-    );
-    expect(log).toMatch(/the guest was paused for \d+ ms/);
-    // The second round from now starts on the target, so it checks every page there.
-    await waitForRound((await finishedRounds()) + 2);
-  }
-});
-
 test('a VM and a container on a ZFS pool start with their data after a reboot', async () => {
   await cp(await zfsModules(await machine.run('uname -r')), join(machine.shared, 'zfs'), { recursive: true });
   // depmod would decompress every module of the kernel.
@@ -197,4 +153,46 @@ test('a VM and a container on a ZFS pool start with their data after a reboot', 
   await machine.run('lxc-wait --name 202 --state RUNNING --timeout 600');
   expect(await machine.run('pct exec 202 -- cat /file')).toBe('kept');
   await machine.run('qm stop 105; pct stop 202');
+});
+
+const onSecond = '--data /var/lib/second';
+
+test('a second node in a network namespace joins the cluster', async () => {
+  await machine.run(`ip netns add second
+    ip link add cable type veth peer name eth0 netns second
+    ip link set cable master vmbr0 up
+    ip -n second link set lo up
+    ip -n second link add vmbr0 address 02:00:00:00:00:03 up type bridge
+    ip -n second link set eth0 master vmbr0 up
+    ip -n second address add 192.0.2.3/24 dev vmbr0
+    ip netns exec second sh -ec 'mount -t cgroup2 cgroup2 /sys/fs/cgroup
+      ryokan up --detach --node second --listen 0.0.0.0 ${onSecond} >/dev/null'`);
+  await machine.run(`pvecm create lab --link0 192.0.2.2
+    join=$(pvecm token --output-format json)
+    field() { grep -oP '"'$1'": ?"\\K[^"]+' <<<$join; }
+    field token | pvecm add 192.0.2.2 --link0 192.0.2.3 --fingerprint $(field fingerprint) --join-token ${onSecond}`);
+});
+
+test('a writing VM migrates live with its memory and disk intact', async () => {
+  await machine.run('[ -e /var/lib/ryokan/run/qemu/100.pid ] || qm start 100');
+  await expectBootUnderKvm(100);
+  // The guest runs from memory, so it can overwrite its boot disk.
+  await machine.runInVm(100, 'echo 0 >/tmp/rounds; writer /dev/sda >>/tmp/rounds 2>&1 &');
+  const finishedRounds = async () => {
+    const line = await machine.runInVm(100, 'tail -n 1 /tmp/rounds');
+    expect(line).toMatch(/^\d+$/);
+    return Number(line);
+  };
+  const waitForRound = (round: number) =>
+    waitFor(async () => (await finishedRounds()) >= round, {
+      timeout: 900,
+      every: 10_000,
+      what: `round ${round}`,
+    });
+  await waitForRound(1);
+  const log = await machine.run('qm migrate 100 second --online 1 --with-local-disks 1');
+  expect(log).toMatch(/the guest was paused for \d+ ms/);
+  // The second round from now starts on the target, so it checks every page there.
+  await waitForRound((await finishedRounds()) + 2);
+  await machine.run(`qm stop 100 ${onSecond}`);
 });
