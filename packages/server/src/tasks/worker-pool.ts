@@ -115,10 +115,13 @@ export class WorkerPool {
         this.postponeSpare();
         resolve(worker);
       };
-      const timer = setTimeout(() => {
-        this.waiting.splice(this.waiting.indexOf(waiter), 1);
-        reject(noWorkerError(this.connected.size));
-      }, this.options.workerTimeoutMs ?? defaultWorkerTimeoutMs * cpuSlowdown());
+      const timer = setTimeout(
+        () => {
+          this.waiting.splice(this.waiting.indexOf(waiter), 1);
+          reject(noWorkerError(this.connected.size));
+        },
+        this.options.workerTimeoutMs ?? defaultWorkerTimeoutMs * cpuSlowdown(),
+      );
       this.waiting.push(waiter);
       this.refill();
     });
@@ -137,10 +140,13 @@ export class WorkerPool {
 
   private postponeSpare(): void {
     clearTimeout(this.spareTimer);
-    this.spareTimer = setTimeout(() => {
-      this.spareTimer = undefined;
-      this.refill();
-    }, this.options.spareDelayMs ?? defaultSpareDelayMs * cpuSlowdown()).unref();
+    this.spareTimer = setTimeout(
+      () => {
+        this.spareTimer = undefined;
+        this.refill();
+      },
+      this.options.spareDelayMs ?? defaultSpareDelayMs * cpuSlowdown(),
+    ).unref();
   }
 
   private refillIn(delay: number): void {
