@@ -230,6 +230,8 @@ export class ChunkStore {
       if (await isPresent()) return;
       await this.recover(digest);
       if (await isPresent()) return;
+      // A local collection has seen this backup, and brings back what it has moved.
+      if ((await this.isLocal()) && (await this.findBlob(digest))) return;
       throw new RyokanError(
         'failed',
         msg(

@@ -115,6 +115,8 @@ export class NewFolderBackup implements NewBackup {
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
   private readonly indexes: Buffer[] = [];
+  /** The chunks that this backup has found or stored, as opposed to those taken from the previous index. */
+  private readonly added = new Set<string>();
   private readonly heartbeat = new Heartbeat((content) =>
     writeFile(join(this.folder, heartbeatFile), content),
   );
@@ -207,8 +209,15 @@ export class NewFolderBackup implements NewBackup {
     const { store } = this;
     return {
       key: store.key,
-      reuse: (digest) => store.reuse(digest),
-      insert: (digest, content) => store.insert(digest, content),
+      reuse: async (digest) => {
+        const exists = await store.reuse(digest);
+        if (exists) this.added.add(digest);
+        return exists;
+      },
+      insert: (digest, content) => {
+        this.added.add(digest);
+        return store.insert(digest, content);
+      },
       finish: (index) => this.addIndex(name, index),
     };
   }
@@ -221,9 +230,10 @@ export class NewFolderBackup implements NewBackup {
   private async commit(): Promise<void> {
     await this.store.flush();
     await assertNoChunkLost(this.store, this.indexes);
+    // A collection on a full disk may have deleted an unreferenced chunk just as this backup started, and then crashed.
+    if (await this.store.isLocal()) await this.store.assertPresent([...this.added]);
     // This node's cache may have shown a chunk that the garbage collection of another node had already taken.
-    if (!(await this.store.isLocal()))
-      for (const index of this.indexes) await this.store.assertPresent(uniqueDigests(index));
+    else for (const index of this.indexes) await this.store.assertPresent(uniqueDigests(index));
     // The directories above the backup may be new as well.
     const group = dirname(this.folder);
     for (const folder of [group, dirname(group), this.store.root]) await syncFolder(folder);

@@ -236,3 +236,32 @@ test.each(shortages)(
   },
   120_000,
 );
+
+test.each(shortages)(
+  'finishes no damaged backup that starts just before a collection with %s crashes',
+  async (_, refused) => {
+    for (let step = 0; ; step++) {
+      await removeSnapshot(root, (await backUp(100, 'reused')).name);
+      let finish: (() => Promise<NewFolderBackup>) | undefined;
+      let count = 0;
+      const restore = intercept(async (call) => {
+        if (finish) throw new Error('crashed');
+        if (count++ === step) finish = await startBackup(101, 'reused');
+        else if (refused.includes(call)) throw noSpace;
+      });
+      await collectGarbage(root)
+        .catch(() => {})
+        .finally(restore);
+      if (!finish) return expect(step).toBeGreaterThan(10);
+      const backup = await finish().catch((error: unknown) => {
+        expect(refused).toContain('rename');
+        expect(String(error)).toMatch(/disappeared/);
+        return undefined;
+      });
+      await collectGarbage(root);
+      if (backup) expect(String(await backup.store.read(digestOf('reused')))).toBe('reused');
+      await rm(join(root, 'ct/101'), { recursive: true });
+    }
+  },
+  120_000,
+);

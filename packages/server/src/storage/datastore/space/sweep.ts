@@ -94,7 +94,8 @@ async function deleteBatch(
 
 /**
  * For a file system that refuses even a rename, such as btrfs without metadata space. No backup can start there
- * either, unless space appears at this very moment, so the chunk is held in memory until that is ruled out.
+ * either, unless space appears at this very moment, so the chunk is held in memory until that is ruled out. If this
+ * process crashes meanwhile, the backup fails, because it checks its chunks before it writes its manifest.
  */
 async function deleteWithoutRename(
   run: CollectionRun,
