@@ -84,6 +84,32 @@ test('allows login, the removal of a backup and a restart after another program 
   }
 });
 
+test('removes a backup and restarts without a free inode', async () => {
+  const name = 'vzdump-qemu-100-2026_01_02-00_00_00.vma';
+  const path = join(node.dataDir, 'storage/dump', name);
+  const limit = (count: number) => run('mount', ['-o', `remount,nr_inodes=${count}`, mount]);
+  const filler = await mkdtemp(join(mount, 'filler'));
+  const fill = () =>
+    expect(async () => {
+      for (;;) await mkdtemp(join(filler, 'inode'));
+    }).rejects.toThrow(/ENOSPC/);
+  await writeFile(path, 'data');
+  await limit(2000);
+  try {
+    for (let round = 0; round < 2; round++) {
+      await node.down();
+      await fill();
+      await node.up();
+    }
+    await fill();
+    const volid = encodeURIComponent(`local:backup/${name}`);
+    await (await node.admin()).run('DELETE', `${node.path}/storage/local/content/${volid}`);
+    expect(existsSync(path)).toBe(false);
+  } finally {
+    await rm(filler, { recursive: true });
+  }
+}, 180_000);
+
 test('refuses to start with an empty config database, and recovers with restore-config', async () => {
   await node.down();
   const files = (await readdir(node.dataDir)).filter((name) => name.startsWith('config.db'));

@@ -14,6 +14,7 @@
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full
  *     reserve-start           8 MiB that are released when the node starts on a full disk
+ *     reserve-inodes/         empty files that are released when the node starts without free inodes
  *     backup-runs/            scheduled backups in progress, so that a crash can be reported
  *     before-join/            the files that a join has merged or replaced
  *     before-restore/         the node that `restore-node` has replaced

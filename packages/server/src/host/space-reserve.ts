@@ -4,10 +4,11 @@
  * delete data. The daemon recreates the file once there is enough free space.
  *
  * The program that filled the disk can take the released space too. A second file is therefore released only
- * when the node starts.
+ * when the node starts. A folder of empty files does the same for inodes.
  */
 import { statfsSync, statSync, unlinkSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { every, type Periodic } from './every.ts';
 import { run } from './process/exec.ts';
 
@@ -16,6 +17,10 @@ export const reserveSize = 32 * 1024 * 1024;
 /** A start writes PID files and the logs of the databases. */
 const startReserveBytes = 8 * 1024 * 1024;
 const startReserveOf = (file: string): string => `${file}-start`;
+/** A start creates about 20 files and sockets. The reserve lasts for several starts. */
+const startInodes = 64;
+const reservedInodes = 4 * startInodes;
+const inodeReserveOf = (file: string): string => `${file}-inodes`;
 /**
  * Free space threshold. Users are warned when free space falls below it. A missing reserve file is recreated
  * when free space is above it.
@@ -50,7 +55,21 @@ export function releaseReserveIfFull(folder: string, file: string): number {
   useReserve(file);
   if (freeBytes(folder) < reserveSize) releaseReserve();
   if (freeBytes(folder) < startReserveBytes) release(startReserveOf(file));
+  for (let number = 0; number < reservedInodes && freeInodes(folder) < startInodes; number++)
+    release(join(inodeReserveOf(file), String(number)));
   return freeBytes(folder);
+}
+
+/** A file system without a limit, such as btrfs, reports no inodes. */
+function freeInodes(folder: string): number {
+  const { files, ffree } = statfsSync(folder);
+  return files === 0 ? Infinity : ffree;
+}
+
+async function reserveInodes(folder: string): Promise<void> {
+  await mkdir(folder, { recursive: true });
+  if ((await readdir(folder)).length >= reservedInodes) return;
+  for (let number = 0; number < reservedInodes; number++) await writeFile(join(folder, String(number)), '');
 }
 
 function freeBytes(folder: string): number {
@@ -109,6 +128,9 @@ export class SpaceWatch {
     if (!present && free >= lowSpaceBytes) present = await createReserve(this.file, reserveSize);
     const startReserve = startReserveOf(this.file);
     if (free >= reserveSize && !isPresent(startReserve)) await createReserve(startReserve, startReserveBytes);
+    // The next check tries again.
+    if (freeInodes(this.folder) >= 2 * reservedInodes)
+      await reserveInodes(inodeReserveOf(this.file)).catch(() => {});
     this.#current = { free, onReserve: !present };
     const isLow = ({ free, onReserve }: NodeSpace) => onReserve || free < lowSpaceBytes;
     if (isLow(before) !== isLow(this.#current) || before.onReserve !== this.#current.onReserve)
