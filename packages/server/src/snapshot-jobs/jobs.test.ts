@@ -106,6 +106,12 @@ test('expires nothing for six hours after the clock has jumped ahead', () => {
   expect(counts).toEqual([0, 0, 1]);
 });
 
-test('refuses a duration without a unit', () => {
-  expect(() => expiryMark('7')).toThrow();
-});
+test.each(['7', '30m', '1.5d', '1e12', '2030-01-01', ''])(
+  'refuses the expiry %j with an example',
+  async (text) => {
+    const error = await Promise.resolve(text)
+      .then(expiryMark)
+      .catch((cause: unknown) => cause);
+    expect(JSON.stringify(error)).toContain('such as 12h');
+  },
+);

@@ -9,7 +9,7 @@ export const snapshotParams = { ...guest, snapname };
 export const description = Optional(Type.String({ description: 'Notes.' }));
 export const expire = Optional(
   Type.String({
-    pattern: '^(?:never|\\d{1,10}|\\d{1,4}[hdw])$',
+    maxLength: 64,
     description:
       'When to remove the snapshot: a duration such as 12h, 7d or 4w, seconds since the epoch, or never. Any value takes the snapshot out of the retention of its job (extension).',
   }),

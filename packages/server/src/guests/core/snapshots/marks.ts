@@ -58,9 +58,15 @@ export const renameJobsInMarks = (text: string, renames: ReadonlyMap<string, str
 
 const unitSeconds: Readonly<Record<string, number>> = { h: 3600, d: 86_400, w: 604_800 };
 
-/** Converts the API parameter `expire`. Throws 'parameter' for a time in the past, such as a duration without a unit. */
+/** Converts the API parameter `expire`. Throws 'parameter' if it is malformed or in the past. */
 export function expiryMark(text = 'never', nowMs = Date.now()): SnapshotMark {
   if (text === 'never' || text === '0') return {};
+  if (!/^(?:\d{1,10}|\d{1,4}[hdw])$/.test(text))
+    throw new ParameterError({
+      expire: msg(
+        'snapshot.expiryInvalid',
+      )`'${text}' is not a valid expiry. Specify a duration such as 12h, 7d or 4w, seconds since the epoch, or never`,
+    });
   const now = Math.floor(nowMs / 1000);
   const unit = unitSeconds[text.slice(-1)];
   const expire = unit === undefined ? Number(text) : now + Number.parseInt(text, 10) * unit;

@@ -1,6 +1,8 @@
 /** Japanese messages about guest snapshots. */
 export const snapshot = {
   'snapshot.missing': 'スナップショット「{0}」は存在しません。',
+  'snapshot.expiryInvalid':
+    '「{0}」は有効期限として使用できません。12h、7d、4w のような期間、エポックからの秒数、または never を指定してください。',
   'snapshot.expiryInPast': '過去の時刻です。12h、7d、4w のように期間を指定してください。',
   'snapshot.needsRetention': 'keep-last=6 のような保持数か、keep-all=1 のどちらかを指定してください。',
   'snapshot.storageFull': 'ストレージ「{0}」の使用率が {1} % です。',
