@@ -124,11 +124,6 @@ export interface BackupTimes {
   readonly lastGoodTest: number | undefined;
 }
 
-/** Returns when a guest on any node was last backed up and tested. Does not access the storages. */
-export const backupTimes = (store: ConfigStore, vmid: number): BackupTimes =>
-  timesOf(backupState(store, vmid));
-
-/** The part of a guest's `Protection` that needs neither the jobs nor its config, and so suits every metrics scrape. */
 export function timesOf(state: BackupState): BackupTimes {
   const test = decisiveTest(state);
   return {

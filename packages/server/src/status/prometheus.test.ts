@@ -34,8 +34,16 @@ const lines = prometheusText({
     { ...found, id: 'pve1:a', severity: 'danger', node: 'pve1', subject: 'disk/sda' },
     { ...found, id: 'b', severity: 'danger', 'muted-until': 2000 },
   ],
-  backupTimes: (vmid) =>
-    vmid === 100 ? { ...never, lastGood: 400, lastAttempt: 900, lastAttemptFailed: true } : never,
+  protections: new Map()
+    .set(100, {
+      ...never,
+      lastGood: 400,
+      lastAttempt: 900,
+      lastAttemptFailed: true,
+      status: 'failed',
+      findings: [],
+    })
+    .set(101, { ...never, status: 'none', findings: ['no-job'] }),
 }).split('\n');
 
 const samples = (name: string) =>
@@ -62,6 +70,11 @@ it('reports the age of the last good backup, also after a failed one', () => {
   expect(samples('ryokan_backup_age_seconds')).toEqual(['{id="qemu/100"} 600']);
   expect(samples('ryokan_backup_last_failed')).toEqual(['{id="qemu/100"} 1']);
   expect(samples('ryokan_backup_last_success_timestamp_seconds')).toContain('{id="lxc/101"} 0');
+});
+
+it('reports the backup status and the gaps in the protection of each guest', () => {
+  expect(samples('ryokan_backup_status')).toContain('{id="qemu/100",status="failed"} 1');
+  expect(samples('ryokan_backup_finding')).toEqual(['{id="lxc/101",finding="no-job"} 1']);
 });
 
 it('lists muted findings but does not count them', () => {

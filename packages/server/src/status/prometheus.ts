@@ -4,6 +4,7 @@
  */
 
 import type { BackupTimes } from '../backup/guest-state.ts';
+import type { Protection } from '../backup/protection/protection.ts';
 import type { Members } from '../cluster/members-document.ts';
 import type { ReportedFinding } from '../host/health-reader.ts';
 import { apiVersion, runningVersion } from '../host/version.ts';
@@ -17,7 +18,8 @@ export interface ClusterState {
   readonly members: Members | undefined;
   readonly hasQuorum: boolean;
   readonly findings: readonly ReportedFinding[];
-  readonly backupTimes: (vmid: number) => BackupTimes;
+  /** By VMID. Only the guests in `rows` are reported. */
+  readonly protections: ReadonlyMap<number, BackupTimes & Pick<Protection, 'status' | 'findings'>>;
 }
 
 type Labels = Readonly<Record<string, string | number | undefined>>;
@@ -136,15 +138,16 @@ function infoFamilies(rows: readonly ResourceRow[], { members, hasQuorum }: Clus
   ];
 }
 
-function backupFamilies(rows: readonly ResourceRow[], { now, backupTimes }: ClusterState): string[] {
-  const guests = rows
-    .filter(isGuest)
-    .map(({ id, vmid = 0 }) => ({ labels: labelText({ id }), times: backupTimes(vmid) }));
+function backupFamilies(rows: readonly ResourceRow[], { now, protections }: ClusterState): string[] {
+  const guests = rows.filter(isGuest).flatMap(({ id, vmid = 0 }) => {
+    const protection = protections.get(vmid);
+    return protection ? [{ id, labels: labelText({ id }), protection }] : [];
+  });
   const each = (name: string, help: string, value: (times: BackupTimes) => number | undefined) =>
     family(
       name,
       help,
-      guests.map(({ labels, times }) => [labels, value(times)]),
+      guests.map(({ labels, protection }) => [labels, value(protection)]),
     );
   return [
     each(
@@ -162,6 +165,18 @@ function backupFamilies(rows: readonly ResourceRow[], { now, backupTimes }: Clus
       'ryokan_boot_test_last_success_timestamp_seconds',
       'Time of the last boot test of a backup of the guest, if it passed.',
       ({ lastGoodTest }) => lastGoodTest,
+    ),
+    family(
+      'ryokan_backup_status',
+      '1 for the status of the newest backup of the guest.',
+      guests.map(({ id, protection: { status } }) => [labelText({ id, status }), 1]),
+    ),
+    family(
+      'ryokan_backup_finding',
+      '1 for each gap in the protection of the guest.',
+      guests.flatMap(({ id, protection }) =>
+        protection.findings.map((finding): Sample => [labelText({ id, finding }), 1]),
+      ),
     ),
   ];
 }

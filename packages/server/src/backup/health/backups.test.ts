@@ -2,12 +2,12 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { backupState, backupTimes, resultOn, updateBackupState } from '../guest-state.ts';
+import { backupState, lastGoodTime, resultOn, timesOf, updateBackupState } from '../guest-state.ts';
 import { dueBackups, recordFailedRun } from '../job-runs/unfinished-runs.ts';
+import { CachedBackupStates } from '../protection/cached-states.ts';
 import { findingsOf, protectionOf } from '../protection/protection.ts';
 import { BackupSchedule } from '../protection/schedule.ts';
 import { BackupInventory, type CheckedBackupState } from '../retention/backup-inventory.ts';
-import { ExistingBackupTimes } from '../retention/existing-backup-times.ts';
 import { backupsCheck } from './backups.ts';
 import { bootTestsCheck } from './boot-tests.ts';
 
@@ -107,10 +107,10 @@ test('keeps the time of the last good backup through failed ones', async () => {
   await updateBackupState(store, 100, good);
   for (const vmid of [100, 100, 101])
     await updateBackupState(store, vmid, { backup: { time: start + 1, problem: 'full' } });
-  expect(backupTimes(store, 100)).toMatchObject({ lastGood: start, lastAttemptFailed: true });
+  expect(timesOf(backupState(store, 100))).toMatchObject({ lastGood: start, lastAttemptFailed: true });
   expect(await after(1)).toEqual(['warning backup-100', 'danger backup-101']);
   await updateBackupState(store, 100, { backup: undefined });
-  expect(backupTimes(store, 100).lastGood).toBeUndefined();
+  expect(timesOf(backupState(store, 100)).lastGood).toBeUndefined();
 });
 
 test.each([
@@ -201,7 +201,7 @@ test('a boot test of an older backup does not hide that a newer one has failed i
   const check = bootTestsCheck(store, guests, () => start * 1000);
   const afterTest = async (volume: string, problem?: string) => {
     await updateBackupState(store, 100, { test: { time: start, volume, ...(problem ? { problem } : {}) } });
-    return [(await check.run()).map(({ id }) => id), backupTimes(store, 100).lastGoodTest];
+    return [(await check.run()).map(({ id }) => id), timesOf(backupState(store, 100)).lastGoodTest];
   };
   const ofDay = (day: number) => `nas:backup/vm/100/2026-12-${day}T01:00:00Z`;
   const failed = [['boot-test-100'], undefined];
@@ -337,9 +337,9 @@ test.each([
   );
   const found = await backupsCheck(store, guests, inventory, () => start * 1000).run();
   expect(found.find(({ id }) => id === 'backup-100')?.severity).toBe(severity);
-  const times = new ExistingBackupTimes(store, inventory);
-  await times.refreshIfDue(0);
-  expect(times.of(100).lastGood).toBe(lastGood);
+  const cache = new CachedBackupStates(store, inventory);
+  await cache.refreshIfDue(0);
+  expect(lastGoodTime(cache.of(100))).toBe(lastGood);
 });
 
 test.each([

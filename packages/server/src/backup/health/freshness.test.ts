@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { guestPath, registerGuest } from '../../guests/core/guest-store.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { updateBackupState } from '../guest-state.ts';
+import { lastGoodTime, updateBackupState } from '../guest-state.ts';
+import { CachedBackupStates } from '../protection/cached-states.ts';
 import { BackupInventory } from '../retention/backup-inventory.ts';
-import { ExistingBackupTimes } from '../retention/existing-backup-times.ts';
 import { backupsCheck } from './backups.ts';
 
 const config = 'scsi0: local:100/vm-100-disk-0.raw';
@@ -55,9 +55,9 @@ test.each(['refresh', 'removal task'])(
 test('waits longer than an API request for a slow storage, in the check and in the metrics', async () => {
   const { store, volumes, inventory, check } = await setUp(5500);
   volumes.pop();
-  const times = new ExistingBackupTimes(store, inventory);
-  const [findings] = await Promise.all([check.run(), times.refreshIfDue()]);
-  expect({ findings, lastGood: times.of(100).lastGood }).toMatchObject({
+  const cache = new CachedBackupStates(store, inventory);
+  const [findings] = await Promise.all([check.run(), cache.refreshIfDue()]);
+  expect({ findings, lastGood: lastGoodTime(cache.of(100)) }).toMatchObject({
     findings: missing,
     lastGood: undefined,
   });

@@ -2,10 +2,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { updateBackupState } from '../guest-state.ts';
+import { lastGoodTime, updateBackupState } from '../guest-state.ts';
 import { backupsCheck } from '../health/backups.ts';
+import { CachedBackupStates } from '../protection/cached-states.ts';
 import { BackupInventory } from './backup-inventory.ts';
-import { ExistingBackupTimes } from './existing-backup-times.ts';
 
 test('does not report a backup as missing from a listing that began before it was made', async () => {
   const store = new MemoryStore();
@@ -65,15 +65,24 @@ test('drops the backup time of the metrics once the backups are gone, until the 
   const store = new MemoryStore();
   await store.commit([], [{ path: 'vmlist/100', text: 'qemu pve1\n' }]);
   let lack: 'backup-missing' | 'backup-unreadable' = 'backup-unreadable';
-  const times = new ExistingBackupTimes(store, { statesOf: async () => new Map([[100, { lack }]]) });
+  const cache = new CachedBackupStates(store, { statesOf: async () => new Map([[100, { lack }]]) });
   await updateBackupState(store, 100, { backup: { time: 1, volume: 'local:backup/a' } });
-  await times.refreshIfDue(0);
-  expect(times.of(100).lastGood).toBe(1);
+  await cache.refreshIfDue(0);
+  expect(lastGoodTime(cache.of(100))).toBe(1);
   lack = 'backup-missing';
-  await times.refreshIfDue(600_000);
-  expect(times.of(100).lastGood).toBeUndefined();
+  await cache.refreshIfDue(600_000);
+  expect(lastGoodTime(cache.of(100))).toBeUndefined();
   await updateBackupState(store, 100, { backup: { time: 2, volume: 'local:backup/b' } });
-  expect(times.of(100).lastGood).toBe(2);
+  expect(lastGoodTime(cache.of(100))).toBe(2);
+});
+
+test('counts a backup that is not on record for the metrics, as after an import', async () => {
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'vmlist/100', text: 'qemu pve1\n' }]);
+  const backup = { time: 7, volume: 'local:backup/a' };
+  const cache = new CachedBackupStates(store, { statesOf: async () => new Map([[100, { backup }]]) });
+  await cache.refreshIfDue(0);
+  expect(lastGoodTime(cache.of(100))).toBe(7);
 });
 
 const hour = 3600;
@@ -126,8 +135,8 @@ test.each([
   const [, previous, lastGood, severity] = row;
   const { store, inventory, findings } = await withBackups([...previous, { ctime: now - 720 * hour }]);
   await updateBackupState(store, 100, { backup: { time: now + 60, problem: 'full' } });
-  const times = new ExistingBackupTimes(store, inventory);
-  await times.refreshIfDue(0);
-  expect(times.of(100).lastGood).toBe(lastGood);
+  const cache = new CachedBackupStates(store, inventory);
+  await cache.refreshIfDue(0);
+  expect(lastGoodTime(cache.of(100))).toBe(lastGood);
   expect(await findings()).toMatchObject([{ id: 'backup-100', severity }]);
 });

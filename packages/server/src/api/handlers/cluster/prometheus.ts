@@ -1,7 +1,9 @@
 /** Handler of the endpoint that Prometheus scrapes. */
 import { prometheusMetrics } from '@ryokan/api/methods/cluster/metric-servers.ts';
+import { CachedBackupStates } from '../../../backup/protection/cached-states.ts';
+import { protectionOf } from '../../../backup/protection/protection.ts';
+import { BackupSchedule } from '../../../backup/protection/schedule.ts';
 import { BackupInventory } from '../../../backup/retention/backup-inventory.ts';
-import { ExistingBackupTimes } from '../../../backup/retention/existing-backup-times.ts';
 import { prometheusText } from '../../../status/prometheus.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { TextReply } from '../../dispatcher.ts';
@@ -9,19 +11,22 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { visibleTo } from './health.ts';
 
 export function prometheusHandler(table: HandlerTable, services: DaemonServices): void {
-  const { health, membership, quorum, resources, store } = services;
-  const backups = new ExistingBackupTimes(store, new BackupInventory(services));
+  const { guests, health, membership, quorum, resources, store } = services;
+  const backups = new CachedBackupStates(store, new BackupInventory(services));
   table.on(prometheusMetrics, (_params, call) => {
     backups
       .refreshIfDue()
       .catch((err: unknown) => services.log.warn({ err }, 'the backups cannot be listed for the metrics'));
+    const schedule = new BackupSchedule(store);
     const text = prometheusText({
       now: Math.floor(Date.now() / 1000),
       rows: resources.listFor(call),
       members: membership.members,
       hasQuorum: quorum.hadQuorum,
       findings: health.findings().filter(visibleTo(call)),
-      backupTimes: (vmid) => backups.of(vmid),
+      protections: new Map(
+        [...guests.all()].map((guest) => [guest.vmid, protectionOf(guest, backups.of(guest.vmid), schedule)]),
+      ),
     });
     return new TextReply(text) as never;
   });
