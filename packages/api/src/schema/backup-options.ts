@@ -39,7 +39,7 @@ export const Fleecing = Type.Object({
     Type.Boolean({
       defaultKey: true,
       description:
-        'With 0, a single backup uses no temporary image. Jobs use one whenever a storage has space for it.',
+        'With 0, no temporary image is used. By default, one is used whenever a storage has space for it.',
     }),
   ),
   storage: Optional(StorageId('Storage of the temporary image. Default: the storage of the disk.')),

@@ -118,7 +118,7 @@ export function assertFoldersExist(options: Pick<RunOptions, 'dumpdir' | 'tmpdir
 
 /** Implements `RunPlan.settings`. */
 export function backupSettings(
-  { request, options, storage }: { request: RunOptions; options: RunOptions; storage: string | undefined },
+  { options, storage }: { options: RunOptions; storage: string | undefined },
   storages: StorageManager,
 ): BackupSettings {
   const { dumpdir, pipe, bwlimit } = options;
@@ -156,9 +156,7 @@ export function backupSettings(
     script: options.script,
     tmpdir: options.tmpdir,
     scratch: fleecing.storage,
-    // Proxmox VE writes `fleecing 0` into jobs by default. Such jobs and node defaults have always been fleeced here,
-    // and must not begin to fail on a slow target. Only a direct request switches fleecing off.
-    fleecing: fleecing.enabled !== false || request.fleecing === undefined || request['job-id'] !== undefined,
+    fleecing: fleecing.enabled !== false,
   };
 }
 

@@ -38,9 +38,10 @@ test.each([true, false])('prunes a folder unless the defaults ask for protection
 
 test.each([
   [{ fleecing: '0' }, false],
-  [{ fleecing: '0', 'job-id': 'daily' }, true],
-  [{}, true],
-])('switches fleecing off only for a direct request: %j', (request, expected) => {
+  [{ fleecing: '0', 'job-id': 'daily' }, false],
+  [{}, false],
+  [{ fleecing: '1' }, true],
+])('applies the fleecing option of %j, or else that of the node', (request, expected) => {
   const plan = planRun({ dumpdir: '/mnt', ...request }, { fleecing: '0' });
   expect(plan.settings({} as StorageManager).fleecing).toBe(expected);
 });

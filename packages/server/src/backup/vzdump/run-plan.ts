@@ -22,7 +22,7 @@ export function planRun(request: RunOptions, defaults = readNodeDefaults().optio
   return {
     options,
     storage,
-    settings: (storages) => backupSettings({ request, options, storage }, storages),
+    settings: (storages) => backupSettings({ options, storage }, storages),
   };
 }
 
