@@ -35,7 +35,7 @@ export interface TreeSteps {
   choose(root: string): Promise<void>;
   /** Writes the files to `output`. */
   archive(tree: ReadableTree): Promise<void>;
-  /** Writes the files to `spool` at full speed, without accessing the backup storage. */
+  /** Writes the files to `spool` without a rate limit, and without reading the last backup. */
   spool(root: string, spool: ArchiveOutput): Promise<void>;
   readonly output: ArchiveOutput;
 }

@@ -45,10 +45,9 @@ export class TargetSpace {
     const usage = await statfs(this.folder).catch(ignoreMissing);
     // Some FUSE file systems report no size.
     if (!usage || usage.blocks === 0) return true;
-    const { bavail, bsize, files, ffree } = usage;
-    const hasInodes = ffree >= Math.min(files * reserveFraction, maxReserveInodes);
+    const { bavail, bsize } = usage;
     // QEMU is unprivileged, so the blocks that are reserved for root are of no use to it.
-    if (hasInodes && bavail * bsize - bytes >= reserveOf(usage)) return true;
+    if (spareInodes(usage) >= 0 && bavail * bsize - bytes >= reserveOf(usage)) return true;
     this.isShared ??= isSharedFileSystem(this.services, this.folder);
     return !(await this.isShared);
   }
@@ -68,8 +67,13 @@ export class TargetSpace {
   }
 }
 
-const reserveOf = ({ blocks, bsize }: { readonly blocks: number; readonly bsize: number }): number =>
+/** Returns the bytes of a file system that a backup leaves to the guests and the node. */
+export const reserveOf = ({ blocks, bsize }: { readonly blocks: number; readonly bsize: number }): number =>
   Math.min(Math.floor(blocks * bsize * reserveFraction), maxReserveBytes);
+
+/** Returns the free inodes beyond the reserve. A file system without a limit, such as btrfs, reports no inodes. */
+export const spareInodes = ({ files, ffree }: { readonly files: number; readonly ffree: number }): number =>
+  files === 0 ? Infinity : ffree - Math.min(files * reserveFraction, maxReserveInodes);
 
 export const storageFull = (name: string, cause: unknown): RyokanError =>
   new RyokanError(

@@ -1,7 +1,8 @@
 /**
  * Backs up a running container without snapshots. Its files are first captured on the node, so that it is not
- * suspended while the backup waits for a network. Without space for that, a long pause is better than no backup.
+ * suspended while the backup waits for a network. Without space for that, only a local disk can receive it.
  */
+import { statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
@@ -20,10 +21,11 @@ import type { VolumeOwner } from '../../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
+import { spareInodes } from '../../space/target-space.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
 import { withCopiedTree } from '../copied-tree.ts';
 import type { TreeSteps } from '../read-volumes.ts';
-import { type ScratchFolder, scratchFolders, usableBytes } from './scratch-space.ts';
+import { isOnNetwork, type ScratchFolder, scratchFolders, usableBytes } from './scratch-space.ts';
 import { Spool, spoolMemoryBytes } from './spool.ts';
 import { surveyTree } from './survey-tree.ts';
 
@@ -48,6 +50,13 @@ export async function readSuspended(
     const root = await mountVolumes(owner, volumes, task, mountLiveFileSystems(services, vmid));
     const live = { owner, root, options, steps, task };
     if (await (options.isShort ? archiveFromSpool(live) : archiveFromCopy(live))) return;
+    if (options.targetFolder === undefined || (await isOnNetwork(options.targetFolder)))
+      throw new RyokanError(
+        'no-space',
+        msg(
+          'backup.noScratchSpace',
+        )`The node has no space for a temporary copy of the files of CT ${vmid}, so the container would be suspended during the whole upload. Name a folder with --tmpdir, use --mode stop, or move the container to a storage with snapshots`,
+      );
     task.log(
       msg(
         'backup.suspendedThroughout',
@@ -55,7 +64,8 @@ export async function readSuspended(
     );
     await suspended(live, async () => {
       await steps.choose(root);
-      await steps.archive({ root });
+      await options.confirmChoice?.();
+      await steps.spool(root, steps.output);
     });
   } finally {
     await unmountAll(services.paths, vmid);
@@ -65,16 +75,16 @@ export async function readSuspended(
 /** Returns false if there is not enough free space. */
 async function archiveFromCopy(live: LiveContainer): Promise<boolean> {
   const { owner, root, options, steps, task } = live;
-  const { filter, size } = await surveyTree({ root, ids: owner.ids, signal: task.signal }, options);
+  const { filter, size, inodes } = await surveyTree({ root, ids: owner.ids, signal: task.signal }, options);
   const copyAndChoose = (lastPass: () => Promise<void>) =>
     suspended(live, () => lastPass().then(() => steps.choose(root)));
   let total = spoolMemoryBytes;
   for await (const { path: place, holdsBackup } of scratchFolders(owner.services, options)) {
     // The usual places get the copy whenever it fits, because compression may make the backup much smaller.
     const isUsual = place === options.scratch || place === owner.services.paths.root;
-    const usable = (await usableBytes(place)) / (holdsBackup && !isUsual ? 2 : 1);
+    const usable = (await usableBytes(place, holdsBackup)) / (holdsBackup && !isUsual ? 2 : 1);
     total += usable;
-    if (usable < size) {
+    if (usable < size || spareInodes(await statfs(place)) < inodes) {
       task.log(
         msg(
           'backup.scratchTooSmall',
@@ -89,7 +99,7 @@ async function archiveFromCopy(live: LiveContainer): Promise<boolean> {
     });
     return true;
   }
-  // Unlike a copy, a spool can span several file systems.
+  // Unlike a copy, a spool can span several file systems, and needs only one inode on each.
   return size <= total && archiveFromSpool(live);
 }
 

@@ -2,20 +2,22 @@
 import { stat, statfs } from 'node:fs/promises';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { isShared } from '../../../storage/storage-config.ts';
+import { reserveOf } from '../../space/target-space.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
-
-/** Fraction of a file system that must remain free, because guests may be writing to it. */
-const reservedFraction = 0.05;
 
 /** The statfs(2) types of NFS, SMB, CIFS, SMB2, CephFS, 9P and FUSE, which GlusterFS and SSHFS use. */
 const networkTypes = [0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0xc36400, 0x1021997, 0x65735546];
 
-const isOnNetwork = async (folder: string): Promise<boolean> =>
+export const isOnNetwork = async (folder: string): Promise<boolean> =>
   networkTypes.includes((await statfs(folder)).type >>> 0);
 
-export async function usableBytes(folder: string): Promise<number> {
+/** Fraction of its own file system that temporary files leave to the backup. */
+const backupFraction = 0.05;
+
+export async function usableBytes(folder: string, holdsBackup = false): Promise<number> {
   const { bavail, blocks, bsize } = await statfs(folder);
-  return Math.max(0, (bavail - blocks * reservedFraction) * bsize);
+  const reserve = holdsBackup ? blocks * bsize * backupFraction : reserveOf({ blocks, bsize });
+  return Math.max(0, bavail * bsize - reserve);
 }
 
 export interface ScratchFolder {

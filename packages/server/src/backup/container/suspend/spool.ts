@@ -56,7 +56,7 @@ export class Spool implements ArchiveOutput {
   /** Returns false if the folder has no space. */
   private async append({ path, holdsBackup }: ScratchFolder, bytes: Buffer): Promise<boolean> {
     if (this.allowance < bytes.length) {
-      const usable = await usableBytes(path);
+      const usable = await usableBytes(path, holdsBackup);
       const share = holdsBackup ? (usable - this.taken) / 2 : usable;
       this.allowance = Math.min(share, 16 * pieceBytes + bytes.length);
     }

@@ -17,10 +17,11 @@ interface LiveTree {
 export async function surveyTree(
   tree: LiveTree,
   options: Pick<ArchiveContainerOptions, 'exclude' | 'asTree'>,
-): Promise<{ readonly filter: CopyFilter; readonly size: number }> {
+): Promise<{ readonly filter: CopyFilter; readonly size: number; readonly inodes: number }> {
   const filter = new CopyFilter(rulesFor(options), options.asTree ? await excludeFilesIn(tree) : []);
   const linked = new Set<string>();
   let size = 0;
+  let inodes = 0;
   let skipped: string | undefined;
   await find(tree, ['-printf', '%y %b %n %D:%i /%P\\0'], (line) => {
     const [kind, blocks, links, id = ''] = line.split(' ', 4);
@@ -31,9 +32,10 @@ export async function surveyTree(
     else if (!linked.has(id)) {
       if (kind !== 'd' && links !== '1') linked.add(id);
       size += Number(blocks) * 512;
+      inodes++;
     }
   });
-  return { filter, size };
+  return { filter, size, inodes };
 }
 
 async function excludeFilesIn(tree: LiveTree): Promise<RuleSet[]> {
@@ -61,7 +63,7 @@ async function find(
     for (const line of lines) onEntry(line);
   };
   // Accept exit code 1, because files can disappear during the scan.
-  await runInRoot({ root, ids }, '/usr/bin/find', ['/rootfs', ...expression], {
+  await runInRoot({ root, ids, folder: '/' }, '/usr/bin/find', ['/rootfs', ...expression], {
     okCodes: [0, 1],
     signal,
     onData,
