@@ -172,8 +172,8 @@ export async function bundleInside(name: string): Promise<string> {
     platform: 'node',
     format: 'esm',
     logLevel: 'warning',
-    // koffi contains a native binary and cannot be bundled.
-    external: ['koffi'],
+    // These packages contain native binaries and cannot be bundled.
+    external: ['koffi', '@photostructure/sqlite'],
     alias: { vitest: join(projectRoot, 'test/lab/inside/small-runner.ts') },
     // Bundled CommonJS packages need `require`.
     banner: {

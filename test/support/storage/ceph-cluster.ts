@@ -12,6 +12,7 @@ import { freePort } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 
 interface CephOptions {
+  readonly sizeMib?: number;
   /** For a private network. It also enables protocol v1, which kernel clients use by default. */
   readonly standardPorts?: boolean;
   /** Address to listen on instead of 127.0.0.1, and the command prefix that enters its network namespace. */
@@ -30,7 +31,10 @@ export class CephCluster {
     private readonly prefix: readonly string[],
   ) {}
 
-  static async start(pool: string, { standardPorts, network }: CephOptions = {}): Promise<CephCluster> {
+  static async start(
+    pool: string,
+    { standardPorts, network, sizeMib = 2048 }: CephOptions = {},
+  ): Promise<CephCluster> {
     const { host, prefix } = network ?? { host: '127.0.0.1', prefix: [] };
     const folder = await mkdtemp('/tmp/ryokan-ceph-');
     // The daemons run as root here, but still need their directories to be world-readable.
@@ -66,7 +70,7 @@ export class CephCluster {
     const keyring = `[client.admin]\n\tkey = ${stdout.trim()}\n`;
     const cluster = new CephCluster(folder, address, keyring, prefix);
     try {
-      await cluster.boot(pool, host, `[v2:${address}${standardPorts ? `,v1:${host}:6789` : ''}]`);
+      await cluster.boot(pool, host, `[v2:${address}${standardPorts ? `,v1:${host}:6789` : ''}]`, sizeMib);
     } catch (error) {
       await cluster.stop();
       throw error;
@@ -74,7 +78,7 @@ export class CephCluster {
     return cluster;
   }
 
-  private async boot(pool: string, host: string, addresses: string): Promise<void> {
+  private async boot(pool: string, host: string, addresses: string, sizeMib: number): Promise<void> {
     const { folder } = this;
     const fsid = randomUUID();
     const configuration = join(folder, 'ceph.conf');
@@ -96,7 +100,7 @@ osd_data = ${folder}/osd
 # Debian 13 builds Ceph with a relative default for this path.
 osd_class_dir = /usr/lib/${machine()}-linux-gnu/rados-classes
 osd_objectstore = memstore
-memstore_device_bytes = 2147483648
+memstore_device_bytes = ${sizeMib * 1024 ** 2}
 osd_crush_chooseleaf_type = 0
 osd_pool_default_size = 1
 osd_pool_default_min_size = 1
@@ -162,8 +166,10 @@ paxos_propose_interval = 0.1
     this.daemon('ceph-osd', [...common, '0', '--keyring', join(folder, 'osd/keyring')]);
     await this.ceph('osd', 'pool', 'create', pool, '8');
     await this.ceph('osd', 'pool', 'application', 'enable', pool, 'rbd');
-    const isClean = async () => /8 active\+clean|9 active\+clean/.test(await this.ceph('pg', 'stat'));
-    await waitFor(isClean, { timeout: 60, every: 200, what: 'a clean pool' });
+    // The command times out while the manager is still starting on a busy machine.
+    const isClean = async () =>
+      /8 active\+clean|9 active\+clean/.test(await this.ceph('pg', 'stat').catch(() => ''));
+    await waitFor(isClean, { timeout: 180, every: 200, what: 'a clean pool' });
   }
 
   /** Creates a file system and waits until its metadata server is active. */
@@ -187,6 +193,11 @@ paxos_propose_interval = 0.1
   private inNetwork(program: string, args: readonly string[]): [string, string[]] {
     const [first = program, ...rest] = [...this.prefix, program, ...args];
     return [first, rest];
+  }
+
+  async rbd(...args: readonly string[]): Promise<string> {
+    const command = this.inNetwork('rbd', ['--conf', join(this.folder, 'ceph.conf'), ...args]);
+    return (await run(...command, { timeout: 120_000 })).stdout;
   }
 
   private daemon(program: string, args: readonly string[]): void {

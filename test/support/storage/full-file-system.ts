@@ -21,8 +21,11 @@ export interface FillableFileSystem {
   remove(): Promise<void>;
 }
 
-export async function createFillableFileSystem(type: keyof typeof formats): Promise<FillableFileSystem> {
-  const folder = await mkdtemp('/tmp/ryokan-full-');
+export async function createFillableFileSystem(
+  type: keyof typeof formats,
+  parent = '/tmp',
+): Promise<FillableFileSystem> {
+  const folder = await mkdtemp(join(parent, 'ryokan-full-'));
   const [image, path] = [join(folder, 'image'), join(folder, 'fs')];
   await chmod(folder, 0o755);
   await mkdir(path);
@@ -57,6 +60,7 @@ export async function createFillableFileSystem(type: keyof typeof formats): Prom
     },
     async empty() {
       await run('find', [filler, '-mindepth', '1', '-delete']);
+      appendFileSync(join(filler, 'blocks'), '');
       await run('sync', ['--file-system', path]);
     },
     async remove() {
