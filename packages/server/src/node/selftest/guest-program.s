@@ -30,15 +30,15 @@
         .set    MEMORY_SUM,   STATUS + 24
         .set    PORT,         STATUS + 0x40     # I/O base of the controller, once it is initialized
         .set    LAST_KEY,     STATUS + 0x44
+        .set    AVAILABLE,    STATUS + 0x48     # addresses of the rings, which depend on the size of the queue
+        .set    USED,         STATUS + 0x4c
         .set    REQUEST,      STATUS + 0x100
         .set    CDB,          REQUEST + 19
         .set    RESPONSE,     STATUS + 0x200
         .set    IDT,          STATUS + 0x800
-        .set    DESCRIPTORS,  0x11000           # a queue with 256 entries
-        .set    AVAILABLE,    0x12000
-        .set    USED,         0x13000
-        .set    PAGE_TABLES,  0x14000
-        .set    ZEROED_END,   0x17000
+        .set    DESCRIPTORS,  0x11000           # a queue with up to 1024 entries, the maximum in QEMU
+        .set    PAGE_TABLES,  0x19000
+        .set    ZEROED_END,   0x1c000
         .set    BUFFER,       0x20000
         .set    MEMORY,       0x1000000
 
@@ -300,17 +300,27 @@ scsi:   pushal
         testl   %eax, %eax
         jz      fail
         movl    %eax, PORT
-        movb    $1, AVAILABLE                   # no interrupts
         register 18, 0, %al                     # reset
         register 18, 3, %al
         register 4, 0, %eax                     # no features
         register 14, 2, %ax                     # the request queue
+        subl    $2, %edx
+        inw     %dx, %ax                        # its size, which a legacy driver cannot choose
+        imull   $16, %eax, %edx
+        addl    $DESCRIPTORS, %edx
+        movl    %edx, AVAILABLE
+        movb    $1, (%edx)                      # no interrupts
+        leal    6 + 0xfff(%edx, %eax, 2), %edx
+        andl    $~0xfff, %edx
+        movl    %edx, USED
         register 8, (DESCRIPTORS>>12), %eax
         register 18, 7, %al
-submit: incw    AVAILABLE + 2                   # every entry of the ring names descriptor 0
+submit: movl    AVAILABLE, %esi
+        movl    USED, %edi
+        incw    2(%esi)                         # every entry of the ring names descriptor 0
         register 16, 2, %ax
-        movw    AVAILABLE + 2, %ax
-1:      cmpw    %ax, USED + 2
+        movw    2(%esi), %ax
+1:      cmpw    %ax, 2(%edi)
         jne     1b
         cmpw    $0, RESPONSE + 10               # status and response
         je      1f
