@@ -2,6 +2,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import * as files from '../../host/files.ts';
 import * as tools from '../../host/process/tools.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import type { DriverHost } from '../driver.ts';
 import { CephClient } from './ceph.ts';
 import { managedConfHeader } from './managed-ceph.ts';
@@ -18,7 +19,7 @@ it.each([
     command,
     'disk',
   ]);
-  expect(run.mock.lastCall?.[2]?.timeout).toBe(timeoutMs);
+  expect(run.mock.lastCall?.[2]?.timeout).toBe(timeoutMs && timeoutMs * cpuSlowdown());
 });
 
 it.each([
