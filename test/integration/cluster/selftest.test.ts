@@ -19,6 +19,11 @@ async function expectNoLeftovers(): Promise<void> {
   const isDone = async () => !(await filesIn(first, 'selftest')).some((name) => name.startsWith('journal-'));
   await waitFor(isDone, { timeout: 300, what: 'the cleanup' });
   for (const node of nodes) {
+    const isIdle = async () => {
+      const args = ['--source', 'active', '--output-format', 'json'];
+      return (await node.cli('pvesh', 'get', `/nodes/${node.name}/tasks`, ...args)).trim() === '[]';
+    };
+    await waitFor(isIdle, { timeout: 300, every: 1000, what: 'the end of all tasks' });
     expect(await node.get(`/nodes/${node.name}/qemu`)).toEqual([]);
     expect(await node.get(`/nodes/${node.name}/storage/local/content`)).toEqual([]);
   }

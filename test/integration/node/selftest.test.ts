@@ -141,8 +141,12 @@ test('detects one changed byte on the disk, also if the guest would overwrite it
 test('removes its guest when the task is stopped', { timeout }, async () => {
   const upid = await start('write,snapshot,backup');
   await waitFor(async () => (await guests()).length > 1, { timeout: 300, what: 'the test VM' });
-  await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
-  await waitFor(async () => (await readReport()).state === 'interrupted', { timeout: 300, what: 'the end' });
+  const task = `${node.path}/tasks/${encodeURIComponent(upid)}`;
+  await admin.call('DELETE', task);
+  const hasEnded = async () =>
+    (await admin.call<{ status: string }>('GET', `${task}/status`)).status === 'stopped';
+  await waitFor(hasEnded, { timeout: 300, what: 'the end' });
+  expect((await readReport()).state).toBe('interrupted');
   await waitFor(async () => (await temporaryFiles()).length === 0, { timeout: 300, what: 'the cleanup' });
   expect(await state()).toEqual(initialState);
 });
