@@ -3,7 +3,8 @@
  * given files. It has no capabilities, no view of other processes and, unless requested, no network. Only the
  * paths in `write` are writable.
  */
-import { access, stat } from 'node:fs/promises';
+import { access, realpath, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
@@ -51,10 +52,18 @@ export async function sandboxed(
     );
   });
   for (const path of Object.values(sandbox.read)) await assertReadable(path);
-  return {
-    program: prlimit,
-    args: [...limits(sandbox), bubblewrap, ...bubblewrapArgs(sandbox), '--', program, ...args],
-  };
+  const isHidden = await Promise.all(Object.values(sandbox.read).map(isInPrivateFolder));
+  const options = isHidden.includes(true) ? nestedBubblewrapArgs(sandbox) : bubblewrapArgs(sandbox);
+  return { program: prlimit, args: [...limits(sandbox), bubblewrap, ...options, '--', program, ...args] };
+}
+
+/** Returns true if `path` is below a directory that only another user can enter, such as a home on Debian 13. */
+async function isInPrivateFolder(path: string): Promise<boolean> {
+  for (let folder = dirname(await realpath(path)); folder !== '/'; folder = dirname(folder)) {
+    const { uid, mode } = await stat(folder);
+    if (uid !== process.getuid?.() && (mode & 0o001) === 0) return true;
+  }
+  return false;
 }
 
 /**
@@ -80,9 +89,45 @@ function limits({ memory, cpu }: Sandbox): string[] {
   ];
 }
 
-function bubblewrapArgs({ read, tryRead = [], write = {}, network = false, withoutProc }: Sandbox): string[] {
-  const bind = (option: string, paths: Readonly<Record<string, string>>) =>
-    Object.entries(paths).flatMap(([inside, outside]) => [option, outside, inside]);
+const bind = (option: string, paths: Sandbox['read']): string[] =>
+  Object.entries(paths).flatMap(([inside, outside]) => [option, outside, inside]);
+
+const systemMounts = [
+  '--ro-bind',
+  '/usr',
+  '/usr',
+  '--symlink',
+  'usr/lib',
+  '/lib',
+  '--symlink',
+  'usr/lib64',
+  '/lib64',
+];
+
+const fileMounts = ({ read, tryRead = [], write = {} }: Sandbox): string[] => [
+  ...bind('--ro-bind', read),
+  ...tryRead.flatMap((path) => ['--ro-bind-try', path, path]),
+  ...bind('--bind', write),
+];
+
+/**
+ * bubblewrap looks up the files inside its user namespace, where root cannot enter other users' directories. An outer
+ * instance without that namespace therefore mounts them first, and runs nothing but the actual sandbox.
+ */
+function nestedBubblewrapArgs(sandbox: Sandbox): string[] {
+  const inPlace = (paths: Sandbox['read'] = {}) =>
+    Object.fromEntries(Object.keys(paths).map((path) => [path, path]));
+  return [
+    ...['--die-with-parent', '--dev', '/dev', '--bind', '/proc', '/proc', '--dir', '/tmp'],
+    ...systemMounts,
+    ...fileMounts(sandbox),
+    ...['--', bubblewrap],
+    ...bubblewrapArgs({ ...sandbox, read: inPlace(sandbox.read), write: inPlace(sandbox.write) }),
+  ];
+}
+
+function bubblewrapArgs(sandbox: Sandbox): string[] {
+  const { network = false, withoutProc } = sandbox;
   return [
     ...[
       '--unshare-all',
@@ -93,11 +138,9 @@ function bubblewrapArgs({ read, tryRead = [], write = {}, network = false, witho
       'ALL',
     ],
     ...['--uid', '65534', '--gid', '65534', '--clearenv', '--setenv', 'LC_ALL', 'C.UTF-8'],
-    ...['--ro-bind', '/usr', '/usr', '--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],
+    ...systemMounts,
     ...(withoutProc ? [] : ['--proc', '/proc']),
     ...['--dev', '/dev', '--chdir', '/'],
-    ...bind('--ro-bind', read),
-    ...tryRead.flatMap((path) => ['--ro-bind-try', path, path]),
-    ...bind('--bind', write),
+    ...fileMounts(sandbox),
   ];
 }
