@@ -148,10 +148,12 @@ function authorizeVolume(
 
 /**
  * Only root may change features. The exception is `nesting` in an unprivileged container, which gives no
- * access to the host.
+ * access to the host. Terraform also lists the features that are off, which is the same as omitting them.
  */
 function authorizeFeatures(text: string, unprivileged: boolean): void {
-  const others = text.split(',').filter((part) => !/^nesting=/.test(part));
+  const others = text
+    .split(',')
+    .filter((part) => !/^(?:nesting=|(?:keyctl|fuse|mknod|force_rw_sys)=0$)/.test(part));
   if (others.length === 0 && unprivileged) return;
   throw new RyokanError(
     'forbidden',

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import type { Caller } from '../../access/caller.ts';
+import { testServices } from '../../node/testing/services.ts';
+import type { ConfigChange } from '../core/config/config-change.ts';
+import { authorizeLxcCreate } from './permissions.ts';
+
+const token = { isRoot: false, can: () => true, authorize: () => {} } as unknown as Caller;
+
+function authorize(features: string): void {
+  const change: ConfigChange = { set: { features }, delete: [], revert: [], force: false };
+  authorizeLxcCreate(testServices(), token, { vmid: 100 }, change);
+}
+
+test('lets a token list the features that are off, as Terraform does, but not enable them', () => {
+  expect(() => authorize('fuse=0,keyctl=0,nesting=1,mknod=0')).not.toThrow();
+  for (const features of ['fuse=0,keyctl=1', 'mount=0'])
+    expect(() => authorize(features)).toThrow('only root');
+});
