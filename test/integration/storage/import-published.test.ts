@@ -153,6 +153,11 @@ test('does not probe a raw disk that is compressed, linked or stated to be raw',
   expect((await node.cli('qm', 'config', String(vmid))).stdout).not.toContain('import-format');
 });
 
+test('rejects a web page that was saved under the name of an image', async () => {
+  await writeFile(workPath('missing.img'), '<!DOCTYPE html><title>404 Not Found</title>');
+  expect(await create(workPath('missing.img'), 255)).toContain('is not a disk image');
+});
+
 test('copies a block device without probing it', async () => {
   const disk = await convert('qcow2', 'device');
   const device = (await run('losetup', ['--find', '--show', '--read-only', disk])).stdout.trim();

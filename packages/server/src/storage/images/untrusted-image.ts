@@ -135,6 +135,10 @@ const signatures: readonly (readonly [
     'Rar!',
     '\x04\x22\x4d\x18',
     '\x89LZO',
+    // A failed download can leave a web page under the name of the image.
+    '<!DOCTYPE',
+    '<!doctype',
+    '<html',
   ].map((magic) => ['unsupported', magic] as const),
 ];
 
