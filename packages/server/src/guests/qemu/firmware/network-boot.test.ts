@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { needsRandomSource } from './network-boot.ts';
 
-const uefi = { bios: 'ovmf', scsi0: 'local:32', net0: 'virtio', boot: 'order=scsi0;net0' };
+const uefi = { bios: 'ovmf', scsi0: 'local:32', net0: 'virtio' };
 const imported = 'local:0,import-from=local:import/cloud.qcow2';
 
 test.each<[Record<string, string>, boolean]>([
@@ -9,10 +9,13 @@ test.each<[Record<string, string>, boolean]>([
   [{ cpu: 'x86-64-v3' }, true],
   [{ scsi0: imported, boot: 'order=net0;scsi0' }, true],
   [{ scsi0: imported }, false],
+  [{ boot: 'order=scsi0;net0' }, false],
+  [{ scsi0: 'local:iso/setup.iso,media=cdrom' }, false],
+  [{ scsi0: 'local:100/vm-100-disk-0.raw' }, false],
   [{ cpu: 'host' }, false],
   [{ bios: 'seabios' }, false],
   [{ boot: 'order=scsi0' }, false],
   [{ rng0: 'source=/dev/hwrng' }, false],
 ])('a new UEFI VM with %j gets a random source: %s', (values, expected) => {
-  expect(needsRandomSource({ ...uefi, ...values })).toBe(expected);
+  expect(needsRandomSource({ ...uefi, ...values }, values.boot ?? 'order=scsi0;net0')).toBe(expected);
 });

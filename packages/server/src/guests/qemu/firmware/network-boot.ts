@@ -5,6 +5,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { bootIndexes } from '../command-line/boot-order.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
+import { newVolumeRequest, parseDrive } from '../drive-value.ts';
 import { hasLegacyFirmware } from './efi-disk.ts';
 
 /** CPU types with the RDRAND instruction, which the firmware accepts too. The x86-64-vN types lack it. */
@@ -20,12 +21,18 @@ function devicesBeforeNetwork(config: QemuConfig): string[] | undefined {
 }
 
 /**
- * Returns true if a new VM should get `rng0`. A VM that boots an imported disk gets none, because Terraform would
- * restart it to remove the device that it has not declared.
+ * Returns true if a new VM should get `rng0` because it will boot from the network. A network device later in a
+ * requested order does not show that. Terraform always lists one there, and restarts the VM at every apply if it has
+ * an undeclared `rng0`.
  */
-export function needsRandomSource(requested: ConfigProperties): boolean {
-  const earlier = devicesBeforeNetwork(readQemuConfig(requested).config);
-  return earlier?.every((key) => !requested[key]?.includes('import-from=')) ?? false;
+export function needsRandomSource(requested: ConfigProperties, boot: string): boolean {
+  const earlier = devicesBeforeNetwork(readQemuConfig({ ...requested, boot }).config);
+  if (earlier === undefined) return false;
+  if (requested.boot !== undefined) return earlier.length === 0;
+  return earlier.every((key) => {
+    const drive = parseDrive(key, requested[key] ?? '');
+    return newVolumeRequest(drive) !== undefined && drive['import-from'] === undefined;
+  });
 }
 
 export function networkBootNotes(config: QemuConfig, vmid: number): Text[] {

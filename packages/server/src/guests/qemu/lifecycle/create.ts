@@ -53,7 +53,7 @@ export async function createVm(
     context.signal.throwIfAborted();
   }
   values.boot ??= defaultBoot(values);
-  if (needsRandomSource({ ...values, ...given })) {
+  if (needsRandomSource(given, values.boot)) {
     values.rng0 = 'source=/dev/urandom';
     context.log(msg('qemu.rngAdded')`rng0: added a random source, which UEFI network boot needs`);
   }

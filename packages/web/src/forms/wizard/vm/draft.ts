@@ -242,6 +242,9 @@ export function createParams(draft: Draft): Record<string, string> {
   const driverKey = ['ide0', 'ide1', 'ide3', 'sata5'].find((key) => !keys.includes(key));
   if (isWindows(draft) && draft.driverIso !== '' && driverKey)
     set(driverKey, `${draft.driverIso},media=cdrom`);
+  // Without an ISO image, the VM boots from the network, for which UEFI needs a random source.
+  if (draft.bios === 'ovmf' && draft.media === 'none' && draft.nics.length > 0)
+    set('rng0', 'source=/dev/urandom');
   draft.nics.forEach((nic, index) => {
     set(`net${index}`, nicText(nic));
   });
