@@ -1,4 +1,6 @@
 /** Makes the migration of a VM end even if the guest changes its memory or disks faster than they can be sent. */
+
+import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Mirror, mirrorProgress } from '../../guests/qemu/copy/block-jobs.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -70,16 +72,18 @@ export function followMemory(
 /** Returns a poll callback that reports the copy of the disks, and slows down a guest that outpaces it. */
 export function followDisks(qmp: QmpClient, mirrors: readonly Mirror[], task: Report): () => Promise<void> {
   const isLogDue = logTimer();
-  let previous = { sent: 0, remaining: 0 };
+  let [lastSent, smallest] = [0, Infinity];
   let stalledIntervals = 0;
   let hasReacted = false;
   return async () => {
     if (mirrors.length === 0 || !isLogDue()) return;
     const { sent, remaining } = await mirrorProgress(qmp, mirrors);
-    // The amount left fluctuates, so a stall means that nearly everything sent was written again.
-    const isOutpaced = sent > previous.sent && previous.remaining - remaining < (sent - previous.sent) / 10;
-    stalledIntervals = remaining > smallBacklogBytes && isOutpaced ? stalledIntervals + 1 : 0;
-    previous = { sent, remaining };
+    // The amount left fluctuates, so only a new minimum counts as progress. A paused mirror is not outpaced.
+    if (remaining < smallest || remaining <= smallBacklogBytes) stalledIntervals = 0;
+    else if (sent > lastSent) stalledIntervals++;
+    // Until the copy begins, QEMU is still counting what there is to send.
+    if (sent > 0) smallest = Math.min(smallest, remaining);
+    lastSent = sent;
     if (remaining <= smallBacklogBytes) return;
     task.log(
       msg(
@@ -88,7 +92,7 @@ export function followDisks(qmp: QmpClient, mirrors: readonly Mirror[], task: Re
     );
     if (hasReacted || stalledIntervals < 3) return;
     hasReacted = true;
-    await throttleWrites(qmp, mirrors, task);
+    await throttleWrites(qmp, mirrors, task).catch((error: unknown) => task.log(textOf(error)));
   };
 }
 

@@ -30,6 +30,8 @@ export interface Difference {
   readonly changes: string;
 }
 
+/** With QEMU's default of 64 KiB, small writes crowd the link, and their backlog adds to the pause. */
+const mirrorGranularity = 16 * 1024;
 const concurrentCopies = 8;
 const bitmap = 'ryokan-departure';
 const granularity = 64 * 1024;
@@ -75,6 +77,7 @@ export async function mirrorDifference(
   await startMirror(qmp, key, destination.disk(key, job), mirror, {
     speed: source.options.rateLimit,
     sync: 'none',
+    granularity: mirrorGranularity,
   });
   // The copy below could overwrite newer data that the mirror has sent. A paused mirror still records the writes.
   await qmp.execute('job-pause', { id: job });

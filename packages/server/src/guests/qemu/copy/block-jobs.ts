@@ -54,6 +54,8 @@ export interface MirrorOptions {
   readonly speed?: number | undefined;
   /** With `none`, only the guest's writes from now on are copied. */
   readonly sync?: 'full' | 'none';
+  /** Smallest number of bytes that is copied for a write. */
+  readonly granularity?: number;
 }
 
 /** Opens the target in QEMU and starts copying the disk `key` to it. */
@@ -62,7 +64,7 @@ export async function startMirror(
   key: string,
   target: JsonObject,
   { job, nodes }: Mirror,
-  { speed, sync = 'full' }: MirrorOptions,
+  { speed, sync = 'full', granularity }: MirrorOptions,
 ): Promise<void> {
   await qmp.execute('blockdev-add', target);
   await qmp.execute('blockdev-mirror', {
@@ -71,6 +73,7 @@ export async function startMirror(
     device: await rootNode(qmp, key),
     target: nodes[0],
     sync,
+    granularity,
     'auto-dismiss': false,
     speed,
   });
