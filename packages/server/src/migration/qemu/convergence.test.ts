@@ -11,7 +11,7 @@ test.each([
   const execute = vi.fn();
   const onPoll = followMemory(partial<QmpClient>({ execute }), downtimeMs, { log() {}, progress() {} });
   for (const [index, remaining] of passes.entries())
-    await onPoll({ ram: { total: 64, transferred: 0, remaining, 'dirty-sync-count': index + 1 } });
+    await onPoll({ ram: { total: 64, transferred: 64 * index, remaining, 'dirty-sync-count': index + 1 } });
   expect(execute.mock.calls.map(([, args]) => args['downtime-limit'])).toEqual(limits);
 });
 
@@ -33,4 +33,13 @@ test.each([
     await onPoll();
   }
   expect(execute.mock.calls.filter(([command]) => command === 'block-job-change')).toHaveLength(count);
+});
+
+test('keeps the allowed pause while a long pass advances, although QEMU syncs every 5 s', async () => {
+  const execute = vi.fn();
+  const onPoll = followMemory(partial<QmpClient>({ execute }), 100, { log() {}, progress() {} });
+  const [total, sentPerSync, changedPerSync] = [32e9, 550e6, 150e6];
+  for (let syncs = 1, remaining = total; remaining > 0; syncs++, remaining -= sentPerSync - changedPerSync)
+    await onPoll({ ram: { total, transferred: syncs * sentPerSync, remaining, 'dirty-sync-count': syncs } });
+  expect(execute).not.toHaveBeenCalled();
 });

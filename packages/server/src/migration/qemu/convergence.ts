@@ -11,6 +11,7 @@ import { readableSize } from '../../util/readable-size.ts';
 type Report = Pick<TaskContext, 'log' | 'progress'>;
 
 const logIntervalMs = 5000;
+const pageBytes = 4096;
 /** QEMU rejects a higher `downtime-limit`. */
 export const maxDowntimeLimitMs = 2_000_000;
 /** QEMU throttles the guest further after every second pass, so throttling gets its chance before each longer pause. */
@@ -30,6 +31,21 @@ function logTimer(): () => boolean {
   };
 }
 
+/**
+ * Returns a check for whether a new pass over the memory has begun. After the first pass, QEMU 9.2 and later also
+ * increment `dirty-sync-count` every 5 s, so the data that a pass began with must have been sent as well.
+ */
+function passDetector(): (ram: NonNullable<Migration['ram']>) => boolean {
+  let [lastSyncs, endBytes] = [0, 0];
+  return ({ transferred, remaining, duplicate = 0, 'dirty-sync-count': syncs = 0 }) => {
+    const sentBytes = transferred + duplicate * pageBytes;
+    const isNew = syncs !== lastSyncs && (lastSyncs <= 1 || sentBytes >= endBytes);
+    lastSyncs = syncs;
+    if (isNew) endBytes = sentBytes + remaining;
+    return isNew;
+  };
+}
+
 /** Returns a poll callback that reports the copy of the memory, and doubles the allowed pause while it stalls. */
 export function followMemory(
   qmp: QmpClient,
@@ -37,10 +53,11 @@ export function followMemory(
   task: Report,
 ): (now: Migration) => Promise<void> {
   const isLogDue = logTimer();
-  let [limitMs, pass, smallest, stalledPasses, lastThrottle] = [downtimeMs, 0, Infinity, 0, 0];
+  const isNewPass = passDetector();
+  let [limitMs, smallest, stalledPasses, lastThrottle] = [downtimeMs, Infinity, 0, 0];
   return async ({ ram, 'cpu-throttle-percentage': throttle = 0 }) => {
     if (!ram || ram.total === 0) return;
-    const { transferred, remaining, total, mbps = 0, 'dirty-sync-count': currentPass = 0 } = ram;
+    const { transferred, remaining, total, mbps = 0 } = ram;
     task.progress(0.5 + (1 - remaining / total) / 2, msg('task.copyingMemory')`copying memory`);
     if (isLogDue()) {
       const rate = readableSize(Math.round((mbps * 1e6) / 8));
@@ -57,8 +74,7 @@ export function followMemory(
         )`the guest changes its memory faster than it can be sent; throttling its CPUs by ${throttle}%`,
       );
     lastThrottle = throttle;
-    if (currentPass === pass) return;
-    pass = currentPass;
+    if (!isNewPass(ram)) return;
     if (remaining < smallest * progressRatio) smallest = remaining;
     else stalledPasses++;
     if (stalledPasses < stalledPassesPerStep || limitMs >= maxDowntimeLimitMs) return;

@@ -17,7 +17,9 @@ export interface Migration {
     readonly remaining: number;
     readonly total: number;
     readonly mbps?: number;
-    /** Number of the current pass over the memory. */
+    /** Number of zero pages sent. They add almost nothing to `transferred`. */
+    readonly duplicate?: number;
+    /** How often QEMU has collected the changed pages. */
     readonly 'dirty-sync-count'?: number;
   };
   readonly 'error-desc'?: string;
