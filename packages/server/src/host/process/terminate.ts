@@ -2,7 +2,7 @@
 
 import { totalmem } from 'node:os';
 import { type KeepsWaiting, waitUntil } from '../../util/wait-until.ts';
-import { isFrozen, whileWorking } from './activity.ts';
+import { isFrozen, stallLimitMs, whileWorking } from './activity.ts';
 import type { ProcessId } from './pidfile.ts';
 import { isAlive } from './procfs.ts';
 
@@ -35,8 +35,20 @@ const exitStallLimitMs = 60_000;
 /** Time to unpin and free memory, during which a process shows no progress. */
 const exitMsPerGib = 1000;
 
-/** Like `waitForExit`, but continues after `timeout` while the process flushes its files or frees its memory. */
+/**
+ * Like `waitForExit`, but continues after `timeout` while the process flushes its files. The total time is limited,
+ * because the guest of a deadlocked QEMU can keep using its CPUs and disks, which looks like progress.
+ */
 export function waitForSlowExit(target: ProcessId, timeout: number): Promise<boolean> {
+  const isWorking = whileWorking(target.pid, { busyMs: exitStallLimitMs });
+  const endMs = performance.now() + stallLimitMs;
+  const keepsWaiting = () => performance.now() < endMs && !isFrozen(target.pid) && isWorking();
+  return waitForExit(target, timeout, undefined, keepsWaiting);
+}
+
+/** Sends SIGKILL and waits for the exit. Continues after `timeout` while the kernel frees the process's memory. */
+export function killAndWait(target: ProcessId, timeout: number): Promise<boolean> {
+  signalProcess(target, 'SIGKILL');
   const busyMs = exitStallLimitMs + (totalmem() / 1024 ** 3) * exitMsPerGib;
   const isWorking = whileWorking(target.pid, { busyMs });
   return waitForExit(target, timeout, undefined, () => !isFrozen(target.pid) && isWorking());

@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
-import { signalProcess, waitForExit, waitForSlowExit } from '../../../host/process/terminate.ts';
+import { killAndWait, signalProcess, waitForExit, waitForSlowExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ShutdownOptions } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -64,8 +64,7 @@ export async function kill(
   if (!(await waitForSlowExit(monitor, killTimeoutMs))) {
     task.warn(msg('lxc.killing')`LXC did not exit in time; killing it`);
     if (init) signalProcess(init, 'SIGKILL');
-    signalProcess(monitor, 'SIGKILL');
-    if (!(await waitForSlowExit(monitor, killTimeoutMs))) {
+    if (!(await killAndWait(monitor, killTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(

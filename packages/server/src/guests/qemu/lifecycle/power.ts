@@ -5,7 +5,7 @@ import { storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { isAlive } from '../../../host/process/procfs.ts';
-import { waitForSlowExit } from '../../../host/process/terminate.ts';
+import { killAndWait, waitForSlowExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { assertNoPostponedUndo, TemporaryError } from '../../../tasks/temporary-error.ts';
 import { guestLock } from '../../core/guest-lock.ts';
@@ -126,8 +126,7 @@ export async function endProcess(
 ): Promise<void> {
   if (!(await waitForSlowExit(target, await askToQuit(services, vmid, target, task, savesBitmaps)))) {
     task.warn(msg('qemu.killing')`QEMU did not exit in time; killing it`);
-    signalProcess(target, 'SIGKILL');
-    if (!(await waitForSlowExit(target, quitTimeoutMs))) {
+    if (!(await killAndWait(target, quitTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(
