@@ -16,6 +16,7 @@ import type { Member, Members } from './members-document.ts';
  * - `vote-order`: the node derives the voters from `voteOrder` in cluster.json.
  * - `health`: the node reports the results of its health checks to its peers.
  * - `ceph`: the node copies the configuration of the managed Ceph cluster to /etc/ceph, and asks Ceph before it reboots.
+ * - `selftest`: the node builds and removes the temporary files of a self-test.
  */
 export const ownFeatures = [
   'news',
@@ -26,6 +27,7 @@ export const ownFeatures = [
   'vote-order',
   'health',
   'ceph',
+  'selftest',
 ] as const;
 
 /**

@@ -1,4 +1,4 @@
-/** The self-test's access to the API. It has no time limits: it waits for as long as a node is online. */
+/** The self-test's access to the API. It waits for a task for as long as the task's node responds. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { nodesList } from '@ryokan/api/methods/node/nodes.ts';
@@ -6,10 +6,15 @@ import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type ClusterClient, clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { Services } from '../services.ts';
 
 type OnNode<M extends Method> = ParamsOf<M> & { readonly node: string };
+
+const polling = { intervalMs: 100, maxIntervalMs: 3000 };
+/** Each step of a guest takes seconds. A guest that hangs must fail its check, so that the other checks still run. */
+const silenceLimitMs = (): number => 5 * 60_000 * cpuSlowdown();
 
 export class SelftestClient {
   private readonly client: ClusterClient;
@@ -25,8 +30,24 @@ export class SelftestClient {
     this.self = services.settings.node;
   }
 
-  waitFor<T>(check: () => Promise<T | false | undefined>): Promise<T> {
-    return waitUntil<T>(check, { intervalMs: 100, maxIntervalMs: 3000, signal: this.signal });
+  /** Polls a guest until `check` has a result. Rejects if that takes too long after the last call of `onProgress`. */
+  async waitFor<T>(check: (onProgress: () => void) => Promise<T | false | undefined>): Promise<T> {
+    const timeoutMs = silenceLimitMs();
+    let progressAtMs = performance.now();
+    const onProgress = () => {
+      progressAtMs = performance.now();
+    };
+    const result = await waitUntil<T>(() => check(onProgress), {
+      ...polling,
+      timeoutMs,
+      keepsWaiting: () => performance.now() - progressAtMs < timeoutMs,
+      signal: this.signal,
+    });
+    if (result !== undefined) return result;
+    throw new RyokanError(
+      'failed',
+      msg('selftest.guestHangs')`the guest made no progress for ${timeoutMs / 60_000} minutes`,
+    );
   }
 
   nodes(): Promise<ResultOf<typeof nodesList>> {
@@ -39,13 +60,15 @@ export class SelftestClient {
     return this.client.send(params.node, method, params);
   }
 
-  /** Sends an idempotent request, and repeats it until the node responds or is offline. */
+  /** Sends an idempotent request, and repeats it for a while if an online node does not respond. */
   async call<M extends Method>(method: M, params: OnNode<M>): Promise<ResultOf<M>> {
-    const { result } = await this.waitFor<{ result: ResultOf<M> }>(async () => {
+    const endMs = performance.now() + silenceLimitMs();
+    const { result } = await this.poll<{ result: ResultOf<M> }>(async () => {
       try {
         return { result: await this.send(method, params) };
       } catch (error) {
-        if (error instanceof NodeRefusal || !(await this.isOnline(params.node))) throw error;
+        if (error instanceof NodeRefusal || performance.now() > endMs || !(await this.isOnline(params.node)))
+          throw error;
         return undefined;
       }
     });
@@ -63,7 +86,11 @@ export class SelftestClient {
   }
 
   async waitForEnd(node: string, upid: string): Promise<void> {
-    await this.waitFor(async () => (await this.call(taskStatus, { node, upid })).status === 'stopped');
+    await this.poll(async () => (await this.call(taskStatus, { node, upid })).status === 'stopped');
+  }
+
+  private poll<T>(check: () => Promise<T | false | undefined>): Promise<T> {
+    return waitUntil<T>(check, { ...polling, signal: this.signal });
   }
 
   private async isOnline(name: string): Promise<boolean> {

@@ -4,6 +4,8 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { selftestPresets, type selftestStart } from '@ryokan/api/methods/cluster/selftest.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { hasFeature } from '../../cluster/features.ts';
+import { readMembers } from '../../cluster/members-document.ts';
 import type { Services } from '../services.ts';
 import {
   backupCheck,
@@ -55,16 +57,21 @@ export async function planSelftest(
   await assertValidSelection(services, selection);
   const api = new SelftestClient(services, signal);
   const names = (await api.nodes()).map(({ node }) => node).filter((node) => selects(selection.nodes, node));
-  const unreachable: Step[] = [];
-  const surveys = names.sort().map((node) =>
-    surveyNode(services, api, node, splitList(selection.storages ?? '')).catch((error: unknown) => {
-      unreachable.push(step(node, 'node', msg('selftest.nodeTitle')`Query the node`, failed(textOf(error))));
-      return undefined;
-    }),
-  );
+  const omitted: Step[] = [];
+  const surveys = names.sort().map(async (node) => {
+    const omit = (reason: CheckResult) =>
+      void omitted.push(step(node, 'node', msg('selftest.nodeTitle')`Query the node`, reason));
+    const member = readMembers(services.store)?.nodes[node];
+    // A node that has just joined has not published its features yet.
+    if (member?.features && node !== services.settings.node && !hasFeature(member, 'selftest'))
+      return omit(skipped(msg('selftest.oldNode')`the node's release has no self-test. Update the node`));
+    return surveyNode(services, api, node, splitList(selection.storages ?? '')).catch((error: unknown) =>
+      omit(failed(textOf(error))),
+    );
+  });
   const nodes = (await Promise.all(surveys)).filter((facts) => facts !== undefined);
   return {
-    steps: [...unreachable, ...stepsFor(nodes, configuredCpus(services.store), selection)],
+    steps: [...omitted, ...stepsFor(nodes, configuredCpus(services.store), selection)],
     nodes: nodes.map(({ summary }) => summary),
   };
 }

@@ -47,7 +47,7 @@ export function vmOptions(spec: VmSpec, imagePath: string) {
       : { net0: `${isWindows ? 'e1000e' : 'virtio'},bridge=${bridge},link_down=1` }),
     ...(usesUefi(spec) ? uefi : {}),
     boot: `order=${isWindows ? 'sata0' : 'scsi0'}`,
-    // A VM that crashes or cannot boot then stops, so its failure is detected without a time limit.
+    // A VM that crashes or cannot boot then stops, so its failure is detected at once.
     reboot: usesUefi(spec),
     args: `-boot menu=off${usesUefi(spec) ? firmwareLog : ''}`,
   };

@@ -84,9 +84,7 @@ const cleanupStep = (services: Services, journal: Journal): Step => ({
 async function runStep(step: Step, guests: TestGuests, task: TaskContext): Promise<CheckResult> {
   const reminder = every('the reminder of a slow check', reminderMs, () =>
     task.log(
-      msg(
-        'selftest.stillRuns',
-      )`Still running on ${step.node}: ${step.title}. There is no time limit; stop the task to give up`,
+      msg('selftest.stillRuns')`Still running on ${step.node}: ${step.title}. To give up, stop the task`,
     ),
   );
   const result = await step

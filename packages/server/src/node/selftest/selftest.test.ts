@@ -3,13 +3,19 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { firstSelftestVmid, selectionOf, selftestTag } from '../../backup/job-selection.ts';
+import * as members from '../../cluster/members-document.ts';
+import { testServices } from '../testing/services.ts';
+import { SelftestClient } from './client.ts';
 import { guestProgram } from './guest-program.ts';
-import { stepsFor } from './plan.ts';
+import { planSelftest, stepsFor } from './plan.ts';
 import { type CheckResult, failed, plannedRow, rowOf } from './report.ts';
 import type { NodeFacts, StorageFacts } from './survey.ts';
+
+afterEach(() => vi.restoreAllMocks());
 
 const storage = (id: string, content: string, obstacle?: CheckResult): StorageFacts => ({
   id,
@@ -88,4 +94,25 @@ test('leaves a guest out of jobs for all guests only if it has both the VMID and
   const guest = { node: 'a', vmid: firstSelftestVmid, tags: selftestTag };
   const guests = [guest, { ...guest, vmid: 100 }, { ...guest, tags: 'web' }];
   expect(guests.map(selectionOf({ all: true }))).toEqual([false, true, true]);
+});
+
+test('waits for a slow guest while it makes progress, and fails once it hangs', async () => {
+  let polls = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => polls * 86_400_000);
+  const waiting = new SelftestClient(testServices()).waitFor(async (onProgress) => {
+    if (++polls < 4) onProgress();
+    return undefined;
+  });
+  await expect(waiting).rejects.toThrow('made no progress');
+  expect(polls).toBeGreaterThanOrEqual(4);
+});
+
+test('skips a node whose release has no self-test', async () => {
+  const services = testServices();
+  const old = partial<members.Member>({ features: ['health'] });
+  vi.spyOn(members, 'readMembers').mockReturnValue(partial<members.Members>({ nodes: { old } }));
+  type NodeRow = Awaited<ReturnType<SelftestClient['nodes']>>[number];
+  vi.spyOn(SelftestClient.prototype, 'nodes').mockResolvedValue([partial<NodeRow>({ node: 'old' })]);
+  const { steps } = await planSelftest(services, {}, new AbortController().signal);
+  expect(steps.map(plannedRow)).toMatchObject([{ node: 'old', check: 'node', outcome: 'skipped' }]);
 });

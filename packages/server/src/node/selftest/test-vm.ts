@@ -42,10 +42,13 @@ export class TestVm {
     await (usesUefi(this.spec) ? this.waitForSecureBoot() : this.waitForStatus());
   }
 
-  /** Rejects if the guest reports a fault or no longer runs. */
+  /** Rejects if the guest reports a fault, hangs or no longer runs. */
   waitForStatus(isReached = (_status: GuestStatus): boolean => true): Promise<GuestStatus> {
-    return this.poll(async () => {
+    let writes = 0;
+    return this.poll(async (onProgress) => {
       const status = parseStatus(await this.monitor(statusCommand));
+      if (status && status.writes > writes) onProgress();
+      writes = status?.writes ?? writes;
       if (status?.fault) throw new RyokanError('failed', faultTexts[status.fault] ?? memoryDamage);
       return status && isReached(status) ? status : undefined;
     });
@@ -91,9 +94,9 @@ export class TestVm {
     );
   }
 
-  private poll<T>(check: () => Promise<T | undefined>): Promise<T> {
-    return this.api.waitFor<T>(async () => {
-      const result = await check();
+  private poll<T>(check: (onProgress: () => void) => Promise<T | undefined>): Promise<T> {
+    return this.api.waitFor<T>(async (onProgress) => {
+      const result = await check(onProgress);
       if (result !== undefined) return result;
       const state = /\((io-error|internal-error|guest-panicked|shutdown)\)/.exec(
         await this.monitor('info status'),

@@ -15,6 +15,7 @@ export const selftest = {
   'selftest.diskDamage': 'ディスクのデータが、ゲストの書き込んだ内容と一致しません',
   'selftest.emulated': 'VM は KVM ではなくエミュレーションで動作しました',
   'selftest.fixedVolumes': 'ストレージ「{0}」にはボリュームを作成できません',
+  'selftest.guestHangs': 'ゲストの処理が {0} 分間進みませんでした',
   'selftest.hook':
     'バックアップすると /etc/vzdump.conf のフックスクリプトが実行されます。問題がなければ、--storages でストレージを指定してください',
   'selftest.immutable':
@@ -45,6 +46,7 @@ export const selftest = {
   'selftest.nodeTitle': 'ノードの情報を取得',
   'selftest.notReached': 'このチェックの前にセルフテストが終了しました',
   'selftest.notRemoved': '{0} の一部が残っています。ノードが削除を再試行します: {1}',
+  'selftest.oldNode': 'このノードのリリースにはセルフテストがありません。ノードを更新してください',
   'selftest.presetTitle': 'ウィザードのプリセット「{0}」を KVM で起動',
   'selftest.removed': '完了しました',
   'selftest.reportFile': 'レポートを {0} に保存しました',
@@ -52,7 +54,7 @@ export const selftest = {
   'selftest.secureBoot': 'ファームウェアがディスクを読み取り、セキュアブートが機能しました',
   'selftest.snapshotTitle': '「{0}」でスナップショットを取得してロールバック',
   'selftest.stateLost': 'マイグレーション中にゲストの状態が失われました',
-  'selftest.stillRuns': '{0} で実行中です: {1}。制限時間はありません。待たない場合はタスクを中止してください',
+  'selftest.stillRuns': '{0} で実行中です: {1}。待たない場合はタスクを中止してください',
   'selftest.storageOffline': 'ストレージ「{0}」がオンラインではありません',
   'selftest.summary': 'セルフテスト: 成功 {0} 件、失敗 {1} 件、スキップ {2} 件',
   'selftest.taskFailed': '{0} (タスク {1})',
