@@ -1,9 +1,10 @@
 /** `ryokan selftest` on a single node, with real guests. */
-import { open, readdir, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { selftestPresets } from '@ryokan/api/methods/cluster/selftest.ts';
 import { qemuCreate, qemuDestroy, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { partial } from '../../../packages/api/src/testing/partial.ts';
 import { readSettings } from '../../../packages/server/src/host/node-settings.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
@@ -167,4 +168,15 @@ test('removes its guest and backup after the task and the daemon were killed', {
   const report = await readReport();
   expect(report.state).toBe('interrupted');
   expect(report.checks.find(({ check }) => check === 'container')?.outcome).toBe('skipped');
+});
+
+test('backs up and restores a container on a storage that holds no VMs', { timeout }, async () => {
+  const path = await mkdtemp(join(tmpdir(), 'ryokan-trees-'));
+  onTestFinished(() => rm(path, { recursive: true, force: true }));
+  await chmod(path, 0o755);
+  await admin.call('POST', '/storage', { storage: 'trees', type: 'dir', path, content: 'rootdir,backup' });
+  const args = ['selftest', '--storages', 'trees', '--checks', 'snapshot,backup'];
+  const { stdout } = await node.cliWith({ timeout }, ...args);
+  expect(stdout).toMatch(/^PASSED .*Back up from 'trees' to 'trees'/m);
+  expect(await admin.get(`${node.path}/storage/trees/content`)).toEqual([]);
 });

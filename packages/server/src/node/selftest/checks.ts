@@ -1,7 +1,15 @@
 /** The checks of the self-test. A check that throws has failed. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { selftestLatency } from '@ryokan/api/methods/cluster/selftest.ts';
-import { lxcInterfaces, lxcStatusCurrent } from '@ryokan/api/methods/lxc/lxc.ts';
+import {
+  lxcFeature,
+  lxcInterfaces,
+  lxcStart,
+  lxcStatusCurrent,
+  lxcStop,
+} from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcSnapshotRollback, lxcSnapshotTake } from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { hardwarePci } from '@ryokan/api/methods/node/node-hardware.ts';
 import { taskLog } from '@ryokan/api/methods/node/tasks.ts';
@@ -13,16 +21,19 @@ import {
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { joinTexts, msg } from '@ryokan/api/text.ts';
-import { containerPassedAddress } from './images.ts';
+import { containerAddressPrefix } from './images.ts';
 import { usesUefi, type VmSpec } from './presets.ts';
 import { type CheckResult, failed, passed, skipped } from './report.ts';
-import type { TestGuests } from './test-guests.ts';
-import { hex } from './test-vm.ts';
+import type { GuestAddress, TestGuests } from './test-guests.ts';
+import { diskDamage, hex } from './test-vm.ts';
 
 export type Check = (guests: TestGuests) => Promise<CheckResult>;
 
 const withKvm = msg('selftest.withKvm')`the VM ran under KVM`;
 const emulated = msg('selftest.emulated')`the VM was emulated, without KVM`;
+const noSnapshots = skipped(
+  msg('selftest.noSnapshots')`the storage has no snapshots in its default disk format`,
+);
 const matches = (checksum: number) => passed(msg('selftest.matches')`checksum ${hex(checksum)} matches`);
 
 export const latencyCheck =
@@ -83,8 +94,7 @@ export const snapshotCheck =
   async (guests) => {
     const { api } = guests;
     const vm = await guests.vm(spec);
-    if (!(await api.call(qemuFeature, { ...vm.address, feature: 'snapshot' })).hasFeature)
-      return skipped(msg('selftest.noSnapshots')`the storage has no snapshots in its default disk format`);
+    if (!(await api.call(qemuFeature, { ...vm.address, feature: 'snapshot' })).hasFeature) return noSnapshots;
     const snapshot = { ...vm.address, snapname: 'selftest' };
     const checksum = await vm.write();
     await api.task(qemuSnapshotCreate, snapshot);
@@ -97,46 +107,87 @@ export const snapshotCheck =
     return matches(checksum);
   };
 
+/** Returns the volume ID of the new backup. */
+async function backUp(
+  { api, journal }: TestGuests,
+  { node, vmid }: GuestAddress,
+  storage: string,
+): Promise<string> {
+  await journal.add({ node, vmid, storage });
+  await api.task(backupRun, {
+    node,
+    vmid: String(vmid),
+    storage,
+    mode: 'snapshot',
+    remove: false,
+    protected: false,
+    'notes-template': journal.marker,
+    'notification-mode': 'none',
+  });
+  const [backup] = await api.call(volumeList, { node, storage, vmid, content: 'backup' });
+  if (backup) return backup.volid;
+  throw new RyokanError('failed', msg('selftest.backupMissing')`the storage does not list the new backup`);
+}
+
 export const backupCheck =
   (spec: VmSpec, storage: string): Check =>
   async (guests) => {
-    const { api, journal } = guests;
     const vm = await guests.vm(spec);
-    const { node, vmid } = vm.address;
     const checksum = await vm.write();
-    await journal.add({ node, vmid, storage });
-    await api.task(backupRun, {
-      node,
-      vmid: String(vmid),
-      storage,
-      mode: 'snapshot',
-      remove: false,
-      protected: false,
-      'notes-template': journal.marker,
-      'notification-mode': 'none',
-    });
-    const [backup] = await api.call(volumeList, { node, storage, vmid, content: 'backup' });
-    if (!backup) return failed(msg('selftest.backupMissing')`the storage does not list the new backup`);
-    await (await guests.restore(spec, backup.volid)).assertDiskChecksum(checksum);
+    const archive = await backUp(guests, vm.address, storage);
+    await (await guests.restore(spec, archive)).assertDiskChecksum(checksum);
     return matches(checksum);
   };
 
+/** Waits until a container has verified its data. Rejects unless its volume has recorded `boots` boots. */
+async function verifyContainer(
+  { api }: TestGuests,
+  address: GuestAddress,
+  boots: number,
+): Promise<CheckResult> {
+  const reported = await api.waitFor<string>(async () => {
+    if ((await api.call(lxcStatusCurrent, address)).status !== 'running')
+      throw new RyokanError(
+        'failed',
+        msg('selftest.containerStopped')`the container stopped before it had verified its data`,
+      );
+    return (await api.call(lxcInterfaces, address))
+      .flatMap((link) => link['ip-addresses'])
+      .map((entry) => String(entry['ip-address']))
+      .find((text) => text.startsWith(containerAddressPrefix));
+  });
+  if (reported !== `${containerAddressPrefix}${boots}`) throw new RyokanError('failed', diskDamage);
+  return passed(msg('selftest.containerPassed')`the container wrote, flushed and verified a file`);
+}
+
 export const containerCheck =
+  (node: string, storage: string): Check =>
+  async (guests) =>
+    verifyContainer(guests, await guests.container(node, storage), 1);
+
+export const containerSnapshotCheck =
   (node: string, storage: string): Check =>
   async (guests) => {
     const { api } = guests;
-    const address = { node, vmid: await guests.container(node, storage) };
-    return api.waitFor<CheckResult>(async () => {
-      if ((await api.call(lxcStatusCurrent, address)).status !== 'running')
-        return failed(
-          msg('selftest.containerStopped')`the container stopped before it had verified its data`,
-        );
-      const addresses = (await api.call(lxcInterfaces, address)).flatMap((link) => link['ip-addresses']);
-      return (
-        addresses.some((entry) => entry['ip-address'] === containerPassedAddress) &&
-        passed(msg('selftest.containerPassed')`the container wrote, flushed and verified a file`)
-      );
-    });
+    const address = await guests.container(node, storage);
+    if (!(await api.call(lxcFeature, { ...address, feature: 'snapshot' })).hasFeature) return noSnapshots;
+    const snapshot = { ...address, snapname: 'selftest' };
+    await verifyContainer(guests, address, 1);
+    await api.task(lxcSnapshotTake, snapshot);
+    await api.task(lxcStop, address);
+    await api.task(lxcStart, address);
+    await verifyContainer(guests, address, 2);
+    await api.task(lxcSnapshotRollback, { ...snapshot, start: true });
+    return verifyContainer(guests, address, 2);
+  };
+
+export const containerBackupCheck =
+  (node: string, storage: string, target: string): Check =>
+  async (guests) => {
+    const address = await guests.container(node, storage);
+    await verifyContainer(guests, address, 1);
+    const archive = await backUp(guests, address, target);
+    return verifyContainer(guests, await guests.restoreContainer(node, storage, archive), 2);
   };
 
 export const migrationCheck =

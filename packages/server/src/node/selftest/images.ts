@@ -51,15 +51,20 @@ function emptyEfiApplication(): Buffer {
   return file;
 }
 
-/** The container reports its success by adding this address to its loopback interface, where the API can see it. */
-export const containerPassedAddress = '127.0.0.42';
+/**
+ * The container reports its success by adding an address to its loopback interface, where the API can see it. The last
+ * part is the number of boots that its volume has recorded.
+ */
+export const containerAddressPrefix = '127.0.42.';
 
 const init = `#!/bin/sh
 set -e
-busybox seq 200000 | busybox dd of=/data conv=fsync
+[ -e /boots ] || busybox seq 200000 | busybox dd of=/data conv=fsync
 busybox seq 200000 | busybox cmp /data -
 busybox grep -q MemTotal /proc/meminfo
-busybox ip address add ${containerPassedAddress}/32 dev lo
+boots=$(($(busybox cat /boots || echo 0) + 1))
+echo $boots | busybox dd of=/boots conv=fsync
+busybox ip address add ${containerAddressPrefix}$boots/32 dev lo
 exec busybox sleep 2147483647
 `;
 

@@ -11,7 +11,9 @@ import {
   backupCheck,
   bootCheck,
   type Check,
+  containerBackupCheck,
   containerCheck,
+  containerSnapshotCheck,
   iommuCheck,
   kvmCheck,
   latencyCheck,
@@ -145,11 +147,15 @@ function nodeSteps(
   ];
 }
 
-/** Every storage for disks and every storage for backups takes part in at least one backup and restore. */
+/** Every storage takes part in at least one backup and restore. A container replaces the VM where no VM can be stored. */
 function storageSteps(facts: NodeFacts): Step[] {
   const { node } = facts.vm;
   const targets = storagesFor(facts, 'backup');
-  return storagesFor(facts, 'images').flatMap((storage, index) => {
+  const forContainers = facts.storages.filter(
+    ({ content }) => content.includes('rootdir') && !content.includes('images'),
+  );
+  return [...storagesFor(facts, 'images'), ...forContainers].flatMap((storage, index) => {
+    const usesVm = !forContainers.includes(storage);
     const { id } = storage;
     const vm = { ...facts.vm, storage: id };
     const obstacle = facts.guestObstacle ?? storage.obstacle;
@@ -158,20 +164,22 @@ function storageSteps(facts: NodeFacts): Step[] {
         node,
         'write',
         msg('selftest.writeTitle')`Write, flush and read on '${id}'`,
-        obstacle ?? writeCheck(vm),
+        obstacle ?? (usesVm ? writeCheck(vm) : containerCheck(node, id)),
       ),
       step(
         node,
         'snapshot',
         msg('selftest.snapshotTitle')`Take a snapshot and roll back on '${id}'`,
-        obstacle ?? snapshotCheck(vm),
+        obstacle ?? (usesVm ? snapshotCheck(vm) : containerSnapshotCheck(node, id)),
       ),
       ...(index === 0 ? targets : [targets[0]]).map((target) =>
         step(
           node,
           'backup',
           msg('selftest.backupTitle')`Back up from '${id}' to '${target.id}' and restore`,
-          obstacle ?? target.backupObstacle ?? backupCheck(vm, target.id),
+          obstacle ??
+            target.backupObstacle ??
+            (usesVm ? backupCheck(vm, target.id) : containerBackupCheck(node, id, target.id)),
         ),
       ),
     ];

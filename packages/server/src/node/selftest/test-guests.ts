@@ -13,6 +13,8 @@ import type { Image } from './node-files.ts';
 import { usesUefi, type VmSpec, vmOptions } from './presets.ts';
 import { TestVm } from './test-vm.ts';
 
+export type GuestAddress = TestVm['address'];
+
 const common = {
   tags: selftestTag,
   description: "Temporary guest of 'ryokan selftest'. It is removed automatically.",
@@ -56,7 +58,7 @@ export class TestGuests {
     return this.adopt(vmid, spec);
   }
 
-  async container(node: string, storage: string): Promise<number> {
+  async container(node: string, storage: string): Promise<GuestAddress> {
     const ostemplate = await this.image(node, 'container');
     const vmid = await this.replaceGuest(node);
     await this.api.task(lxcCreate, {
@@ -72,7 +74,13 @@ export class TestGuests {
       cores: 1,
       rootfs: `${storage}:0.125`,
     });
-    return vmid;
+    return { node, vmid };
+  }
+
+  async restoreContainer(node: string, storage: string, archive: string): Promise<GuestAddress> {
+    const vmid = await this.replaceGuest(node);
+    await this.api.task(lxcCreate, { node, vmid, ostemplate: archive, restore: true, storage, start: true });
+    return { node, vmid };
   }
 
   /** Keeps later checks from using the current VM, whose state is unknown after a failure. */

@@ -15,7 +15,7 @@ import { firmwareLogCommand, usesUefi, type VmSpec } from './presets.ts';
 
 export const hex = (checksum: number): string => checksum.toString(16).padStart(8, '0');
 
-const diskDamage = msg('selftest.diskDamage')`the data on the disk differs from what the guest wrote`;
+export const diskDamage = msg('selftest.diskDamage')`the data on the disk differs from what the guest wrote`;
 const memoryDamage = msg('selftest.memoryDamage')`the data in memory differs from what the guest wrote`;
 const faultTexts: Readonly<Record<number, Text>> = {
   [guestFaults.io]: msg('selftest.ioError')`the disk reported an I/O error to the guest`,
