@@ -126,7 +126,9 @@ test('detects one changed byte on the disk, also if the guest would overwrite it
   const image = join(node.dataDir, 'guest.raw');
   await writeFile(image, biosDisk());
   const scsi0 = `local:0,import-from=${image},format=raw`;
-  await api.task(qemuCreate, { ...vm.address, ...vmOptions(vm.spec, image), scsi0, start: true });
+  // The queue has this size in Debian 13's QEMU, and 256 entries in Debian 12's.
+  const args = '-boot menu=off -global virtio-scsi-device.virtqueue_size=1024';
+  await api.task(qemuCreate, { ...vm.address, ...vmOptions(vm.spec, image), args, scsi0, start: true });
   await vm.write();
   await vm.verify();
   const disk = await open(join(paths.storage, 'images/101/vm-101-disk-0.raw'), 'r+');

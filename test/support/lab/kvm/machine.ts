@@ -46,7 +46,14 @@ const emulatorArguments = [
   // The omitted features are slow to emulate, and so is a second CPU.
   ...['-smp', '1', '-cpu', 'max,-la57,-erms,-fsrm,-smap,-mpx,-pku'],
   ...['-device', 'intel-iommu,intremap=on,caching-mode=on'],
-  ...['-qmp', 'unix:/mnt/qmp,server=on,wait=off', '-serial', 'file:/mnt/serial.log'],
+  ...[
+    '-qmp',
+    'unix:/mnt/qmp,server=on,wait=off',
+    '-serial',
+    'file:/mnt/serial.log',
+    '-D',
+    '/mnt/emulator.log',
+  ],
   ...['-kernel', '/media/kernel', '-initrd', '/media/initrd', '-append'],
   'console=ttyS0 loglevel=4 mitigations=off init_on_alloc=0 norandmaps systemd.default_device_timeout_sec=1200',
   ...[...tap('igb'), ...onRootPort(1, 'igb,netdev=igb')],
@@ -73,6 +80,7 @@ export class KvmMachine {
       if (machine.isOn) await machine.monitor('cont');
       else await machine.powerOn();
       await machine.waitForShell(machineNumber);
+      await machine.run('systemctl is-system-running --wait || systemctl --failed');
     } catch (error) {
       await machine.release();
       throw error;
@@ -130,11 +138,16 @@ export class KvmMachine {
   }
 
   private get isOn(): boolean {
-    return existsSync(join(this.folder, 'pid'));
+    return existsSync(join(this.folder, 'pid')) && existsSync(`/proc/${this.pid}/root/mnt/qmp`);
   }
 
   private get pid(): number {
     return Number(readFileSync(join(this.folder, 'pid'), 'utf8'));
+  }
+
+  private assertOn(): void {
+    if (!this.isOn)
+      throw new Error(`the emulator has died: ${readFileSync(join(this.folder, 'emulator.log'), 'utf8')}`);
   }
 
   private monitor(command: string): Promise<unknown> {
@@ -172,6 +185,7 @@ export class KvmMachine {
 
   private async waitForShell(host: number, formerBootId = ''): Promise<void> {
     const hasBooted = async () => {
+      this.assertOn();
       const bootId = await this.send(host, readBootId, 60_000).catch(() => '');
       return bootId !== '' && bootId !== formerBootId;
     };
@@ -203,8 +217,15 @@ export class KvmMachine {
   ): Promise<string> {
     const [program, ...prefix] = this.networkPrefix;
     const client = ['busybox', 'nc', `192.0.2.${host}`, '23'];
-    return (
-      await run(program, [...prefix, ...client], { input: `${input}\n`, timeout, onLine })
-    ).stdout.trim();
+    // Nothing closes the connection if the emulator crashes.
+    const crash = new AbortController();
+    const watch = setInterval(() => this.isOn || crash.abort(), 1000);
+    try {
+      const options = { input: `${input}\n`, timeout, onLine, signal: crash.signal };
+      return (await run(program, [...prefix, ...client], options)).stdout.trim();
+    } finally {
+      clearInterval(watch);
+      this.assertOn();
+    }
   }
 }
