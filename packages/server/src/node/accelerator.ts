@@ -18,13 +18,16 @@ import type { DataPaths } from '../host/paths.ts';
 /** Delays between repetitions of a self-test that keeps timing out. */
 const retestDelaysMs = [30_000, 120_000, 600_000, 3_600_000];
 
+/** The reason that a node reports between its start and the first result. */
+export const pendingReason = msg('kvm.testRuns')`The self-test is still running`;
+
 export class NodeAccelerator {
   private retest: NodeJS.Timeout | undefined;
   /** Tests run one at a time, so that a repetition cannot overwrite the result of a changed setting. */
   private lastTest: Promise<unknown> = Promise.resolve();
   private result: AcceleratorResult = {
     accelerator: 'tcg',
-    reason: msg('kvm.testRuns')`The self-test is still running`,
+    reason: pendingReason,
     tookMs: 0,
   };
 

@@ -8,12 +8,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { firstSelftestVmid, selectionOf, selftestTag } from '../../backup/job-selection.ts';
 import * as members from '../../cluster/members-document.ts';
+import { pendingReason } from '../accelerator.ts';
 import { testServices } from '../testing/services.ts';
 import { SelftestClient } from './client.ts';
 import { guestProgram } from './guest-program.ts';
 import { planSelftest, stepsFor } from './plan.ts';
 import { type CheckResult, failed, plannedRow, rowOf } from './report.ts';
-import type { NodeFacts, StorageFacts } from './survey.ts';
+import { kvmObstacle, type NodeFacts, type StorageFacts } from './survey.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -48,6 +49,11 @@ test('embeds a program that matches the assembled source', ({ skip }) => {
   });
   execFileSync('objcopy', ['-O', 'binary', '-j', '.text', 'object', 'binary'], { cwd });
   expect(guestProgram().equals(readFileSync(join(cwd, 'binary')))).toBe(true);
+});
+
+test('does not report KVM as failed while the node is still probing it', () => {
+  expect(kvmObstacle('tcg', pendingReason)).toBeUndefined();
+  expect(kvmObstacle('tcg', '/dev/kvm is missing')).toMatchObject({ outcome: 'failed' });
 });
 
 test('plans a backup with every storage, and fails only that of an offline one', () => {

@@ -5,9 +5,10 @@ import { nodeStatus, nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
 import { nodeStorageList } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
-import { msg, textIn } from '@ryokan/api/text.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { pendingReason } from '../accelerator.ts';
 import type { Services } from '../services.ts';
 import type { SelftestClient } from './client.ts';
 import { type VmSpec, wizardCpu } from './presets.ts';
@@ -87,7 +88,7 @@ export async function surveyNode(
         .sort()[0],
     },
     storages,
-    kvmObstacle: accelerator.name === 'kvm' ? undefined : failed(textIn(accelerator, 'reason') ?? ''),
+    kvmObstacle: kvmObstacle(accelerator.name, textIn(accelerator, 'reason') ?? ''),
     guestObstacle:
       memory.available < minFreeBytes
         ? skipped(
@@ -105,6 +106,12 @@ export async function surveyNode(
       storages: used.map(({ storage, type }) => `${storage} (${type})`).join(', '),
     },
   };
+}
+
+/** A node that has just started does not know its accelerator yet, so the check itself must find out. */
+export function kvmObstacle(accelerator: string, reason: AnyText): CheckResult | undefined {
+  const isPending = typeof reason !== 'string' && reason.id === pendingReason.id;
+  return accelerator === 'kvm' || isPending ? undefined : failed(reason);
 }
 
 function storageObstacle(
