@@ -59,6 +59,26 @@ test('HA continues with its last intact status', async () => {
   expect(haGuests(store).size).toBe(0);
 });
 
+test.each([
+  ['active', 1000, undefined],
+  ['active', 500, 'disarmed'],
+  ['wait_for_agent_lock', 1000, 'disarmed'],
+])(
+  'after a restart, a damaged HA status follows an agent that was %s at %i',
+  async (state, timestamp, disarm) => {
+    const node = { id: 1, address: '192.0.2.1', port: 8006, fingerprint: '', publicKey: '' };
+    const store = await storeWith({
+      'cluster.json': JSON.stringify({ name: 'a', version: 1, nodes: { pve1: node, pve2: node } }),
+      'ha/resources.cfg': 'vm: 100\n',
+      'ha/manager_status': '{',
+      'nodes/pve1/lrm_status': JSON.stringify({ state, timestamp }),
+      'nodes/pve2/lrm_status': '{"state":"wait_for_agent_lock","timestamp":1000}',
+    });
+    expect(new StatusReader().manager(store)?.value.disarm?.state).toBe(disarm);
+    expect(haGuests(store).size).toBe(disarm ? 0 : 1);
+  },
+);
+
 test('a volume with a damaged record stays set aside until the record is dropped', async () => {
   const store = await storeWith({ [`set-aside/${setAsideRecordId('lvm', 'vm-100-disk-0')}.json`]: '{' });
   const setAside = new SetAsideRecords(store, 'pve1', {

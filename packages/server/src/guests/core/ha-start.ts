@@ -56,9 +56,24 @@ export const isFrozenByDisarm = (store: Pick<ConfigStore, 'get'>, vmid: number):
 export const isFrozenByHa = ({ store }: Pick<GuestServices, 'store'>, vmid: number, pid: number): boolean =>
   isFrozen(pid) && haGuests(store).has(vmid);
 
-/** With a damaged status, HA counts as armed: its guests stay protected, and other guests still start. */
-const disarmOf = (store: Pick<ConfigStore, 'get'>) =>
-  catalog.haManagerStatus.inspect(store.get(catalog.haManagerStatus.path())?.text ?? '{}').value?.disarm;
+function disarmOf(store: Pick<ConfigStore, 'get'>) {
+  const { value } = catalog.haManagerStatus.inspect(store.get(catalog.haManagerStatus.path())?.text ?? '{}');
+  return value ? value.disarm : presumedDisarm(store);
+}
+
+/**
+ * Stands in for the `disarm` of a damaged manager status. A disarm ends the state `active` of the agents, so HA counts
+ * as armed only if an agent reported that state at about the time of the latest report.
+ */
+export function presumedDisarm(store: Pick<ConfigStore, 'get'>) {
+  const document = catalog.haAgentStatus.as<{ readonly state?: string; readonly timestamp?: number }>();
+  const agents = Object.keys(readMembers(store)?.nodes ?? {}).flatMap(
+    (node) => document.parse(store.get(document.path(node))?.text ?? '{}', node) ?? [],
+  );
+  const latest = Math.max(...agents.map(({ timestamp = 0 }) => timestamp));
+  const isArmed = agents.some(({ state, timestamp = 0 }) => state === 'active' && latest - timestamp < 30);
+  return isArmed ? undefined : ({ mode: 'freeze', state: 'disarmed' } as const);
+}
 
 /**
  * Returns the guest's epoch, or 0 if the guest does not exist. The epoch is the revision of `vmlist/VMID`,

@@ -4,6 +4,7 @@
  */
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { presumedDisarm } from '../../guests/core/ha-start.ts';
 import type { Revised } from '../env.ts';
 import { type AgentStatus, type ManagerStatus, managerStatusDocument } from '../status.ts';
 
@@ -22,7 +23,10 @@ export class StatusReader {
         revision: doc.revision,
         value: {
           ...emptyStatus,
-          ...(managerStatusDocument.inspect(doc.text).value ?? { ...this.lastManager?.value, timestamp: 0 }),
+          ...(managerStatusDocument.inspect(doc.text).value ?? {
+            ...(this.lastManager?.value ?? { disarm: presumedDisarm(store) }),
+            timestamp: 0,
+          }),
         },
       };
     return this.lastManager;
