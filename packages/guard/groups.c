@@ -1,5 +1,5 @@
 /*
- * Kills guests by cgroup, never by a stored PID, which the kernel may have reused for another process.
+ * Freezes and kills guests by cgroup, never by a stored PID, which the kernel may have reused for another process.
  *
  * With cgroup v2, a single write kills the whole group. With cgroup v1, the freezer prevents processes from forking while they are
  * being signaled. If a guest has no freezer (QEMU does not fork), SIGKILL is sent repeatedly until all processes have exited.
@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define MAX_PARENTS 8
@@ -135,8 +136,10 @@ static bool visit_group(const char *parent, unsigned vmid, const char *suffix, b
   int frozen = dup(folder);
   bool has_freezer = frozen >= 0 && write_word(frozen, "freezer.state", "FROZEN");
   bool populated = signal_tree(folder, true, 0);
-  if (has_freezer)
+  if (has_freezer) {
+    write_word(frozen, "ns/freezer.state", "THAWED");
     write_word(frozen, "freezer.state", "THAWED");
+  }
   if (frozen >= 0)
     close(frozen);
   return populated;
@@ -154,3 +157,108 @@ static bool visit_guest(unsigned vmid, bool kills) {
 bool kill_guest(unsigned vmid) { return !visit_guest(vmid, true); }
 
 bool guest_has_processes(unsigned vmid) { return visit_guest(vmid, false); }
+
+/* ---- freezing ---- */
+
+static int open_group(const char *parent, unsigned vmid, const char *suffix) {
+  char path[512];
+  snprintf(path, sizeof path, "%s/%u%s", parent, vmid, suffix);
+  return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* Calls `act` for the guest's cgroup with this suffix, in one hierarchy after the other, until it returns true. */
+static bool any_group(unsigned vmid, const char *suffix, bool (*act)(int folder)) {
+  bool done = false;
+  for (size_t parent = 0; parent < parent_count && !done; parent++) {
+    int folder = open_group(parents[parent], vmid, suffix);
+    if (folder < 0)
+      continue;
+    done = act(folder);
+    close(folder);
+  }
+  return done;
+}
+
+static bool exists(int folder) { return folder >= 0; }
+
+static bool is_populated(int folder) { return signal_members(folder, false); }
+
+static bool freeze_group(int folder) {
+  return write_word(folder, "cgroup.freeze", "1") || write_word(folder, "freezer.state", "FROZEN");
+}
+
+static bool thaw_group(int folder) {
+  return write_word(folder, "cgroup.freeze", "0") || write_word(folder, "freezer.state", "THAWED");
+}
+
+static bool is_group_frozen(int folder) {
+  char text[8];
+  return (read_file(folder, "cgroup.freeze", text, sizeof text) > 0 ||
+          read_file(folder, "freezer.self_freezing", text, sizeof text) > 0) &&
+         text[0] == '1';
+}
+
+/* Returns for how many threads of a cgroup v1 `act` has returned true, or -1 if they cannot be listed. */
+static int count_threads(int folder, bool (*act)(int thread)) {
+  int fd = openat(folder, "tasks", O_RDONLY | O_CLOEXEC);
+  FILE *threads = fd < 0 ? NULL : fdopen(fd, "r");
+  if (!threads)
+    return -1;
+  int count = 0;
+  for (int thread; fscanf(threads, "%d", &thread) == 1;)
+    count += act(thread);
+  if (ferror(threads))
+    count = -1;
+  fclose(threads);
+  return count;
+}
+
+/* A signal for the whole process could go to a thread that is blocked in I/O, while the others run on. */
+static bool fails_to_stop(int thread) { return syscall(SYS_tkill, thread, SIGSTOP) != 0 && errno != ESRCH; }
+
+static bool continue_thread(int thread) { return syscall(SYS_tkill, thread, SIGCONT) == 0; }
+
+static bool is_thread_stopped(int thread) {
+  char text[256], path[64];
+  snprintf(path, sizeof path, "/proc/%d/status", thread);
+  return read_file(AT_FDCWD, path, text, sizeof text) > 0 && strstr(text, "State:\tT");
+}
+
+/* The second pass catches a process that was forked during the first. */
+static bool stop_threads(int folder) {
+  return count_threads(folder, fails_to_stop) == 0 && count_threads(folder, fails_to_stop) == 0;
+}
+
+static bool continue_threads(int folder) { return count_threads(folder, continue_thread) > 0; }
+
+static bool is_stopped(int folder) { return count_threads(folder, is_thread_stopped) > 0; }
+
+/* A container is frozen in its inner cgroup, because backups, snapshots and `pct resume` thaw the outer one. */
+static const char inner[] = "/ns";
+
+bool freeze_guest(unsigned vmid) {
+  /* A container that is starting still moves between cgroups. */
+  if (any_group(vmid, "-start", is_populated))
+    return false;
+  if (any_group(vmid, inner, exists))
+    return any_group(vmid, inner, freeze_group) && any_group(vmid, "-monitor", freeze_group) && plug_container(vmid, false);
+  if (any_group(vmid, "-monitor", is_populated))
+    return false;
+  /* With cgroup v1, a VM has no freezer. */
+  return any_group(vmid, "", freeze_group) || any_group(vmid, "", stop_threads);
+}
+
+void thaw_guest(unsigned vmid) {
+  any_group(vmid, "-monitor", thaw_group);
+  if (any_group(vmid, inner, exists)) {
+    plug_container(vmid, true);
+    any_group(vmid, inner, thaw_group);
+  } else if (!any_group(vmid, "", thaw_group))
+    any_group(vmid, "", continue_threads);
+}
+
+bool guest_is_frozen(unsigned vmid) {
+  if (any_group(vmid, inner, exists))
+    return any_group(vmid, inner, is_group_frozen);
+  return any_group(vmid, "", is_group_frozen) || any_group(vmid, "", is_stopped);
+}

@@ -20,6 +20,17 @@ bool add_group_parent(const char *folder);
 bool kill_guest(unsigned vmid);
 /* Returns false only if the kernel confirms that the guest has no processes. */
 bool guest_has_processes(unsigned vmid);
+/* Returns true if no thread of the guest can return to user or guest mode, and a container is off the network. */
+bool freeze_guest(unsigned vmid);
+void thaw_guest(unsigned vmid);
+/* Returns whether this or an earlier guard has frozen the guest. */
+bool guest_is_frozen(unsigned vmid);
+
+/* network.c */
+/* Takes down the host ends of a container's network devices, or restores them. Returns true on success. */
+bool plug_container(unsigned vmid, bool plugged);
+/* Blocks or unblocks the node's NFS traffic, without waiting. Call it until it returns true. */
+bool hold_nfs(bool wanted);
 
 /* watchdog.c */
 struct watchdog {

@@ -2,9 +2,9 @@
  * Fences the HA guests of a node that has lost contact with the cluster.
  *
  * The guard starts the heartbeat process (packages/server/src/bin/heartbeat.ts), which reports the send time of each successful
- * heartbeat. While the last heartbeat is within the deadline, the guard feeds the watchdog. Once the deadline passes, it kills the
- * HA guests, and resumes feeding only after the kernel confirms that all of them have exited. Other nodes rely on this: they start
- * the guests as soon as the watchdog would have fired.
+ * heartbeat. While the last heartbeat is within the deadline, the guard feeds the watchdog. Once the deadline passes, it freezes or
+ * kills the HA guests, and resumes feeding only after none of them can have any effect. Other nodes rely on this: they start the
+ * guests as soon as the watchdog would have fired. See docs/decisions/0022-riding-out-outages.md.
  *
  * To stay responsive, the guard opens only kernel-provided files, never blocks on another process, and locks all of its memory.
  *
@@ -13,7 +13,8 @@
  * ryokan-guard test WATCHDOG SECONDS: arms the watchdog and never feeds it, which should reset the machine
  *
  * Socket requests, one line each (see packages/server/src/cluster/fencing/guard.ts):
- *   guests 100 101!      Sets the cluster's HA guests. `!` marks a guest that requires a node reset in addition to being killed.
+ *   guests 100 101!      Sets the cluster's HA guests. A suffix selects the `enum method`.
+ *   abandon              Kills the guests if they are frozen.
  *   enter 100            Asks whether the guest may start on this node.
  *   status               Returns the status as one line of JSON.
  *   end fenced           Stops the guard. No HA guest is running here, so other nodes may take them over immediately.
@@ -52,15 +53,23 @@
 /*
  * WAITING: no heartbeat has succeeded yet, and the watchdog is not armed.
  * ALIVE: heartbeats are succeeding, and HA guests may run.
+ * FROZEN: the deadline has passed. The next heartbeat decides whether the HA guests continue or are killed.
  * KILLING: an HA guest may still have processes.
  * IDLE: no HA guest has processes, and none may start until the next successful heartbeat.
  */
-enum phase { WAITING, ALIVE, KILLING, IDLE };
-static const char *const phase_names[] = {"waiting", "alive", "killing", "idle"};
+enum phase { WAITING, ALIVE, FROZEN, KILLING, IDLE };
+static const char *const phase_names[] = {"waiting", "alive", "frozen", "killing", "idle"};
+
+/* What happens to a guest at the deadline. HOLD is FREEZE with the node's NFS traffic blocked. */
+enum method { KILL = 0, RESET = '!', FREEZE = '*', HOLD = '~' };
 
 struct guest {
   unsigned vmid;
-  bool needs_reset;
+  enum method method;
+  /* Whether it ran at the last heartbeat. If it has exited since, its writes may still be queued. */
+  bool may_have_writes;
+  bool frozen;
+  bool listed;
   bool kill_pending;
 };
 
@@ -79,7 +88,10 @@ static struct watchdog watchdog;
 static const char *watchdog_path;
 static const char *watchdog_problem = "";
 static int watchdog_timeout;
-static int64_t deadline;
+/* Applies to heartbeats that state no deadline. */
+static int64_t default_deadline;
+/* HA guests may run until this time. */
+static int64_t expires_at;
 /* Send time of the last successful heartbeat. */
 static int64_t last_sent;
 /* Heartbeats sent before this time are ignored, because HA guests have since been killed or the machine was suspended. */
@@ -89,6 +101,10 @@ static int64_t last_fed;
 static int64_t reset_at;
 /* Set when the host may still hold pending writes of a killed guest. Only a reset discards them. */
 static bool must_reset;
+/* Set while NFS traffic must be blocked. Only a thaw or a reset ends that. */
+static bool must_hold;
+/* In phase FROZEN: whether all kills and the hold have taken effect. */
+static bool is_contained;
 static bool is_realtime;
 static bool is_locked;
 
@@ -194,7 +210,8 @@ static void watch_heartbeat(void) {
     to_heartbeat = from_heartbeat.fd = -1;
     heartbeat = 0;
   }
-  if (heartbeat <= 0 && !is_ending && now() - heartbeat_since > SECOND / 2)
+  /* Frozen guests must be adopted before a heartbeat decides their fate. */
+  if (heartbeat <= 0 && has_guest_list && !is_ending && now() - heartbeat_since > SECOND / 2)
     start_heartbeat();
 }
 
@@ -216,23 +233,27 @@ static struct guest *add_guest(unsigned vmid) {
 }
 
 /* Calls `visit` for each VMID in a list such as ` 100 101!`. */
-static void for_each_vmid(char *list, void (*visit)(unsigned vmid, bool marked)) {
+static void for_each_vmid(char *list, void (*visit)(unsigned vmid, enum method method)) {
   for (char *word = strtok(list, " "); word; word = strtok(NULL, " ")) {
     char *end;
     unsigned long vmid = strtoul(word, &end, 10);
     if (end != word && vmid > 0 && vmid <= 999999999)
-      visit((unsigned)vmid, *end == '!');
+      visit((unsigned)vmid, (enum method)*end);
   }
 }
 
-static void list_guest(unsigned vmid, bool marked) {
+static void list_guest(unsigned vmid, enum method method) {
   struct guest *guest = add_guest(vmid);
-  if (guest)
-    guest->needs_reset = marked;
+  if (!guest)
+    return;
+  /* A guest that has just migrated away has flushed its writes. */
+  guest->may_have_writes = guest->may_have_writes && guest->method == method;
+  guest->method = method;
+  guest->listed = true;
 }
 
-static void mark_for_kill(unsigned vmid, bool marked) {
-  (void)marked;
+static void mark_for_kill(unsigned vmid, enum method method) {
+  (void)method;
   struct guest *guest = add_guest(vmid);
   if (guest)
     guest->kill_pending = true;
@@ -252,16 +273,29 @@ static bool any_running(void) {
   return false;
 }
 
+static bool queues_writes(const struct guest *guest) { return guest->method == RESET || guest->method == HOLD; }
+
+static bool can_freeze(const struct guest *guest) { return guest->method == FREEZE || guest->method == HOLD; }
+
+static bool is_active(const struct guest *guest) { return guest->may_have_writes || guest_has_processes(guest->vmid); }
+
+static void thaw(struct guest *guest) {
+  if (guest->frozen)
+    thaw_guest(guest->vmid);
+  guest->frozen = false;
+}
+
 static void begin_killing(const char *reason, int64_t latest) {
   phase = KILLING;
   reset_at = latest;
+  must_reset = must_reset || must_hold;
   size_t running = 0;
   for (size_t at = 0; at < guest_count; at++) {
     guests[at].kill_pending = true;
-    if (!guest_has_processes(guests[at].vmid))
+    if (!is_active(&guests[at]))
       continue;
     running++;
-    must_reset = must_reset || guests[at].needs_reset;
+    must_reset = must_reset || queues_writes(&guests[at]);
   }
   /* Too late to kill the guests: other nodes may already be running them. */
   if (running > 0 && now() >= reset_at)
@@ -281,8 +315,15 @@ static void continue_killing(void) {
   }
   if (!gone)
     return;
-  for (size_t at = 0; at < guest_count; at++)
+  for (size_t at = 0; at < guest_count; at++) {
+    /* An empty cgroup that stays frozen would freeze the guest's next start. */
+    if (guests[at].kill_pending)
+      thaw(&guests[at]);
     guests[at].kill_pending = false;
+  }
+  /* `gone` removes the fence, which must stay while guests are frozen. */
+  if (phase == FROZEN)
+    return;
   if (phase == KILLING) {
     phase = IDLE;
     not_before = now();
@@ -291,47 +332,139 @@ static void continue_killing(void) {
   send_to_heartbeat("gone\n", 5);
 }
 
+/* Freezes the guests that have processes, and kills those that cannot be frozen. */
+static void freeze_guests(void) {
+  for (size_t at = 0; at < guest_count; at++) {
+    struct guest *guest = &guests[at];
+    if (guest->kill_pending || !guest_has_processes(guest->vmid))
+      continue;
+    guest->frozen = can_freeze(guest);
+    guest->kill_pending = !guest->frozen || !freeze_guest(guest->vmid);
+  }
+}
+
+/* Takes the guests out of action by `latest`, with the mildest methods that they allow. */
+static void expire(const char *reason, int64_t latest) {
+  size_t freezable = 0;
+  bool needs_reset = false;
+  for (size_t at = 0; at < guest_count; at++) {
+    if (!is_active(&guests[at]))
+      continue;
+    freezable += can_freeze(&guests[at]);
+    needs_reset = needs_reset || guests[at].method == RESET;
+    must_hold = must_hold || guests[at].method == HOLD;
+  }
+  if (freezable == 0 || needs_reset || now() >= latest) {
+    begin_killing(reason, latest);
+    return;
+  }
+  phase = FROZEN;
+  reset_at = latest;
+  is_contained = false;
+  freeze_guests();
+  log_line("%s: freezing %zu HA guests%s%s", reason, freezable, must_hold ? ", blocking NFS" : "",
+           any_kill_pending() ? ", killing those that cannot be frozen" : "");
+}
+
+/* Takes over the frozen guests of a guard that has died. Its watchdog keeps running until they are contained. */
+static void adopt_frozen_guests(void) {
+  for (size_t at = 0; at < guest_count; at++) {
+    if (!guest_is_frozen(guests[at].vmid))
+      continue;
+    if (!guest_has_processes(guests[at].vmid))
+      thaw_guest(guests[at].vmid);
+    else if (phase == WAITING && can_freeze(&guests[at]))
+      expire("found frozen guests", now() + watchdog_timeout * SECOND);
+  }
+}
+
+static void kill_all(const char *reason) {
+  begin_killing(reason, phase == FROZEN && !is_contained ? reset_at : now() + watchdog_timeout * SECOND);
+}
+
+static void abandon(void) {
+  if (phase == FROZEN)
+    kill_all("the frozen guests cannot continue");
+}
+
 /* ---- incoming messages ---- */
 
-static void become_alive(void) {
+static bool arm_watchdog(void) {
   if (!watchdog.open) {
     const char *problem = open_watchdog(&watchdog, watchdog_path, watchdog_timeout);
     if (problem) {
       if (strcmp(problem, watchdog_problem) != 0)
         log_line("watchdog %s: %s", watchdog_path, problem);
       watchdog_problem = problem;
-      return;
+      return false;
     }
     watchdog_problem = "";
     log_line("watchdog '%s' resets this node after %d s%s", watchdog.identity, watchdog.timeout,
          watchdog.caused_boot ? "; it has done so the last time" : "");
   }
+  return true;
+}
+
+static void become_alive(void) {
+  if (!arm_watchdog())
+    return;
   phase = ALIVE;
   last_fed = 0;
+  must_hold = false;
+  for (size_t at = 0; at < guest_count; at++)
+    thaw(&guests[at]);
   send_guest_list();
   log_line("heartbeats succeed: HA guests may run here");
 }
 
-/* `sent` is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
-static void handle_heartbeat(int64_t sent) {
-  int64_t time = now();
-  sent += time_asleep();
-  if (sent > time || sent <= not_before || time - sent >= deadline)
-    return;
-  if (sent > last_sent)
-    last_sent = sent;
-  if ((phase == WAITING || phase == IDLE) && has_guest_list && !any_kill_pending())
-    become_alive();
+struct lease {
+  int64_t sent;
+  int64_t end;
+};
+
+/* Parses `SENT [DEADLINE-MS]`. SENT is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
+static struct lease parse_lease(char *text) {
+  int64_t sent = strtoll(text, &text, 10) + time_asleep();
+  int64_t deadline = strtoll(text, NULL, 10) * MILLISECOND;
+  return (struct lease){sent, sent + (deadline > 0 ? deadline : default_deadline)};
 }
 
+static void handle_heartbeat(struct lease lease) {
+  int64_t time = now();
+  if (lease.sent > time || lease.sent <= not_before || time >= lease.end)
+    return;
+  if (lease.sent > last_sent)
+    last_sent = lease.sent;
+  if (lease.end > expires_at)
+    expires_at = lease.end;
+  if (phase != ALIVE && phase != KILLING && has_guest_list && !any_kill_pending())
+    become_alive();
+  for (size_t at = 0; phase == ALIVE && at < guest_count; at++)
+    guests[at].may_have_writes = queues_writes(&guests[at]) && guest_has_processes(guests[at].vmid);
+}
+
+/* See `GuardMessages` in packages/server/src/cluster/fencing/heartbeat.ts. */
 static void handle_heartbeat_line(char *line) {
   if (strncmp(line, "sent ", 5) == 0)
-    handle_heartbeat(strtoll(line + 5, NULL, 10));
+    handle_heartbeat(parse_lease(line + 5));
+  else if (strncmp(line, "acknowledged ", 13) == 0) {
+    if (phase == ALIVE)
+      handle_heartbeat(parse_lease(line + 13));
+    else
+      send_to_heartbeat("expired\n", 8);
+  } else if (strncmp(line, "limit ", 6) == 0) {
+    int64_t end = parse_lease(line + 6).end;
+    if (end < expires_at)
+      expires_at = end;
+  } else if (strcmp(line, "abandon") == 0)
+    abandon();
+  else if (strncmp(line, "kill ", 5) == 0)
+    for_each_vmid(line + 5, mark_for_kill);
   else if (strncmp(line, "fenced", 6) == 0) {
     /* Other nodes may already have taken over these guests. */
     for_each_vmid(line + 6, mark_for_kill);
-    if (phase == ALIVE)
-      begin_killing("this node was fenced", now() + watchdog.timeout * SECOND);
+    if (phase == ALIVE || phase == FROZEN)
+      kill_all("this node was fenced");
     else if (!any_kill_pending())
       send_to_heartbeat("gone\n", 5);
   } else if (strcmp(line, "ended") == 0)
@@ -368,7 +501,7 @@ static void report(struct stream *client) {
 
 static void admit(struct stream *client, const char *word) {
   unsigned long vmid = strtoul(word, NULL, 10);
-  if (phase != ALIVE || is_ending || now() - last_sent >= deadline)
+  if (phase != ALIVE || is_ending || now() >= expires_at)
     answer(client, "this node has no contact with the majority of the cluster\n");
   else if (vmid == 0 || !add_guest((unsigned)vmid))
     answer(client, "too many HA guests\n");
@@ -376,11 +509,16 @@ static void admit(struct stream *client, const char *word) {
     answer(client, "yes\n");
 }
 
+/* Without the guard, nothing would thaw the guests, or discard their queued writes. */
+static bool is_indispensable(void) { return (phase == FROZEN && any_running()) || must_hold || must_reset; }
+
 static void begin_end(struct stream *client, bool open) {
-  if (!open && any_running()) {
+  if (is_indispensable() || (!open && any_running())) {
     answer(client, "an HA guest runs on this node\n");
     return;
   }
+  if (heartbeat <= 0)
+    start_heartbeat();
   is_ending = true;
   ends_open = open;
   ending_client = (int)(client - clients);
@@ -392,7 +530,7 @@ static void begin_end(struct stream *client, bool open) {
 /* Without confirmation from the heartbeat process, the guard exits only for `end fenced` with no HA guest running. */
 static void finish_end(bool confirmed) {
   struct stream *client = &clients[ending_client];
-  if (!confirmed && (ends_open || any_running())) {
+  if (is_indispensable() || (!confirmed && (ends_open || any_running()))) {
     is_ending = false;
     answer(client, "the cluster does not answer\n");
     return;
@@ -403,18 +541,32 @@ static void finish_end(bool confirmed) {
   exit(0);
 }
 
+static void set_guests(char *list) {
+  /* The daemon sends the list every second, so a change takes effect after the thaw. */
+  if (phase == FROZEN)
+    return;
+  for (size_t at = 0; at < guest_count; at++)
+    guests[at].listed = false;
+  for_each_vmid(list, list_guest);
+  /* Guests that are being killed stay in the list until they have exited. */
+  size_t kept = 0;
+  for (size_t at = 0; at < guest_count; at++)
+    if (guests[at].listed || guests[at].kill_pending)
+      guests[kept++] = guests[at];
+  guest_count = kept;
+  if (!has_guest_list)
+    adopt_frozen_guests();
+  has_guest_list = true;
+  if (phase == ALIVE)
+    send_guest_list();
+}
+
 static void handle_request(struct stream *client, char *line) {
   if (strncmp(line, "guests", 6) == 0) {
-    /* Guests that are being killed stay in the list until they have exited. */
-    size_t kept = 0;
-    for (size_t at = 0; at < guest_count; at++)
-      if (guests[at].kill_pending)
-        guests[kept++] = guests[at];
-    guest_count = kept;
-    for_each_vmid(line + 6, list_guest);
-    has_guest_list = true;
-    if (phase == ALIVE)
-      send_guest_list();
+    set_guests(line + 6);
+    answer(client, "ok\n");
+  } else if (strcmp(line, "abandon") == 0) {
+    abandon();
     answer(client, "ok\n");
   } else if (strncmp(line, "enter ", 6) == 0)
     admit(client, line + 6);
@@ -468,19 +620,29 @@ static void check_timers(void) {
   if (asleep >= 0 && slept - asleep > SECOND / 2) {
     not_before = now();
     if (phase == ALIVE)
-      begin_killing("this machine was suspended", last_sent + deadline + watchdog.timeout * SECOND);
+      expire("this machine was suspended", expires_at + watchdog.timeout * SECOND);
   }
   asleep = slept;
-  if (phase == ALIVE && now() - last_sent >= deadline)
-    begin_killing("heartbeats fail", last_sent + deadline + watchdog.timeout * SECOND);
+  if (phase == ALIVE && now() >= expires_at)
+    expire("heartbeats fail", expires_at + watchdog.timeout * SECOND);
   if (any_kill_pending() || phase == KILLING)
     continue_killing();
+  bool is_held = hold_nfs(must_hold) || !must_hold;
+  if (phase == FROZEN && !is_contained) {
+    if (now() >= reset_at)
+      begin_killing("the guests were not stopped in time", reset_at);
+    else
+      is_contained = is_held && !any_kill_pending() && arm_watchdog();
+  }
   int64_t time = now();
-  if ((phase == ALIVE || phase == IDLE) && time - last_fed >= FEED_INTERVAL) {
+  if ((phase == ALIVE || phase == IDLE || (phase == FROZEN && is_contained)) && time - last_fed >= FEED_INTERVAL) {
     if (phase == IDLE && any_running()) {
       begin_killing("an HA guest has a process without leave", time + watchdog.timeout * SECOND);
       return;
     }
+    /* Catches a network device that a task has added in the meantime. */
+    if (phase == FROZEN)
+      freeze_guests();
     feed_watchdog(&watchdog);
     last_fed = time;
   }
@@ -491,11 +653,11 @@ static void check_timers(void) {
 /* Returns the time in milliseconds until the next timer is due. */
 static int poll_timeout_ms(void) {
   int64_t time = now();
-  if (phase == KILLING || any_kill_pending())
+  if (phase == KILLING || any_kill_pending() || (phase == FROZEN && !is_contained))
     return KILL_INTERVAL / MILLISECOND;
   int64_t next = phase == WAITING ? time + SECOND / 2 : last_fed + FEED_INTERVAL;
-  if (phase == ALIVE && last_sent + deadline < next)
-    next = last_sent + deadline;
+  if (phase == ALIVE && expires_at < next)
+    next = expires_at;
   if (is_ending && ending_until < next)
     next = ending_until;
   /* Round up, so that poll does not return just before the timer is due. */
@@ -586,14 +748,14 @@ int main(int argc, char **argv) {
   if (argc < 9 || strcmp(argv[1], "serve") != 0)
     return usage();
   watchdog_path = argv[3];
-  deadline = atoll(argv[4]) * MILLISECOND;
+  default_deadline = atoll(argv[4]) * MILLISECOND;
   watchdog_timeout = atoi(argv[5]);
   int at = 6;
   for (; at < argc && strcmp(argv[at], "--") != 0; at++)
     if (!add_group_parent(argv[at]))
       return usage();
   heartbeat_command = argv + at + 1;
-  if (at == 6 || at + 1 >= argc || deadline <= 0 || watchdog_timeout <= 0)
+  if (at == 6 || at + 1 >= argc || default_deadline <= 0 || watchdog_timeout <= 0)
     return usage();
   /* A system shutdown sends SIGTERM to all processes. The guard must keep running until it receives `end` or SIGKILL. */
   for (int number = 1; number <= SIGTERM; number++)

@@ -68,7 +68,7 @@ describe('suite table', () => {
   });
 
   test('assigns every file in test/integration to an area', () => {
-    const inAreas = Object.keys(areas).flatMap((area) => select(area).integration ?? []);
+    const inAreas = Object.keys(areas).flatMap((area) => Object.values(select(area)).flat());
     expect(
       allFiles.filter((file) => file.startsWith('test/integration/') && !inAreas.includes(file)),
     ).toEqual([]);

@@ -15,6 +15,8 @@ export interface Suite {
 }
 
 const clusterFile = (name: string) => `test/cluster/${name}.test.ts`;
+const outagesFile = 'test/integration/cluster/outages.test.ts';
+const protocolFile = 'packages/server/src/cluster/fencing/protocol.test.ts';
 const simulatorFile = 'packages/server/src/ha/simulator/random-run.test.ts';
 
 /** A file in two suites runs in the first one, and its long form runs in the second. */
@@ -46,11 +48,11 @@ export const suites: readonly Suite[] = [
   { name: 'ceph', include: ['test/ceph/'], needsRoot: true, isSerial: true, defaultSeconds: 420 },
   // Emulated machines that share a core miss the timeouts of systemd and etcd.
   { name: 'lab', include: ['test/lab/'], needsRoot: true, isSerial: true, defaultSeconds: 1800 },
-  { name: 'cluster', include: ['test/cluster/'], needsRoot: true, defaultSeconds: 300 },
+  { name: 'cluster', include: ['test/cluster/', outagesFile], needsRoot: true, defaultSeconds: 300 },
   { name: 'fuzz', include: ['test/stress/fuzz/'], needsRoot: true, defaultSeconds: 600 },
   { name: 'soak', include: ['test/stress/soak/'], needsRoot: true, defaultSeconds: 1850 },
   { name: 'backup-model', include: ['test/stress/backup-model/'], needsRoot: true, defaultSeconds: 650 },
-  { name: 'ha', include: [simulatorFile], needsRoot: false, defaultSeconds: 600 },
+  { name: 'ha', include: [simulatorFile, protocolFile], needsRoot: false, defaultSeconds: 1500 },
 ];
 
 export interface LongForm {
@@ -66,6 +68,7 @@ export interface LongForm {
 export const longForms: Readonly<Record<string, LongForm>> = {
   [clusterFile('ceph')]: { env: { RYOKAN_CEPH_PROOF: 'full' }, seconds: 600 },
   [clusterFile('failover')]: { env: { RYOKAN_FAILOVERS: '20' }, seconds: 900 },
+  [outagesFile]: { env: { RYOKAN_OUTAGE_SECONDS: '120' }, seconds: 450 },
   [clusterFile('join')]: { env: { RYOKAN_MEMBERSHIP: 'full' } },
   [clusterFile('leave')]: { env: { RYOKAN_MEMBERSHIP: 'full' } },
   [clusterFile('faults')]: {
@@ -91,6 +94,7 @@ export const longForms: Readonly<Record<string, LongForm>> = {
     seeds: { variable: 'RYOKAN_SEED', short: 20812, count: 6 },
   },
   'test/stress/backup-model/calendar/daily-jobs.test.ts': { env: { RYOKAN_MODEL_DAYS: '730' } },
+  [protocolFile]: { env: { RYOKAN_HA_RUNS: '10000' }, seconds: 120 },
   [simulatorFile]: { env: { RYOKAN_HA_RUNS: '10000' } },
 };
 

@@ -26,6 +26,7 @@ import {
   readReports,
   reportTo,
 } from '../support/vm/record-guest.ts';
+import { canRun } from './can-run.ts';
 import { Victim } from './faults.ts';
 
 const count = Number(process.env.RYOKAN_FAILOVERS ?? 1);
@@ -44,12 +45,14 @@ const begin = performance.now();
 const log: string[] = [];
 const note = (text: string) => log.push(`${((performance.now() - begin) / 1000).toFixed(1)} s: ${text}`);
 
-/** Returns true if the guest's cgroup on the node contains a process. */
+/** Returns true if the guest's cgroup on the node contains a process that is not frozen. */
 function runsOn(node: LabNode): boolean {
   const { v1, v2 } = cgroupMounts();
   const group = join(v1.cpu ?? v2?.path ?? '', controlGroupName(dataPaths(node.data), node.name));
   try {
-    return readFileSync(join(group, String(vmid), 'cgroup.procs'), 'utf8').trim() !== '';
+    return readFileSync(join(group, String(vmid), 'cgroup.procs'), 'utf8')
+      .split('\n')
+      .some((pid) => pid !== '' && canRun(Number(pid)));
   } catch {
     return false;
   }

@@ -24,6 +24,7 @@ export interface Fault {
 const programs = {
   daemon: /^ryokan-daemon|\/daemon\.js/,
   gateway: /\/gateway\.mjs/,
+  guard: /\/ryokan-guard$/,
   etcd: /^etcd$|\/etcd$/,
 } as const;
 type Program = keyof typeof programs;

@@ -4,11 +4,11 @@
  * 2. No acknowledged write is lost, except at a failover to a replica, and then the newer disk is set aside.
  * 3. A guest that is shown as protected fails over.
  * 4. Within 60 s after a fault has healed, no lock, task or HA state is stuck.
- * 5. A healthy node never kills its guests.
+ * 5. No guest restarts or loses writes unless its own node failed or was fenced.
  *
  * The integration suite plays three minutes with a fixed seed. `./ryokan test cluster` plays twelve seeds of ten
  * minutes; a cluster with an even seed begins on release cf882228 and is upgraded. Environment variables:
- * - RYOKAN_INVARIANT_SECONDS sets the duration.
+ * - RYOKAN_INVARIANT_SECONDS sets the duration, and adds outages of all nodes. Their names begin with "outage".
  * - RYOKAN_CLUSTER_SEED repeats the choices of an earlier run, though not its timing.
  * - RYOKAN_CLUSTER_STEPS and RYOKAN_CLUSTER_FAULTS are regular expressions that select kinds by name.
  *
@@ -19,7 +19,9 @@ import { Random } from '../stress/fuzz/random.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
-import { faultKinds } from './invariants/faults.ts';
+import { sleep } from '../support/node/wait.ts';
+import { type FaultKind, faultKinds } from './invariants/faults.ts';
+import { outageKinds } from './invariants/outages.ts';
 import { playRound } from './invariants/round.ts';
 import { settle } from './invariants/settle.ts';
 import { Site } from './invariants/site.ts';
@@ -28,6 +30,8 @@ import { type Step, stepKinds, upgradeStep } from './invariants/steps.ts';
 const { env } = process;
 const seconds = Number(env.RYOKAN_INVARIANT_SECONDS ?? 180);
 const seed = Number(env.RYOKAN_CLUSTER_SEED ?? (env.RYOKAN_INVARIANT_SECONDS ? Date.now() % 1e6 : 1));
+/** Keeps failovers short, so that more rounds fit. */
+const shortDeadlineSeconds = 9;
 const clusterSeconds = 600;
 const lacksOldRelease = await oldReleaseMissing(releaseCommits.format2);
 
@@ -52,7 +56,11 @@ class Game {
     private readonly random: Random,
   ) {
     this.#nextStep = dealer(stepKinds, env.RYOKAN_CLUSTER_STEPS, random);
-    this.#nextFault = dealer(faultKinds, env.RYOKAN_CLUSTER_FAULTS, random);
+    this.#nextFault = dealer(
+      { ...faultKinds, ...(env.RYOKAN_INVARIANT_SECONDS ? outageKinds : {}) },
+      env.RYOKAN_CLUSTER_FAULTS,
+      random,
+    );
   }
 
   /** The old release has known faults of its own, so only the upgrade of the last node meets a fault. */
@@ -63,14 +71,37 @@ class Game {
 
   /** Plays a step alone, a fault alone, or a fault in the middle of a step. */
   async playNext(): Promise<void> {
+    // The previous round may have cost the quorum. The grace after that would postpone the next failover.
+    await this.site.host('pve1').cli('ha-manager', 'recover-now');
     const mix = this.random.pick(['step', 'step', 'fault', 'both', 'both']);
     const name = mix === 'fault' ? undefined : this.#nextStep();
     await this.#play(name, name ? stepKinds[name]?.(this.site, this.random) : undefined, mix !== 'step');
   }
 
+  /** Sets the deadline of the node that runs the container on the shared storage. */
+  async setResetDeadline(seconds: number): Promise<void> {
+    await this.site.host('pve1').cli('pvesh', 'set', '/cluster/options', '--ha', `reset-deadline=${seconds}`);
+    await sleep(5000);
+  }
+
+  async #playOutage(name: string, kind: FaultKind): Promise<void> {
+    const { site, random } = this;
+    const victim = random.pick(site.hosts);
+    const fault = kind(victim, site, random);
+    await this.setResetDeadline(90);
+    note(`round ${++this.rounds}: ${name} ${fault.detail ?? ''} (${victim.name})`);
+    await playRound(site, { strike: { fault, victim, delayMs: 0 } }, (text) => note(`  ${text}`));
+    await this.setResetDeadline(shortDeadlineSeconds);
+  }
+
   async #play(stepName: string | undefined, step: Step | undefined, hasFault: boolean): Promise<void> {
     const { site, random } = this;
     const faultName = hasFault ? this.#nextFault() : undefined;
+    const outage = outageKinds[faultName ?? ''];
+    if (faultName && outage) {
+      if (step) await this.#play(stepName, step, false);
+      return this.#playOutage(faultName, outage);
+    }
     const victim = random.pick(step && (step.takesNodeOut || random.chance(0.8)) ? step.hosts : site.hosts);
     const fault = faultName ? faultKinds[faultName]?.(victim, site, random) : undefined;
     const delayMs = step ? random.below(4000) : 0;
@@ -109,6 +140,7 @@ test.for(clusters)(
       await site.create(checkout);
       await settle(site, Date.now() + 60_000);
       if (isUpgrade) await game.upgrade();
+      await game.setResetDeadline(shortDeadlineSeconds);
       do await game.playNext();
       while (Date.now() < end);
     } catch (error) {

@@ -5,6 +5,7 @@ import { copyFileSync, mkdtempSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { Random } from '../../stress/fuzz/random.ts';
+import type { Victim } from '../faults.ts';
 import type { Host } from './host.ts';
 import type { Site } from './site.ts';
 
@@ -15,11 +16,13 @@ export interface Fault {
   readonly mustFailOver?: boolean;
   /** The node keeps sending heartbeats, so its own guests must keep running too. */
   readonly sparesGuests?: boolean;
+  /** All guests restart, but none may lose a write. */
+  readonly restartsAll?: boolean;
   inject(): Promise<unknown>;
   heal(): Promise<unknown>;
 }
 
-type FaultKind = (victim: Host, site: Site, random: Random) => Fault;
+export type FaultKind = (victim: Host, site: Site, random: Random) => Fault;
 
 export const faultKinds: Readonly<Record<string, FaultKind>> = {
   'power loss': ({ node }) => ({
@@ -89,7 +92,7 @@ async function cutOff(victim: Host, site: Site): Promise<void> {
   await victim.dropTrafficFrom(others).catch(ignoreIfOff(victim));
 }
 
-async function reconnect(site: Site): Promise<void> {
+export async function reconnect(site: Site): Promise<void> {
   await Promise.all(site.hosts.map((host) => host.restoreTraffic().catch(ignoreIfOff(host))));
 }
 
@@ -98,11 +101,12 @@ const ignoreIfOff = (host: Host) => (error: unknown) => {
 };
 
 /** Delays every sync of the node's etcd. */
-function slowDisk(victim: Host, delayMs: number): Fault {
+export function slowDisk(victim: Victim, delayMs: number): Fault {
   let stop = async () => {};
   return {
     detail: `${delayMs} ms`,
     durationSeconds: 30,
+    sparesGuests: true,
     async inject() {
       const [pid] = victim.processes('etcd');
       // etcd does not run while its node is rebooting or leaving.

@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { WrittenRecord } from '../../support/vm/record-guest.ts';
+import { canRun } from '../can-run.ts';
 import { AcknowledgementReader } from './acknowledgements.ts';
 import { type GuestPlan, guests } from './guests.ts';
 import type { Host } from './host.ts';
@@ -68,9 +69,10 @@ export class Observer {
     return join(this.folder, `${vmid}.reports`);
   }
 
-  /** The guest's processes, oldest first. */
+  /** The guest's processes, oldest first, without a frozen one that another has replaced. */
   instancesOf({ vmid }: GuestPlan): Instance[] {
-    return this.#instances.filter((instance) => instance.vmid === vmid);
+    const all = this.#instances.filter((instance) => instance.vmid === vmid);
+    return all.filter(({ pid }, index) => index === all.length - 1 || canRun(pid));
   }
 
   ledgerOf({ vmid }: GuestPlan): Ledger {

@@ -140,7 +140,10 @@ function judge(
   const violations: string[] = [];
   // A fault that spares running guests can still interrupt a migration, which may end with a restart.
   const wasHit = strike !== undefined && site.observer.wasOn(guest, strike.victim.name);
-  const mayRestart = step?.restarts?.includes(guest) || (wasHit && (step || !strike.fault.sparesGuests));
+  const mayRestart =
+    strike?.fault.restartsAll ||
+    step?.restarts?.includes(guest) ||
+    (wasHit && (step || !strike.fault.sparesGuests));
   if (ledger.last?.boot !== before.boots.get(guest) && !mayRestart)
     violations.push(`invariant 5: guest ${guest.vmid} was restarted on a healthy node`);
   for (const rewind of ledger.rewinds.splice(0)) {

@@ -19,6 +19,7 @@ import {
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { cgroupMounts } from '@ryokan/server/host/process/cgroup.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 import { processStat } from '@ryokan/server/host/process/procfs.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { projectRoot } from '../../support/node/node.ts';
@@ -39,13 +40,16 @@ const timeout = 1;
 
 /**
  * Fake heartbeat process. It reports successful heartbeats while the file `on` exists, appends their send
- * times to the file `sent`, and appends its stdin to the file `told`.
+ * times to the file `sent`, and appends its stdin to the file `told`. It forwards the file `say` to the guard once.
  */
 const heartbeat = `
-const { appendFileSync, existsSync } = require('node:fs');
+const { appendFileSync, existsSync, readFileSync, rmSync } = require('node:fs');
 process.stdin.on('data', (data) => appendFileSync(process.argv[1] + '/told', data));
 process.stdin.on('end', () => process.exit(0));
 setInterval(() => {
+  const say = process.argv[1] + '/say';
+  const text = existsSync(say) ? readFileSync(say, 'utf8') : '';
+  if (text) rmSync(say), process.stdout.write(text.replaceAll('NOW', process.hrtime.bigint()));
   if (!existsSync(process.argv[1] + '/on')) return;
   const time = process.hrtime.bigint();
   appendFileSync(process.argv[1] + '/sent', time + '\\n');
@@ -76,15 +80,24 @@ beforeEach(async () => {
     });
   });
   await new Promise<void>((resolve) => watchdog.listen(join(folder, 'watchdog'), resolve));
+  await startGuard();
+});
+
+/** The guard gets its own network namespace, because it changes devices and firewall rules. */
+async function startGuard(groupParents = parents, watchdogSeconds = timeout): Promise<void> {
+  parents = groupParents;
+  rmSync(join(folder, 'guard'), { force: true });
   guard = spawn(
-    program,
+    'unshare',
     [
+      '--net',
+      program,
       ...[
         'serve',
         join(folder, 'guard'),
         join(folder, 'watchdog'),
         String(deadlineMs),
-        String(timeout),
+        String(watchdogSeconds),
         ...parents,
       ],
       ...['--', process.execPath, '-e', heartbeat, folder],
@@ -92,25 +105,34 @@ beforeEach(async () => {
     { stdio: 'inherit' },
   );
   await waitFor(() => existsSync(join(folder, 'guard')), { timeout: 10, what: 'the socket of the guard' });
-});
+}
+
+/** The new guard has the real watchdog time, because it must kill and run nft within it on a busy machine. */
+async function replaceGuard(groupParents?: string[]): Promise<void> {
+  guard.kill('SIGKILL');
+  await once(guard, 'exit');
+  await startGuard(groupParents, 5);
+}
 
 afterEach(async () => {
   guard.kill('SIGKILL');
   for (const guest of guests) guest.kill('SIGKILL');
   for (const socket of connections) socket.destroy();
   watchdog.close();
-  for (const parent of parents) await removeGroups(parent);
+  for (const parent of parents.toReversed()) await removeGroups(parent);
   rmSync(folder, { recursive: true });
 });
 
 /** Removes the cgroups and kills all processes that still run in them. */
 async function removeGroups(parent: string): Promise<void> {
-  const groups = ['100', '101', '102-start']
+  const groups = ['100/ns', '100', '100-monitor', '101', '102-start']
     .map((name) => join(parent, name))
     .filter((group) => existsSync(group));
   const members = () =>
     groups.flatMap((group) => readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean));
   for (const pid of members()) signal(Number(pid), 'SIGKILL');
+  for (const file of groups.map((group) => join(group, 'freezer.state')))
+    if (existsSync(file)) writeFileSync(file, 'THAWED');
   await waitFor(() => members().length === 0, { timeout: 10, what: 'the end of all guests' });
   for (const group of [...groups, parent].filter((path) => existsSync(path))) rmdirSync(group);
 }
@@ -251,4 +273,118 @@ test('resets the node immediately if the guard was stalled for too long', async 
   // Another node may already be running the guest, so this node must reset immediately.
   await waitFor(() => watchdogLog.includes('R'), { timeout: 5, what: 'the reset' });
   await waitFor(() => !isRunning(guest), { timeout: 5, what: 'the end of the guest' });
+});
+
+const say = (line: string) => writeFileSync(join(folder, 'say'), `${line}\n`);
+const until = (what: string, check: () => boolean | Promise<boolean>) =>
+  waitFor(check, { timeout: 10, every: 20, what });
+const inGuardNetwork = (...words: string[]) => ['--target', String(guard.pid), '--net', ...words];
+const shell = async (script: string) => (await run('nsenter', inGuardNetwork('sh', '-ec', script))).stdout;
+const counting = () => `while :; do echo >> ${folder}/count; sleep 0.02; done`;
+
+/** A long deadline keeps a busy machine from freezing the guests before the test does. */
+async function renew(): Promise<void> {
+  say('sent NOW 600000');
+  await waitForPhase('alive');
+}
+
+/** Returns the progress of the counting guest, once the guard feeds the watchdog again. */
+async function freeze(): Promise<number> {
+  say('limit NOW 1');
+  await waitForPhase('frozen');
+  await sleep(100);
+  const fed = watchdogLog.length;
+  await until('a keepalive', () => watchdogLog.length > fed);
+  return readLog('count').length;
+}
+
+const hierarchies = Object.entries({ 'v1 without a freezer': v1.cpu, v2: v2?.path }).flatMap(
+  ([name, mount]) => (mount ? [{ name, groups: [join(mount, `ryokan-guard-${process.pid}`)] }] : []),
+);
+
+test.each(hierarchies)(
+  'thaws a VM only for a timely heartbeat, and kills it after a fence (cgroup $name)',
+  async ({ groups }) => {
+    await replaceGuard(groups);
+    await queryGuard('guests 100* 101');
+    await renew();
+    const [guest, unfreezable] = [await runGuest(100, '100', counting()), await runGuest(101)];
+    let count = await freeze();
+    await until('the end of the other guest', () => !isRunning(unfreezable));
+    say(`sent ${process.hrtime.bigint() - 2_000_000n} 1\nacknowledged NOW 600000`);
+    await until('the refusal', () => heartbeatInput().includes('expired\n'));
+    expect(await queryGuard('end open')).toBe('an HA guest runs on this node');
+    await replaceGuard();
+    await queryGuard('guests 100*');
+    expect([await phase(), readLog('count').length]).toEqual(['frozen', count]);
+    await renew();
+    await until('progress', () => readLog('count').length > count);
+
+    count = await freeze();
+    say('fenced 100');
+    await waitForPhase('idle');
+    await until('the end of the guest', () => !isRunning(guest));
+    expect(readLog('count').length).toBe(count);
+    expect(watchdogLog).not.toContain('R');
+    await renew();
+    await runGuest(100);
+  },
+);
+
+test('keeps a container frozen and off the network when a backup thaws it', async () => {
+  await replaceGuard();
+  await shell(
+    'for n in 0 1; do ip link add veth100i$n type veth peer name peer$n; done; ip link set veth100i0 up',
+  );
+  const devices = async () => (await shell('ip -brief link show up')).match(/^veth\w+/gm);
+  await queryGuard('guests 100*');
+  await renew();
+  await runGuest(100, '100-monitor');
+  const guest = await runGuest(100, '100/ns', counting());
+  const count = await freeze();
+  const outer = join(parents.at(-1) ?? '', '100');
+  if (v1.freezer) writeFileSync(join(outer, 'freezer.state'), 'THAWED');
+  else writeFileSync(join(outer, 'cgroup.freeze'), '0');
+  await sleep(200);
+  expect([await devices(), readLog('count').length]).toEqual([null, count]);
+  await renew();
+  expect(await devices()).toEqual(['veth100i0']);
+  await until('progress', () => readLog('count').length > count);
+  await freeze();
+  await queryGuard('abandon');
+  await until('the end of the container', () => !isRunning(guest));
+});
+
+/** Sends its input through a TCP connection to the NFS port, and appends what arrives to a file. */
+const nfsConnection = `
+const net = require('node:net');
+const record = (data) => require('node:fs').appendFileSync(process.argv[1], data);
+net.createServer((socket) => socket.on('data', record))
+  .listen(2049, '127.0.0.1', () => process.stdin.pipe(net.connect(2049, '127.0.0.1')));`;
+
+test('holds back NFS traffic until the thaw, and resets a fenced node without releasing it', async () => {
+  await replaceGuard();
+  await shell('ip link set lo up');
+  const client = spawn('nsenter', inGuardNetwork(process.execPath, '-e', nfsConnection, join(folder, 'nas')));
+  guests.push(client);
+  client.stdin.write('a');
+  await until('the first write', () => readLog('nas') === 'a');
+  await queryGuard('guests 100~');
+  await renew();
+  await runGuest(100);
+  await freeze();
+  client.stdin.write('b');
+  await until('the protected table', async () => (await shell('nft list tables')).includes('owned'));
+  await shell('nft flush ruleset');
+  await sleep(700);
+  expect(readLog('nas')).toBe('a');
+  await renew();
+  await until('the held write', () => readLog('nas') === 'ab');
+
+  await freeze();
+  client.stdin.write('c');
+  say('fenced 100');
+  await until('the reset', () => watchdogLog.endsWith('R'));
+  expect(await queryGuard('end fenced')).not.toBe('ended');
+  expect([readLog('nas'), heartbeatInput().includes('gone\n')]).toEqual(['ab', false]);
 });

@@ -1,6 +1,7 @@
 /**
- * Tests outages that affect all nodes at once: the failure of one of two switches, and a power failure after which
+ * Tests outages that affect all nodes at once: the failure of one of two switches or of both, slow disks, and a power failure after which
  * one node boots late. The switch failure needs the etcd 3.5 of Debian 13 to be meaningful.
+ * RYOKAN_OUTAGE_SECONDS sets the length of the complete outage and of the slow syncs.
  *
  * @module-tag safety
  */
@@ -8,8 +9,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
+import { sendGuardRequest } from '@ryokan/server/cluster/fencing/guard.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { Victim } from '../../cluster/faults.ts';
+import { slowDisk } from '../../cluster/invariants/faults.ts';
 import { projectRoot } from '../../support/node/node.ts';
 import { sleep } from '../../support/node/wait.ts';
 
@@ -85,6 +90,55 @@ test.each([
       await sleep(3000);
     }
   },
+);
+
+const outageMs = Number(process.env.RYOKAN_OUTAGE_SECONDS ?? 17) * 1000;
+const guardPhase = async () =>
+  JSON.parse((await sendGuardRequest(dataPaths(nodes[2].data), 'status')) ?? '{}').phase;
+
+async function expectSameProcess(pid: number): Promise<void> {
+  await change(nodes[2]);
+  await eventually(async () => expect(await guardPhase()).toBe('alive'));
+  await eventually(async () => expect(await service()).toMatchObject({ node: 'pve3', state: 'started' }));
+  expect(await guestPid()).toBe(pid);
+}
+
+test(
+  'keeps HA guests running while every sync takes 10 s and the first switch is down',
+  async () => {
+    const pid = await guestPid();
+    const disks = nodes.map((node) => slowDisk(new Victim(node, folder), 10_000));
+    await Promise.all(disks.map((disk) => disk.inject()));
+    await network.ipBatch(nodes.map(({ name }) => `link set ${name} down`));
+    try {
+      await sleep(outageMs);
+      expect(await guardPhase()).toBe('alive');
+    } finally {
+      await network.ipBatch(nodes.map(({ name }) => `link set ${name} up`));
+      await Promise.all(disks.map((disk) => disk.heal()));
+    }
+    await expectSameProcess(pid);
+  },
+  outageMs + 180_000,
+);
+
+test(
+  'continues HA guests in the same process after all switches were down',
+  async () => {
+    const pid = await guestPid();
+    await Promise.all(nodes.map((node) => node.setCable('down')));
+    try {
+      await sleep(outageMs);
+      expect(await guardPhase()).toBe('frozen');
+    } finally {
+      await Promise.all(nodes.map((node) => node.setCable('up')));
+    }
+    const begin = performance.now();
+    await eventually(async () => expect(await guardPhase()).toBe('alive'));
+    process.stdout.write(`thawed ${Math.round(performance.now() - begin)} ms after the switches returned\n`);
+    await expectSameProcess(pid);
+  },
+  outageMs + 180_000,
 );
 
 test('waits for a missing node after a power failure, until the user asks for the recovery', async () => {

@@ -3,7 +3,7 @@
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { endGuard, isGuardRunning } from '@ryokan/server/cluster/fencing/guard.ts';
+import { abandonFrozenGuests, endGuard, isGuardRunning } from '@ryokan/server/cluster/fencing/guard.ts';
 import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
 import { recordMissedFinalRuns } from '@ryokan/server/ha/runtime/missed-final-runs.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
@@ -141,6 +141,7 @@ async function leaveHa(paths: DataPaths, kind: Shutdown['kind'], timeoutMs: numb
 }
 
 async function shutDownDirectly(paths: DataPaths, timeoutSeconds: number): Promise<void> {
+  if (runningVmids(paths).length > 0) await abandonFrozenGuests(paths);
   const guests = runningVmids(paths);
   if (guests.length === 0) return;
   note(`shutting down guests without the node: ${guests.join(' ')} (up to ${timeoutSeconds} s)`);

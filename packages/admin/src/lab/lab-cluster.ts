@@ -9,6 +9,7 @@ import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
+import { every } from '@ryokan/server/host/every.ts';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import { labWatchdogSuffix } from '@ryokan/server/host/node-settings.ts';
@@ -17,7 +18,7 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import { launch } from '@ryokan/server/host/process/launch.ts';
 import { note, Problem } from '../terminal.ts';
 import { cephFolderOf, mountCephFolders } from './lab-ceph.ts';
-import { removeControlGroups } from './lab-control-groups.ts';
+import { removeControlGroups, thawControlGroups } from './lab-control-groups.ts';
 import { Machine } from './lab-machine.ts';
 import { NodeNetwork, spareInterfaces } from './lab-network.ts';
 
@@ -104,7 +105,11 @@ export class LabNode {
     // Disconnect first. The kernel closes the TCP connections of killed processes, which would tell the other nodes
     // about a failure that they must detect on their own. The link is missing if the node is off.
     if (this.network.process) await this.setCable('down').catch(() => undefined);
-    await this.machine.cutPower();
+    // By the first thaw, the kernel has sent SIGKILL to all processes of the machine.
+    const thawing = every('the thaw of killed containers', 500, () =>
+      thawControlGroups(dataPaths(this.data), this.name),
+    );
+    await this.machine.cutPower().finally(thawing.stop);
     // Make the next start look like a reboot, so that guests start automatically. The host's boot ID does not
     // change.
     rmSync(join(dataPaths(this.data).run, 'boot-id'), { force: true });

@@ -195,6 +195,15 @@ export const clusterOptionFields = {
         shutdown_policy: Optional(
           Enum(['freeze', 'failover', 'conditional', 'migrate'], { default: 'conditional' }),
         ),
+        'reset-deadline': Optional(
+          Type.Integer({
+            minimum: 9,
+            maximum: 600,
+            default: 60,
+            description:
+              'Seconds without contact with the cluster after which a node resets itself, if it cannot hold back the writes of an HA guest. A failover from that node waits as long.',
+          }),
+        ),
         'cold-start-wait': Optional(
           Type.Integer({
             minimum: 120,

@@ -49,12 +49,20 @@ it('config prints resources in config file format', async () => {
 
 it('what-if prints where guests would start and which nodes would run out of memory', async () => {
   const guests = [
-    { vmid: 100, type: 'qemu', name: 'web', outcome: 'recovered', target: 'pve2', seconds: 18 },
+    {
+      vmid: 100,
+      type: 'qemu',
+      name: 'web',
+      outcome: 'recovered',
+      target: 'pve2',
+      seconds: 18,
+      'outage-limit': 9,
+    },
     { vmid: 101, type: 'lxc', outcome: 'lost', reason: 'It is not an HA resource' },
   ];
   daemon.handle = () => ({ body: { data: { guests, nodes: [{ node: 'pve2', memory: 1.5 }] } } });
   const { out } = await run('ha-manager what-if pve1');
-  expect(out).toMatch(/VM 100 .*web .*pve2 .*18 s/);
+  expect(out).toMatch(/VM 100 .*web .*pve2 .*18 s .*9 s/);
   expect(out).toMatch(/CT 101 .*It is not an HA resource/);
   expect(out).toContain('Node pve2 would not have enough memory: its guests could use 150 % of it.');
 });

@@ -61,6 +61,7 @@ const forecastColumns: readonly Column[] = [
   { title: 'NAME' },
   { title: 'STARTS ON' },
   { title: 'AFTER', align: 'right' },
+  { title: 'OUTAGE LIMIT', align: 'right' },
   { title: 'WHY NOT' },
 ];
 
@@ -92,11 +93,12 @@ const whatIfCommand: LocalCommand = {
       system.out(
         table(
           forecastColumns,
-          rows.map(({ type, vmid, name, target, seconds, reason }) => [
+          rows.map(({ type, vmid, name, target, seconds, reason, 'outage-limit': limit }) => [
             `${type === 'lxc' ? 'CT' : 'VM'} ${text(vmid)}`,
             text(name),
             target === undefined ? '-' : text(target),
             seconds === undefined ? '-' : `${text(seconds)} s`,
+            limit === undefined ? 'none' : `${text(limit)} s`,
             text(reason),
           ]),
           tableStyle(output),

@@ -17,6 +17,7 @@ import type { Member, Members } from './members-document.ts';
  * - `health`: the node reports the results of its health checks to its peers.
  * - `ceph`: the node copies the configuration of the managed Ceph cluster to /etc/ceph, and asks Ceph before it reboots.
  * - `selftest`: the node builds and removes the temporary files of a self-test.
+ * - `ha-freeze`: the node acknowledges pings, and can take over a guest whose frozen instance still holds image locks.
  */
 export const ownFeatures = [
   'news',
@@ -28,6 +29,7 @@ export const ownFeatures = [
   'health',
   'ceph',
   'selftest',
+  'ha-freeze',
 ] as const;
 
 /**

@@ -1,24 +1,32 @@
 /** Returns warnings to show before a guest is added to HA. None of them prevents adding it. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { limits } from '../cluster/fencing/keys.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { readMounts } from '../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
-import { resetReason } from './runtime/reset-reason.ts';
+import { fenceMethod, resetDeadlineSeconds, ridesOutOutages } from './runtime/fence-method.ts';
 import { singleLinkAdvice } from './single-link.ts';
 
-export function adviceFor(
+export async function adviceFor(
   services: GuestServices & HaServices & { readonly settings: NodeSettings },
   sid: string,
-): AnyText[] {
+): Promise<AnyText[]> {
   const vmid = vmidOf(sid);
   const members = readMembers(services.store);
   if (!members)
     return [msg('ha.adviceNoCluster')`This node is not in a cluster, so no other node can start the guest`];
-  const reset = resetReason(services, vmid);
+  const seconds = ridesOutOutages(services.store) ? resetDeadlineSeconds(services.store) : limits.deadline;
+  const reset =
+    guestOwner(services.store, vmid) &&
+    fenceMethod(services, vmid, await readMounts()) === 'reset' &&
+    msg(
+      'ha.adviceReset',
+    )`The writes of guest ${vmid} to its shared storage cannot be held back. After ${seconds} s without contact with the cluster, its node is reset with all of its guests, and a failover waits for that. The datacenter option 'ha' sets this time (reset-deadline)`;
   const others = Object.keys(members.nodes).filter((node) => node !== guestOwner(services.store, vmid)?.node);
   const blockingReasons = others.map((node) => services.ha.env.recoveryBlockingReason(sid, node));
   const hasNoTarget = others.length > 0 && blockingReasons.every((reason) => reason !== undefined);

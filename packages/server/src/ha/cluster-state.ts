@@ -33,6 +33,7 @@ export function currentHaState(services: HaServices, isWitnessOnline = true): Ha
       return votes.length * 2 > voters.length;
     },
     blockingReason: (sid, node) => env.blockingReason(sid, node),
+    beatOf: env.beatOf,
     replicaAge: (sid, node) => env.replicaAge(sid, node),
     unguardedReason: (sid, node) =>
       env.isGuardedOn(sid, node)

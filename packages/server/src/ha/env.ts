@@ -79,6 +79,9 @@ export interface ManagerEnv extends CommonEnv {
    * is not proof. Calling this method may initiate a storage fence.
    */
   isFenced(node: string): boolean;
+  /** Returns the seconds for which no node is fenced, after an outage of the cluster. */
+  fenceGrace?(): number;
+  endFenceGrace?(): void;
   /** Returns the pending lines of `ha/crm_commands`, oldest first. */
   commands(): readonly string[];
   /**

@@ -17,6 +17,10 @@ const removableLocks: ReadonlySet<string> = new Set([
   'fstrim',
 ]);
 
+/** Returns whether a guest with this lock must wait for its node. */
+export const blocksFailover = (lock: string | undefined): lock is string =>
+  lock === 'mounted' || !(!lock || lock === 'suspended' || removableLocks.has(lock));
+
 /** Removes the lock of a task that died with its node, if the guest can safely start afterward. */
 export function withoutStaleLock(file: GuestConfigFile): GuestConfigFile {
   const { lock = '' } = file.properties;
@@ -40,7 +44,7 @@ export function permanentLockReason({ vmid, node, driver, config }: Guest): Text
   // The guard does not unmount anything, so a node that is only cut off would keep writing to the volumes.
   if (lock === 'mounted')
     return msg('ha.isMounted')`its volumes are mounted on node '${node}'. Run 'pct unmount ${vmid}' there`;
-  if (!lock || lock === 'suspended' || removableLocks.has(lock)) return undefined;
+  if (!blocksFailover(lock)) return undefined;
   const command = `${driver.type === 'lxc' ? 'pct' : 'qm'} unlock ${vmid}`;
   return msg(
     'ha.permanentLock',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
 import { FailoverOutlook } from './failover-outlook.ts';
-import { forecast, type HaClusterState } from './forecast.ts';
+import { forecast, type HaClusterState, outageLimitSeconds } from './forecast.ts';
 import { balancePlan } from './placement/balance-plan.ts';
 
 const GiB = 2 ** 30;
@@ -78,3 +78,27 @@ it('reports that the node of a guest is no longer in the cluster', () => {
   const outlook = new FailoverOutlook({ ...state, nodes: state.nodes.slice(1) });
   expect(String(outlook.unprotectedReason('vm:100'))).toContain("'n1' is no longer in the cluster");
 });
+
+it('adds the announced deadline and the measured watchdog time to the failover', async () => {
+  const normal = clusterState({ resources });
+  const slow = { ...normal, beatOf: () => ({ deadline: 600, watchdog: 9 }) };
+  const seconds = async (state: HaClusterState) => (await forecast(state, 'n1')).guests[0]?.seconds ?? 0;
+  expect((await seconds(slow)) - (await seconds(normal))).toBe(595);
+});
+
+it.each([
+  ['freeze', {}, [undefined, undefined]],
+  ['kill', { 100: 'kill' }, [60, undefined]],
+  ['reset', { 100: 'reset' }, [60, 60]],
+] as const)(
+  'limits the outage for a guest with the method %s and its neighbor',
+  (_method, unfreezable, limits) => {
+    const readiness = { memory: 0, bridges: [], unavailable: [], unfreezable };
+    const state: HaClusterState = {
+      ...clusterState({ resources }),
+      agents: { n1: { state: 'active', mode: 'active', timestamp: 0, results: {}, readiness } },
+      beatOf: () => ({ deadline: 60, watchdog: 5 }),
+    };
+    expect(['vm:100', 'vm:102'].map((sid) => outageLimitSeconds(state, sid))).toEqual(limits);
+  },
+);

@@ -3,7 +3,8 @@
  * copy of the current state. The real cluster is not affected.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { Configuration } from './configuration.ts';
+import { type Beat, deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
+import { type Configuration, vmidOf } from './configuration.ts';
 import type { NodeLiveness, Revised } from './env.ts';
 import { FailoverOutlook } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
@@ -20,6 +21,7 @@ export interface HaClusterState {
   isQuorum(present: readonly string[]): boolean;
   blockingReason(sid: string, node: string): AnyText | undefined;
   readonly replicaAge?: (sid: string, node: string) => number | undefined;
+  readonly beatOf?: (node: string) => Beat | undefined;
   /** Returns why the guard of the guest's node does not cover the guest, or undefined if it does. */
   unguardedReason(sid: string, node: string): AnyText | undefined;
 }
@@ -40,13 +42,14 @@ export interface Forecast {
   readonly memory: ReadonlyMap<string, number>;
 }
 
-/** Simulated time for ongoing operations to settle, and for the other nodes to react to the failure. */
+/** Simulated time for ongoing operations to settle, and for the other nodes to react to the fence. */
 const settleSeconds = 3;
-const reactionSeconds = 90;
+const reactionSeconds = 75;
 
 export async function forecast(present: HaClusterState, failing: string): Promise<Forecast> {
   const { configuration, load, managerStatus, agents } = present;
   const names = present.nodes.map(({ name }) => name);
+  const proof = silenceLimit(present.beatOf?.(failing) ?? limits) / 1000;
   const simulation = new Simulation({
     documents: {
       configuration,
@@ -57,7 +60,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
       ...(managerStatus ? { managerStatus } : {}),
     },
     nodes: names,
-    timing: timings.ryokan,
+    timing: { ...timings.ryokan, proof },
     log: () => {},
     isQuorum: present.isQuorum,
     blockingReason: (sid, node) => present.blockingReason(sid, node)?.toString(),
@@ -73,7 +76,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   world.onRun = (sid, target) =>
     starts.set(sid, { target, seconds: Math.ceil(world.time - failure + world.timing.start) });
   simulation.power(failing, false);
-  await simulation.runUntil(settleSeconds + reactionSeconds);
+  await simulation.runUntil(settleSeconds + proof + reactionSeconds);
   const rest = present.nodes.filter(({ name, online }) => online && name !== failing).map(({ name }) => name);
   const quorate = present.isQuorum(rest);
   const outlook = new FailoverOutlook(present);
@@ -90,6 +93,17 @@ export async function forecast(present: HaClusterState, failing: string): Promis
     return [{ sid, outcome: service && service.state !== 'ignored' ? 'waiting' : 'lost', reason }];
   });
   return { quorate, guests, memory: memoryAfterwards(load, rest, starts) };
+}
+
+/** Returns how long the guest's node can be without the others before it ends the guest, or undefined for no limit. */
+export function outageLimitSeconds(present: HaClusterState, sid: string): number | undefined {
+  const node = present.load.guests.get(sid)?.node ?? '';
+  const beat = present.beatOf?.(node);
+  const methods = present.agents[node]?.readiness?.unfreezable;
+  const isEnded = methods
+    ? vmidOf(sid) in methods || Object.values(methods).includes('reset')
+    : present.configuration.services.has(sid);
+  return beat && isEnded ? deadlineOf(beat) : undefined;
 }
 
 function memoryAfterwards(

@@ -6,8 +6,12 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { revokeTerms } from '../cluster/fencing/terms.ts';
+import type { Membership } from '../cluster/membership.ts';
+import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { assertPoweredOff } from '../cluster/powered-off.ts';
 import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
+import { EtcdClient } from '../config-store/etcd/client.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
@@ -42,6 +46,19 @@ export async function assertRecoverable(
   if (guestsOf(services, source).length === 0)
     throw new RyokanError('not-found', msg('cluster.recoverNoGuests')`Node '${source}' has no guests`);
   await assertPoweredOff(store, source, isAddressReused === true);
+}
+
+/** If the node is only cut off after all, it must kill its frozen guests when it returns, although it has no fence. */
+export async function forbidThaw(
+  {
+    membership,
+    paths,
+  }: Pick<GuestServices, 'paths'> & { readonly membership: Pick<Membership, 'link' | 'members'> },
+  node: string,
+): Promise<void> {
+  if (!membership.members?.nodes[node]) return;
+  const client = new EtcdClient(membership.link.endpoints, clusterTls(paths));
+  await revokeTerms(client, node).finally(() => client.close());
 }
 
 /**

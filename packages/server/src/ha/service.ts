@@ -3,6 +3,7 @@
  * manager and agent.
  */
 
+import { abandonFrozenGuests } from '../cluster/fencing/guard.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { vmidOf } from './configuration.ts';
 import type { Ending, NodeLiveness } from './env.ts';
@@ -106,6 +107,8 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       const isFutile = () => hasNoQuorum() || (env.ending() === 'cluster' && env.runsServices());
       if (await rounds.waitForDone(timeoutMs, isFutile)) return env.endProtection();
       if (!hasNoQuorum()) return false;
+      // Frozen guests cannot shut down, and may be running elsewhere.
+      await abandonFrozenGuests(services.paths);
       // An armed watchdog would reset the machine while it powers off. Without quorum, the guard can end as
       // soon as it has stopped the HA guests, which takes seconds.
       const isWatchdogArmed = (env.protection.guard?.phase ?? 'waiting') !== 'waiting';

@@ -1,6 +1,6 @@
 /**
  * Guards against enabling HA in a cluster whose nodes are connected by a single network. If that network
- * fails, no node can prove that it may keep running its HA guests, so all of them are stopped. An
+ * fails, no node can prove that it may keep running its HA guests, so all of them are frozen. An
  * administrator must accept this risk before HA is enabled.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -24,7 +24,7 @@ export function singleLinkAdvice(store: Pick<ConfigStore, 'get'>, { isLab = fals
   if (!hasOneLink(store)) return [];
   const risk = msg(
     'ha.adviceOneLink',
-  )`The nodes are connected by one network. If it fails, all of them stop their highly available guests. A second network (link1) avoids that`;
+  )`The nodes are connected by one network. If it fails, all of them freeze or stop their highly available guests. A second network (link1) avoids that`;
   if (isLab || store.get(haPaths.singleLink)) return [risk];
   return [
     risk,
@@ -41,6 +41,6 @@ export function assertSecondLink(store: Pick<ConfigStore, 'get'>): void {
     'state',
     msg(
       'ha.oneLink',
-    )`The nodes are connected by one network. If it fails, all of them stop their HA guests. Set up a second network ('pvecm links --link1 ADDRESS' on each node), or accept this with 'ha-manager crm-command arm-ha --accept-single-link 1'`,
+    )`The nodes are connected by one network. If it fails, all of them freeze or stop their HA guests. Set up a second network ('pvecm links --link1 ADDRESS' on each node), or accept this with 'ha-manager crm-command arm-ha --accept-single-link 1'`,
   );
 }

@@ -2,7 +2,9 @@
  * Types of the status documents that the manager and agents write, `ha/manager_status` and
  * `nodes/<node>/lrm_status`. They use the JSON formats of Proxmox VE.
  */
+
 import type { TextsByProperty } from '@ryokan/api/text.ts';
+import type { FenceMethod } from '../cluster/fencing/guard.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
@@ -128,6 +130,8 @@ export interface NodeReadiness {
   /** Reason why the node cannot run any HA guest, such as an untested watchdog. */
   readonly problem?: string;
   readonly texts?: TextsByProperty;
+  /** The running HA guests that cannot be frozen, by VMID. Absent on earlier releases, which freeze none. */
+  readonly unfreezable?: Readonly<Record<string, FenceMethod>>;
   /** Total memory in bytes. */
   readonly memory: number;
   readonly bridges: readonly string[];

@@ -22,6 +22,8 @@ export interface NodeSettings {
   readonly watchdog?: string | undefined;
   /** Identity of the watchdog that successfully reset this machine in a test. */
   readonly testedWatchdog?: string | undefined;
+  /** Seconds that the reset took in that test. Earlier releases did not measure it. */
+  readonly watchdogSeconds?: number | undefined;
   /** npm packages in the `drivers` directory from which the node loads storage drivers. */
   readonly storageDrivers?: readonly string[];
 }
@@ -57,6 +59,7 @@ export function readSettings(paths: DataPaths): NodeSettings {
     configFolder: stored.configFolder ?? (paths.root === defaultDirs.data ? defaultDirs.config : undefined),
     watchdog: stored.watchdog,
     testedWatchdog: stored.testedWatchdog,
+    watchdogSeconds: stored.watchdogSeconds,
     ...(stored.storageDrivers ? { storageDrivers: stored.storageDrivers } : {}),
   };
 }

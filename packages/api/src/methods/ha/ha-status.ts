@@ -10,7 +10,7 @@ export const SingleLink = {
   'accept-single-link': Optional(
     Type.Boolean({
       description:
-        'Accept that all nodes stop their HA resources if the only network between them fails. Required once per cluster without a second network.',
+        'Accept that all nodes freeze or stop their HA resources if the only network between them fails. Required once per cluster without a second network.',
     }),
   ),
 };
@@ -178,6 +178,12 @@ export const haWhatIf = defineMethod({
         }),
         target: Optional(Type.String({ description: 'Node on which it starts.' })),
         seconds: Optional(Type.Integer({ description: 'Seconds between the failure and the start.' })),
+        'outage-limit': Optional(
+          Type.Integer({
+            description:
+              'Seconds for which the guest survives an outage of the whole cluster network. Absent if there is no limit.',
+          }),
+        ),
         reason: Optional(Type.String({ description: 'Reason why it does not start on another node.' })),
         texts: Texts(),
       }),

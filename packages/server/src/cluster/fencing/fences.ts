@@ -75,6 +75,11 @@ export class Fences {
     await this.transact({ compare: [], success, failure: [] });
   }
 
+  /** Lets the nodes fence again before the grace after an outage is over. */
+  async endGrace(): Promise<void> {
+    await this.transact({ compare: [], success: [put(keys.graceEnd, '')], failure: [] });
+  }
+
   private async transact(request: TransactionRequest): Promise<TransactionResponse | undefined> {
     return this.client()
       ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + responseTimeoutMs)

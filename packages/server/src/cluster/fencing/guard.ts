@@ -28,11 +28,14 @@ const revisionFile = (paths: DataPaths): string => join(paths.run, 'guard.revisi
  * Raise this if the daemon cannot work with an earlier guard or heartbeat process, or if a fix to them cannot wait for
  * the next reboot. The upgrade then replaces the guard, which leaves the guests unprotected for a moment.
  */
-const guardRevision = '2';
+const guardRevision = '3';
+
+/** What the guard does to a guest at the deadline. See docs/decisions/0022-riding-out-outages.md. */
+export type FenceMethod = 'freeze' | 'hold' | 'kill' | 'reset';
 
 export interface GuardStatus {
   /** In phase `alive`, heartbeats succeed and HA guests may run. */
-  readonly phase: 'waiting' | 'alive' | 'killing' | 'idle';
+  readonly phase: 'waiting' | 'alive' | 'frozen' | 'killing' | 'idle';
   /** Time in ms since the last successful heartbeat was sent, or -1 if there has been none. */
   readonly heartbeatAge: number;
   readonly guests: number;
@@ -100,6 +103,26 @@ export async function endGuard(paths: DataPaths, mode: 'fenced' | 'open'): Promi
 export async function guardStatus(paths: DataPaths): Promise<GuardStatus | undefined> {
   const response = isGuardRunning(paths) ? await sendGuardRequest(paths, 'status') : undefined;
   return response === undefined ? undefined : (JSON.parse(response) as GuardStatus);
+}
+
+const methodSuffixes: Readonly<Record<FenceMethod, string>> = {
+  freeze: '*',
+  hold: '~',
+  kill: '',
+  reset: '!',
+};
+
+export async function setGuardedGuests(
+  paths: DataPaths,
+  methods: ReadonlyMap<number, FenceMethod>,
+): Promise<void> {
+  const words = [...methods].map(([vmid, method]) => `${vmid}${methodSuffixes[method]}`);
+  await sendGuardRequest(paths, ['guests', ...words].join(' '));
+}
+
+/** Kills the HA guests if they are frozen, for a node that will not wait for its cluster. */
+export async function abandonFrozenGuests(paths: DataPaths): Promise<void> {
+  await sendGuardRequest(paths, 'abandon');
 }
 
 /** Sends a one-line request and returns the one-line response, or undefined if there is none. */

@@ -1,4 +1,4 @@
-/** Connects `Heartbeat` to etcd, to the guard on stdin and stdout, and to the log file. */
+/** Connects `Heartbeat` to etcd, to its peers, to the guard on stdin and stdout, and to the log file. */
 import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
@@ -10,11 +10,14 @@ import { etcdLeadership, SlowLeaderWatch } from '../etcd/slow-leader.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { PeerLiveness } from './peer-liveness.ts';
+import { PingSockets } from './ping-sockets.ts';
 import { type HeartbeatSettings, heartbeatSettings } from './settings.ts';
 
 /** Size in bytes above which the log is truncated. */
 const maxLogBytes = 1024 * 1024;
 const intervalMs = 1000;
+/** A fence takes two steps, on different nodes, so each must follow quickly. */
+const fenceIntervalMs = 200;
 
 const sendToGuard = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -55,6 +58,12 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
     const text = await readFile(heartbeatSettings(paths), 'utf8').catch(() => '');
     if (text === settingsText || text === '') return;
     const next = JSON.parse(text) as HeartbeatSettings;
+    const isSameLink =
+      next.connection === settings?.connection && `${next.endpoints}` === `${settings.endpoints}`;
+    if (isSameLink) {
+      [settings, settingsText] = [next, text];
+      return;
+    }
     const connect = () => new EtcdClient(next.endpoints, clusterTls(paths));
     const previous = clients;
     clients = next.endpoints.length === 0 ? undefined : { beat: connect(), watch: connect() };
@@ -71,15 +80,22 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
   }
 
   const liveness = new PeerLiveness();
+  const initial: HeartbeatSettings = settings;
+  const sockets: PingSockets = new PingSockets(initial.node, (packet) => heartbeat.receive(packet));
   const heartbeat = new Heartbeat({
     node: settings.node,
-    beat: settings.beat,
+    rules: () => settings ?? initial,
+    sendPacket: (peer, packet) => sockets.send(peer, packet),
     client: () => clients?.beat,
     liveness,
     clock: () => process.hrtime.bigint(),
     uptime: () => uptime() * 1000,
     guard: {
-      sent: (at) => sendToGuard(`sent ${at}`),
+      sent: (at, deadlineMs) => sendToGuard(`sent ${at} ${deadlineMs}`),
+      acknowledged: (at, deadlineMs) => sendToGuard(`acknowledged ${at} ${deadlineMs}`),
+      limit: (at, deadlineMs) => sendToGuard(`limit ${at} ${deadlineMs}`),
+      abandon: () => sendToGuard('abandon'),
+      kill: (guests) => sendToGuard(['kill', ...guests].join(' ')),
       fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
       log,
     },
@@ -90,12 +106,12 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       const [command = '', rest = ''] = /^(\w+) ?(.*)$/.exec(line)?.slice(1) ?? [];
       if (command === 'log') log(rest);
       else if (command === 'guests') heartbeat.guard(rest);
+      else if (command === 'expired') heartbeat.expire();
       else if (command === 'gone') void heartbeat.rejoin();
       else if (command === 'end')
         void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isRecorded) => {
-          if (!isRecorded) return;
-          sendToGuard('ended');
-          // If the guard has stopped waiting, it keeps running and needs a new heartbeat process.
+          if (isRecorded) sendToGuard('ended');
+          // If the guard keeps running, it needs a new heartbeat process, because this one acknowledges no more pings.
           setTimeout(() => process.exit(0), intervalMs);
         });
     })
@@ -111,9 +127,10 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
   );
   const tick = (): void => {
     void refresh();
+    sockets.update(settings?.addresses ?? {});
     slowLeader.observe(heartbeat.beat());
-    void heartbeat.fenceSilent();
   };
   setInterval(tick, intervalMs);
+  setInterval(() => void heartbeat.fenceSilent(), fenceIntervalMs);
   tick();
 }

@@ -6,6 +6,17 @@ import { keys, limits, put, silenceLimit } from './keys.ts';
 import { MemoryEtcd } from './memory-etcd.ts';
 import { PeerLiveness } from './peer-liveness.ts';
 
+const ignore = () => {};
+const silentGuard = {
+  sent: ignore,
+  acknowledged: ignore,
+  limit: ignore,
+  abandon: ignore,
+  kill: ignore,
+  fenced: ignore,
+  log: ignore,
+};
+
 /** A simulated node and its guard, from the heartbeat process's point of view. */
 class Node {
   readonly liveness: PeerLiveness;
@@ -26,7 +37,8 @@ class Node {
     etcd.watchers.add(this.liveness);
     this.heartbeat = new Heartbeat({
       node: name,
-      beat: limits,
+      rules: () => ({ beat: limits }),
+      sendPacket: () => {},
       liveness: this.liveness,
       client: () => ({
         request: async <Answer>(_path: string, body: object) => {
@@ -39,12 +51,12 @@ class Node {
       clock: () => BigInt(clock()) * 1_000_000n,
       uptime: clock,
       guard: {
+        ...silentGuard,
         sent: (at) => {
           this.guardMessages.push('sent');
           this.lastSent = Number(at / 1_000_000n);
         },
         fenced: (guests) => this.guardMessages.push(`fenced ${guests.join(' ')}`),
-        log: () => {},
       },
     });
   }
@@ -231,7 +243,14 @@ test('a fence does not cover a guest whose epoch began after it', async () => {
 
 test('ends without a confirmation once the node has left its cluster', async () => {
   const [{ liveness }] = nodes;
-  const guard = { sent: () => {}, fenced: () => {}, log: () => {} };
-  const parts = { node: 'pve1', beat: limits, liveness, guard, clock: () => 0n, uptime: () => 0 };
+  const parts = {
+    node: 'pve1',
+    rules: () => ({ beat: limits }),
+    sendPacket: ignore,
+    liveness,
+    guard: silentGuard,
+    clock: () => 0n,
+    uptime: () => 0,
+  };
   expect(await new Heartbeat({ ...parts, client: () => undefined }).end('open')).toBe(true);
 });

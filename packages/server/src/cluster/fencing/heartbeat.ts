@@ -1,15 +1,17 @@
 /**
  * Sends this node's heartbeats and fences silent nodes. A heartbeat is an etcd transaction, sent every
  * second, that fails if the node has been fenced. A fence is a transaction that fails if a new heartbeat has
- * arrived. If the two race, only one succeeds.
+ * arrived. If the two race, only one succeeds. Pings (pings.ts) keep a node alive while etcd is slow.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
-import { decode, type TransactionResponse, toNumber } from '../../config-store/etcd/wire.ts';
+import { decode, type KeyValue, type TransactionResponse, toNumber } from '../../config-store/etcd/wire.ts';
+import { FenceGrace } from './fence-grace.ts';
 import {
-  type Beat,
+  deadlineOf,
   deduction,
   keys,
+  limits,
   livenessPrefixes,
   put,
   read,
@@ -19,13 +21,24 @@ import {
   vmidsOf,
 } from './keys.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
+import { Acknowledger, Pinger } from './pings.ts';
+import type { HeartbeatRules } from './settings.ts';
+import { chooseTerms, type Terms } from './terms.ts';
 
 /** Messages to the guard. See packages/guard/main.c. */
 export interface GuardMessages {
   /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
-  sent(at: bigint): void;
+  sent(at: bigint, deadlineMs: number): void;
+  /** Like `sent`, for a ping. It never thaws guests. The guard replies with `expired` if it comes too late. */
+  acknowledged(at: bigint, deadlineMs: number): void;
+  /** Shortens the running deadline, if it would end later than this one. */
+  limit(at: bigint, deadlineMs: number): void;
+  /** Reports that nothing can prove anymore that frozen guests have not run elsewhere. */
+  abandon(): void;
+  /** Kills guests that are no longer on the guard's list. */
+  kill(guests: readonly number[]): void;
   /**
-   * Reports that this node was fenced or is about to be, so other nodes may run these guests. The guard replies
+   * Reports that this node was fenced, so other nodes may run these guests. The guard replies
    * with `gone` once none of the guests is running on this node.
    */
   fenced(guests: readonly number[]): void;
@@ -34,10 +47,11 @@ export interface GuardMessages {
 
 export interface HeartbeatOptions {
   readonly node: string;
-  readonly beat: Beat;
+  readonly rules: () => HeartbeatRules;
+  readonly sendPacket: (peer: string, packet: string) => void;
   /** Returns undefined if the node has left its cluster. */
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
-  readonly liveness: Pick<PeerLiveness, 'silent' | 'see' | 'seeResponses'>;
+  readonly liveness: Pick<PeerLiveness, 'beats' | 'fences' | 'silent' | 'see' | 'seeResponses'>;
   readonly guard: GuardMessages;
   /** Monotonic clock in ns. */
   readonly clock: () => bigint;
@@ -45,15 +59,22 @@ export interface HeartbeatOptions {
   readonly uptime: () => number;
 }
 
-/**
- * Grace period after this node recovers from an outage. The outage may have affected all nodes, so the other
- * nodes get this long to send a heartbeat before this node fences them.
- */
-const recoveryGraceMs = 3000;
+/** Pings pause until etcd has confirmed new terms, so terms change only if a heartbeat this recent has succeeded. */
+const termsChangeMs = 5000;
+/** No key has this revision, so the first heartbeat of a process fails and reads what the previous one has left. */
+const unknownRevision = Number.MAX_SAFE_INTEGER;
 /** Timeout for the response to any request but a heartbeat. */
 const responseTimeoutMs = 4000;
 /** Time after which a request is also sent to the next etcd member. */
 const hedgeDelayMs = 1000;
+
+const backdate = (ns: bigint, ms: number): bigint => ns - BigInt(ms) * 1_000_000n;
+/** The last reads of a heartbeat. */
+const extraReads = (node: string) => [
+  readAll(keys.terms('')),
+  ...[keys.graceEnd, keys.fence(node), keys.guarded(node)].map(read),
+];
+const nodeOfTerms = ({ key }: KeyValue): string => decode(key).slice(keys.terms('').length);
 
 export class Heartbeat {
   readonly #parts: HeartbeatOptions;
@@ -64,52 +85,93 @@ export class Heartbeat {
   #storing: Promise<TransactionResponse | undefined> | undefined;
   /** The latest acknowledged heartbeat. `sent` is in ms since boot. */
   #answered: { readonly sent: number; readonly revision: number } | undefined;
-  /** When heartbeats began to succeed again after a long outage, in ms since boot. */
-  #backSince = Number.NEGATIVE_INFINITY;
+  /** Send time of the latest heartbeat or ping that was acknowledged, in ms since boot. */
+  #contactAt: number | undefined;
+  #terms: Terms | undefined;
+  /** `terms/NODE`, as read by the heartbeat with the number `serial`. */
+  #storedTerms = { id: '', revision: unknownRevision, serial: 0 };
+  #serial = 0;
+  readonly #pinger: Pinger;
+  #acknowledger: Acknowledger;
+  readonly #grace: FenceGrace;
+  #isFencing = false;
   /** Revision of the fence that was last reported to the guard. */
   #fence = 0;
   #isOver = false;
+  /** An end that etcd has not confirmed can still commit, and tells the others that this process acknowledges nothing. */
+  #mayHaveEnded = false;
 
   constructor(parts: HeartbeatOptions) {
     this.#parts = parts;
+    this.#pinger = new Pinger(parts.node, parts.sendPacket);
+    this.#acknowledger = this.#newAcknowledger();
+    this.#grace = new FenceGrace(parts.uptime);
   }
 
-  /** Sends a heartbeat. Called every second, even if the previous one is still pending. */
+  /** Sends a heartbeat and a ping. Called every second, even if the previous ones are still pending. */
   async beat(): Promise<void> {
     if (this.#isOver) return;
-    const { node, beat, guard, liveness } = this.#parts;
+    const { node, guard, liveness, rules } = this.#parts;
+    const terms = this.#currentTerms();
     const sent = this.#parts.clock();
     const up = this.#parts.uptime();
-    const before = this.#answered;
-    const last = before && { revision: before.revision, ago: Math.ceil(up - before.sent) };
-    if (last && last.ago >= beat.deadline * 1000) this.#killDroppedGuests();
-    const deducted = deduction(last?.ago ?? 0);
-    const value = { ...beat, ...(deducted === 0 ? {} : { deducted }), ...(last ? { last } : {}) };
-    const guarded = read(keys.guarded(node));
-    const request = {
-      compare: [unchanged(keys.fence(node), 0)],
-      success: [put(keys.beat(node), JSON.stringify(value)), ...livenessPrefixes.map(readAll), guarded],
-      failure: [read(keys.fence(node)), guarded],
-    };
-    // A late response still counts until the guard's deadline, because the guard measures from the send time.
-    const response = await this.#transact(request, beat.deadline * 1000);
+    const serial = ++this.#serial;
+    const unanswered = up - (this.#contactAt ?? up);
+    if (unanswered >= Math.min(rules().beat.deadline, limits.deadline) * 1000) this.#killDroppedGuests();
+    const pingDeducted = deduction(unanswered, Number.POSITIVE_INFINITY);
+    this.#pinger.ping(pingDeducted, () => {
+      this.#noteContact(up);
+      guard.acknowledged(backdate(sent, pingDeducted), deadlineOf(terms.beat) * 1000);
+    });
+    const deducted = deduction(unanswered);
+    const compared = this.#storedTerms.revision;
+    // A late response still counts, because the guard measures from the send time.
+    const response = await this.#transact(this.#request(terms, up, deducted), limits.deadline * 1000);
     if (!response || this.#isOver) return;
-    const stored = response.responses?.at(-1)?.response_range?.kvs?.[0];
-    // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
-    const isLatest = up >= (this.#answered?.sent ?? 0);
     if (response.succeeded) {
-      guard.sent(sent - BigInt(deducted) * 1_000_000n);
-      if (!isLatest) return;
-      if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
-      this.#answered = { sent: up, revision: toNumber(response.header?.revision) };
-      liveness.seeResponses(response.responses);
-      if (!this.#storing) this.#published = vmidsOf(decode(stored?.value));
-      // Compare with etcd and not with the last write, because a config restore replaces the whole database.
-      if (this.#guests !== undefined && this.#guests !== decode(stored?.value)) await this.#storeGuests();
-    } else if (isLatest) {
-      this.#fence = toNumber(response.responses?.[0]?.response_range?.kvs?.[0]?.mod_revision);
-      guard.fenced(vmidsOf(decode(stored?.value)));
+      this.#noteContact(up);
+      const deadline = Math.min(deadlineOf(terms.beat), deadlineOf(this.#terms?.beat ?? limits));
+      guard.sent(backdate(sent, deducted), deadline * 1000);
     }
+    // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
+    if (serial < this.#storedTerms.serial) return;
+    const [allTerms = [], ...others] = (response.responses ?? [])
+      .flatMap(({ response_range }) => (response_range ? [response_range.kvs ?? []] : []))
+      .slice(livenessPrefixes.length);
+    const [graceEnd, fence, guarded] = others.map(([found]) => found);
+    this.#seeTerms(
+      allTerms.find((found) => nodeOfTerms(found) === node),
+      serial,
+    );
+    liveness.seeResponses(response.responses);
+    if (fence) {
+      this.#fence = toNumber(fence.mod_revision);
+      return guard.fenced(vmidsOf(decode(guarded?.value)));
+    }
+    if (!response.succeeded) return compared === this.#storedTerms.revision ? undefined : this.beat();
+    const revision = toNumber(response.header?.revision);
+    this.#answered = { sent: up, revision };
+    const ends = allTerms.filter(({ value }) => !value);
+    this.#acknowledger.confirm(
+      revision,
+      ends.map((end) => [nodeOfTerms(end), toNumber(end.mod_revision)] as const),
+    );
+    if (terms === this.#terms && terms.beat.pings) this.#pinger.confirm(terms.beat.pings, revision);
+    this.#grace.observe(revision, toNumber(graceEnd?.mod_revision), liveness.beats.values());
+    if (!this.#storing) this.#published = vmidsOf(decode(guarded?.value));
+    // Compare with etcd and not with the last write, because a config restore replaces the whole database.
+    if (this.#guests !== undefined && this.#guests !== decode(guarded?.value)) await this.#storeGuests();
+  }
+
+  /** Handles a ping or an acknowledgement, and returns the response to it. */
+  receive(packet: string): string | undefined {
+    this.#pinger.receive(packet);
+    return this.#mayHaveEnded ? undefined : this.#acknowledger.receive(packet);
+  }
+
+  /** Called when the guard's deadline has passed. Further pings would only delay the failover. */
+  expire(): void {
+    this.#pinger.stop();
   }
 
   /** Updates the list of guests that the guard protects. */
@@ -135,10 +197,27 @@ export class Heartbeat {
 
   /** Fences the nodes that have been silent for too long. */
   async fenceSilent(): Promise<void> {
-    const { node: by, liveness, guard, uptime } = this.#parts;
-    if (uptime() - this.#backSince < recoveryGraceMs) return;
-    for (const { node, revision } of liveness.silent()) {
-      if (node === by) continue;
+    if (this.#isFencing || !this.#grace.isSettled) return;
+    const silent = this.#parts.liveness.silent().filter(({ node }) => node !== this.#parts.node);
+    // Publish at once, because the other nodes may need this to fence.
+    if (silent.filter(({ node }) => this.#acknowledger.giveUp(node)).length > 0) void this.beat();
+    const isSpared = (node: string, revision: number) =>
+      this.#graceSeconds > 0 && this.#grace.spares(node, revision);
+    const due = silent.filter(
+      ({ node, revision }) => !isSpared(node, revision) && this.#acknowledger.isAbandoned(node, revision),
+    );
+    if (due.length === 0) return;
+    this.#isFencing = true;
+    try {
+      await this.#fenceAll(due);
+    } finally {
+      this.#isFencing = false;
+    }
+  }
+
+  async #fenceAll(silent: ReturnType<PeerLiveness['silent']>): Promise<void> {
+    const { node: by, liveness, guard } = this.#parts;
+    for (const { node, revision } of silent) {
       const response = await this.#transact({
         compare: [unchanged(keys.beat(node), revision), unchanged(keys.fence(node), 0)],
         success: [put(keys.fence(node), JSON.stringify({ by, time: Date.now() }))],
@@ -162,6 +241,8 @@ export class Heartbeat {
   async end(mode: 'fenced' | 'open'): Promise<boolean> {
     const { node, client } = this.#parts;
     this.#isOver = true;
+    this.#mayHaveEnded = true;
+    this.#pinger.stop();
     // The node has left its cluster, so no other node relies on its guard.
     if (!client()) return true;
     await this.#storing;
@@ -169,11 +250,71 @@ export class Heartbeat {
     const last = mode === 'fenced' ? [selfFence] : [remove(keys.guarded(node))];
     const response = await this.#transact({
       compare: [unchanged(keys.fence(node), 0)],
-      success: [remove(keys.beat(node)), ...last],
+      success: [remove(keys.beat(node)), put(keys.terms(node), ''), ...last],
       failure: [],
     });
     this.#isOver = response !== undefined;
     return this.#isOver;
+  }
+
+  get #graceSeconds(): number {
+    return this.#parts.rules().voters ? this.#grace.remainingSeconds : 0;
+  }
+
+  #newAcknowledger(): Acknowledger {
+    const { node, liveness, clock } = this.#parts;
+    return new Acknowledger(node, liveness, () => Number(clock() / 1_000_000n));
+  }
+
+  #noteContact(sentAt: number): void {
+    this.#contactAt = Math.max(sentAt, this.#contactAt ?? sentAt);
+  }
+
+  #currentTerms(): Terms {
+    const { node, rules, liveness, guard, clock, uptime } = this.#parts;
+    const isSlow = !this.#answered || uptime() - this.#answered.sent > termsChangeMs;
+    if (this.#terms && isSlow) return this.#terms;
+    const terms = chooseTerms(node, rules(), liveness, this.#terms);
+    if (terms !== this.#terms) {
+      this.#pinger.stop();
+      // No heartbeat with these terms is dated earlier.
+      const earliest = backdate(clock(), Math.ceil(uptime() - (this.#contactAt ?? uptime())));
+      guard.limit(earliest, deadlineOf(terms.beat) * 1000);
+    }
+    this.#terms = terms;
+    return terms;
+  }
+
+  #seeTerms(stored: KeyValue | undefined, serial: number): void {
+    const before = this.#storedTerms;
+    this.#storedTerms = { id: decode(stored?.value), revision: toNumber(stored?.mod_revision), serial };
+    if (before.revision === unknownRevision && this.#storedTerms.id === '') this.#grace.startCleanly();
+    if (stored || before.revision === 0) return;
+    // A restore may have replaced the database, with its fences and its revisions.
+    this.#parts.guard.abandon();
+    this.#acknowledger = this.#newAcknowledger();
+    this.#pinger.stop();
+    this.#terms = undefined;
+  }
+
+  #request(terms: Terms, up: number, deducted: number): object {
+    const { node } = this.#parts;
+    const before = this.#answered;
+    const { gaveUp } = this.#acknowledger;
+    const value = {
+      ...terms.beat,
+      grace: this.#graceSeconds,
+      ...(deducted === 0 ? {} : { deducted }),
+      ...(before ? { last: { revision: before.revision, ago: Math.ceil(up - before.sent) } } : {}),
+      ...(gaveUp.size === 0 ? {} : { gaveUp: Object.fromEntries(gaveUp) }),
+    };
+    const newTerms = this.#storedTerms.id === terms.id ? [] : [put(keys.terms(node), terms.id)];
+    const reads = [...livenessPrefixes.map(readAll), ...extraReads(node)];
+    return {
+      compare: [unchanged(keys.fence(node), 0), unchanged(keys.terms(node), this.#storedTerms.revision)],
+      success: [put(keys.beat(node), JSON.stringify(value)), ...newTerms, ...reads],
+      failure: reads,
+    };
   }
 
   /**
@@ -187,7 +328,7 @@ export class Heartbeat {
     const dropped = this.#published.filter((vmid) => !listed.has(vmid));
     if (dropped.length === 0) return;
     this.#published = this.#published.filter((vmid) => listed.has(vmid));
-    this.#parts.guard.fenced(dropped);
+    this.#parts.guard.kill(dropped);
   }
 
   /** Stores the guest list, one write at a time, so that an older list cannot overwrite a newer one. */

@@ -2,9 +2,11 @@
  * The etcd keys that HA nodes use outside the config store. They change every second, so they are not
  * documents, and only processes that monitor heartbeats watch them.
  * - `beat/NODE`: the node's heartbeat, rewritten every second.
- * - `guarded/NODE`: VMIDs of the guests that the node's guard kills if heartbeats fail.
+ * - `guarded/NODE`: VMIDs of the guests that the node's guard stops if heartbeats fail.
  * - `fence/NODE`: the node is fenced. None of its guarded guests runs there, and none may start until the
  *   node removes this key. See fences.ts for how long a fence is valid.
+ * - `terms/NODE`: ID of the terms in the node's heartbeats (terms.ts). Empty after a clean end.
+ * - `grace-end`: rewritten to end the grace after an outage (fence-grace.ts).
  * - `manager`: the node that runs the HA manager.
  */
 import {
@@ -24,6 +26,8 @@ export const keys = {
   beat: (node: string): string => `${haPrefix}beat/${node}`,
   guarded: (node: string): string => `${haPrefix}guarded/${node}`,
   fence: (node: string): string => `${haPrefix}fence/${node}`,
+  terms: (node: string): string => `${haPrefix}terms/${node}`,
+  graceEnd: `${haPrefix}grace-end`,
   manager: `${haPrefix}manager`,
 } as const;
 
@@ -32,7 +36,7 @@ export const keys = {
  * while settings are changing.
  */
 export interface Beat {
-  /** Seconds after sending the last successful heartbeat at which the guard kills the HA guests. */
+  /** Seconds after sending the last successful heartbeat at which the guard stops the HA guests. */
   readonly deadline: number;
   /** Seconds after which the watchdog resets the node if the guard hangs. */
   readonly watchdog: number;
@@ -40,7 +44,27 @@ export interface Beat {
   readonly deducted?: number;
   /** The latest acknowledged heartbeat: its revision, and how many ms before this heartbeat it was sent. */
   readonly last?: { readonly revision: number; readonly ago: number };
+  /** Present if acknowledged pings extend the deadline too. */
+  readonly pings?: PingTerms;
+  /** The nodes that the sender has given up, each with the revision of its last heartbeat. */
+  readonly gaveUp?: Readonly<Record<string, number>>;
+  /** Seconds for which the sender fences nobody. Absent in releases that acknowledge no pings. */
+  readonly grace?: number;
 }
+
+export interface PingTerms {
+  /** Replaces the deadline of the heartbeat. */
+  readonly deadline: number;
+  readonly secret: string;
+  /** The nodes whose acknowledgements count, and how many of them extend the deadline. */
+  readonly peers: readonly string[];
+  readonly needed: number;
+}
+
+/** UDP port. It has the number of etcd's TCP port for peers. */
+export const pingPort = 2380;
+
+export const deadlineOf = ({ pings, deadline }: Beat): number => pings?.deadline ?? deadline;
 
 /**
  * Heartbeats are not backdated if responses have been missing for less than this time. Elections and slow
@@ -62,8 +86,8 @@ const maxDeductionMs = 12_000;
  * guests. Each of these heartbeats would postpone fencing, so they are backdated. The guard and the observing
  * nodes backdate by the same amount, so an observer's timer never starts earlier than the guard's.
  */
-export const deduction = (unanswered: number): number =>
-  Math.round(Math.min(Math.max(unanswered - deductionGraceMs, 0), maxDeductionMs));
+export const deduction = (unanswered: number, maxMs = maxDeductionMs): number =>
+  Math.round(Math.min(Math.max(unanswered - deductionGraceMs, 0), maxMs));
 
 /** Value of `fence/NODE`. */
 export interface Fence {
@@ -79,8 +103,7 @@ export const limits: Beat = { deadline: 9, watchdog: 5 };
 const marginSeconds = 2;
 
 /** Returns how long, in ms, a node must be silent before none of its HA guests can still be running. */
-export const silenceLimit = ({ deadline, watchdog }: Beat): number =>
-  (deadline + watchdog + marginSeconds) * 1000;
+export const silenceLimit = (beat: Beat): number => (deadlineOf(beat) + beat.watchdog + marginSeconds) * 1000;
 
 /**
  * Builds a comparison that passes if the key is still at `revision`. Revision 0 means that the key must not

@@ -35,7 +35,8 @@ export class MemoryEtcd {
     if ('request_range' in operation) {
       const { key, range_end } = operation.request_range;
       const from = decode(key);
-      const to = range_end === undefined ? `${from}\0` : decode(range_end);
+      if (range_end === undefined) return { response_range: { kvs: [this.data.get(from) ?? []].flat() } };
+      const to = decode(range_end);
       const kvs: KeyValue[] = [];
       for (const [name, found] of this.data) if (name >= from && name < to) kvs.push(found);
       return { response_range: { kvs } };

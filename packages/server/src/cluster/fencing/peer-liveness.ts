@@ -95,9 +95,16 @@ export class PeerLiveness {
     return seen && this.#clock() - seen.at < offlineAfterMs;
   }
 
+  /** Returns the seconds until a node that is online may fence again. See fence-grace.ts. */
+  graceSeconds(): number {
+    const all = [...this.#beats].flatMap(([node, { beat }]) =>
+      this.isOnline(node) ? (beat.grace ?? 0) : [],
+    );
+    return all.length === 0 ? 0 : Math.min(...all);
+  }
+
   /**
-   * Returns the nodes that are ready to be fenced. They are not fenced yet, and have been silent for so long
-   * that none of their HA guests can still be running.
+   * Returns the unfenced nodes whose heartbeats have been silent for their limit. Pings may still keep them alive.
    */
   silent(): { readonly node: string; readonly revision: number }[] {
     return [...this.#beats]
@@ -117,11 +124,9 @@ export class PeerLiveness {
     if (name.startsWith(`${haPrefix}beat/`)) {
       if (this.#beats.get(node)?.revision === revision) return;
       const beat = JSON.parse(text) as Beat;
-      this.#beats.set(node, {
-        revision,
-        at: this.#latestSending(node, at, beat) - (beat.deducted ?? 0),
-        beat,
-      });
+      const sentAt = this.#latestSending(node, at, beat) - (beat.deducted ?? 0);
+      // etcd can commit a backdated heartbeat after a later one, which the guard has already counted.
+      this.#beats.set(node, { revision, at: Math.max(sentAt, this.#beats.get(node)?.at ?? sentAt), beat });
       this.#seen.set(node, [{ revision, at }, ...(this.#seen.get(node) ?? [])].slice(0, maxArrivalsPerNode));
     } else if (name.startsWith(`${haPrefix}guarded/`)) this.#guarded.set(node, new Set(vmidsOf(text)));
     else if (name.startsWith(`${haPrefix}fence/`)) {

@@ -6,14 +6,21 @@ import { join } from 'node:path';
 import type { DataPaths } from '../../host/paths.ts';
 import type { Beat } from './keys.ts';
 
-export interface HeartbeatSettings {
+export interface HeartbeatRules {
+  /** The timeouts to announce. */
+  readonly beat: Beat;
+  /** The voters of etcd. Undefined while a node runs an older release, which turns off pings and the grace. */
+  readonly voters?: readonly string[] | undefined;
+}
+
+export interface HeartbeatSettings extends HeartbeatRules {
   readonly node: string;
   /** etcd endpoints, nearest first. Empty if the node has left its cluster. */
   readonly endpoints: readonly string[];
   /** A string that changes whenever the certificates change. */
   readonly connection: string;
-  /** The timeouts that the guard was started with. */
-  readonly beat: Beat;
+  /** The addresses of all nodes, `link0` first. */
+  readonly addresses?: Readonly<Record<string, readonly string[]>>;
 }
 
 export const heartbeatSettings = (paths: DataPaths): string => join(paths.run, 'heartbeat.json');

@@ -6,6 +6,7 @@
  * The manager may die at any time, so all essential state is stored in the status. Losing its in-memory state
  * only causes delays.
  */
+import { graceSeconds } from '../../cluster/fencing/fence-grace.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { ManagerStatus } from '../status.ts';
 import { ManagerRound } from './manager-round.ts';
@@ -44,7 +45,7 @@ export const defaultManagerOptions: ManagerOptions = {
   moveRetry: 60,
   stallTime: 10,
   coldStartTime: 60,
-  graceTime: 120,
+  graceTime: graceSeconds,
   disarmWaitTime: 30,
   balanceRound: 10,
 };

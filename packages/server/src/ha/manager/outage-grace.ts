@@ -4,7 +4,7 @@
  * would discard the writes since the last replication.
  *
  * Every node keeps this state, because any of them may become the manager. It only postpones recoveries, so fencing
- * does not depend on it.
+ * does not depend on it. The fences themselves wait too (cluster/fencing/fence-grace.ts).
  */
 import type { ManagerEnv } from '../env.ts';
 
@@ -45,10 +45,17 @@ export class OutageGrace {
   /** Stops waiting, at the user's request. */
   end(): void {
     this.awaited.clear();
+    this.env.endFenceGrace?.();
   }
 
   /** Returns the date until which the service waits for `node`, or undefined if it may be recovered now. */
   waitsUntil(sid: string, node: string): number | undefined {
+    const { env } = this;
+    const fenceGrace = env.isFenced(node) ? 0 : (env.fenceGrace?.() ?? 0);
+    return this.awaitsUntil(sid, node) ?? (fenceGrace > 0 ? env.date() + fenceGrace : undefined);
+  }
+
+  private awaitsUntil(sid: string, node: string): number | undefined {
     const { env, graceSeconds, returned } = this;
     if (!this.awaited.has(node)) return undefined;
     const isReplicated = env.nodes().some(({ name }) => env.replicaAge?.(sid, name) !== undefined);

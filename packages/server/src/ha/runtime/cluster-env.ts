@@ -6,6 +6,7 @@ import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { Fences } from '../../cluster/fencing/fences.ts';
+import type { Beat } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
@@ -64,6 +65,7 @@ export class ClusterEnv implements Env {
   private readonly services: HaRuntimeServices;
   private readonly liveness: PeerLiveness;
   private readonly fences: Fences;
+  private readonly guardHost: LocalGuardHost;
   private readonly lock: ManagerLock;
   private readonly work: GuestActions;
   private readonly probe: ReadinessProbe;
@@ -79,8 +81,9 @@ export class ClusterEnv implements Env {
     this.node = parts.services.settings.node;
     this.liveness = new PeerLiveness(parts.onChange);
     this.fences = new Fences(() => this.etcd(), this.liveness);
+    this.guardHost = new LocalGuardHost(parts.services);
     this.protection = new Protection({
-      host: new LocalGuardHost(parts.services),
+      host: this.guardHost,
       fences: this.fences,
       liveness: this.liveness,
       isSuspended: () => this.end !== undefined || this.managerStatus()?.value.disarm !== undefined,
@@ -198,6 +201,11 @@ export class ClusterEnv implements Env {
   releaseManagerLock = (): Promise<void> => this.lock.release();
 
   isFenced = (node: string): boolean => this.liveness.fences.has(node);
+
+  fenceGrace = (): number => this.liveness.graceSeconds();
+  endFenceGrace = (): void => void this.fences.endGrace();
+  /** Returns the last heartbeat of a node, which states its timeouts. */
+  beatOf = (node: string): Beat | undefined => this.liveness.beats.get(node)?.beat;
 
   commands = (): readonly string[] => lines(this.services.store.get(haPaths.commands)?.text);
 
@@ -322,7 +330,10 @@ export class ClusterEnv implements Env {
   /** Returns whether the guard of a node covers the guest. Otherwise `takeOver` refuses to recover it. */
   isGuardedOn = (sid: Sid, node: string): boolean => this.liveness.guarded(node).has(vmidOf(sid));
 
-  readiness = (): NodeReadiness => this.probe.current(this.protection.blockingReason);
+  readiness = (): NodeReadiness => ({
+    ...this.probe.current(this.protection.blockingReason),
+    unfreezable: this.guardHost.unfreezable,
+  });
 
   writeAgentStatus = (status: AgentStatus): Promise<boolean> =>
     this.commit([], [{ path: agentPath(this.node), text: `${JSON.stringify(status)}\n` }]);

@@ -1,30 +1,35 @@
 /** Connects `Protection` to this node's guard process, config store and guests. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import {
+  abandonFrozenGuests,
   endGuard,
+  type FenceMethod,
   type GuardStatus,
   guardStatus,
   isGuardOutdated,
   isGuardRunning,
-  sendGuardRequest,
+  setGuardedGuests,
   startGuard,
 } from '../../cluster/fencing/guard.ts';
 import { limits } from '../../cluster/fencing/keys.ts';
 import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing/settings.ts';
-import { readMembers } from '../../cluster/members-document.ts';
+import { addressesOf, readMembers, votersOf } from '../../cluster/members-document.ts';
 import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { beginEpoch, haGuests } from '../../guests/core/ha-start.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
+import { readMounts } from '../../host/mount-table.ts';
 import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
+import { fenceMethod, resetDeadlineSeconds, ridesOutOutages } from './fence-method.ts';
 import type { GuardHost } from './protection.ts';
-import { resetReason } from './reset-reason.ts';
 import type { HaRuntimeServices } from './services.ts';
-import { assertWatchdogTested, isLabWatchdog } from './watchdog-test.ts';
+import { assertWatchdogTested, isLabWatchdog, watchdogSeconds } from './watchdog-test.ts';
 
 export class LocalGuardHost implements GuardHost {
   readonly node: string;
+  /** The HA guests that run here and cannot be frozen, by VMID. */
+  unfreezable: Readonly<Record<string, FenceMethod>> = {};
   private isAccepted = false;
 
   constructor(private readonly services: HaRuntimeServices) {
@@ -83,16 +88,40 @@ export class LocalGuardHost implements GuardHost {
     const link = this.isClustered() ? membership.link : { endpoints: [], connection: '' };
     // A node that is creating or restoring a cluster has members, but no endpoints yet.
     if (link.endpoints.length === 0 && readMembers(this.services.store)) return;
-    const next: HeartbeatSettings = { node: this.node, ...link, beat: limits };
+    const next: HeartbeatSettings = { node: this.node, ...link, ...this.rules() };
     const text = JSON.stringify(next);
     const file = heartbeatSettings(paths);
     if (readTextIfPresent(file) !== text) await writeFileAtomic(file, text, { mode: 0o600 });
   }
 
+  private rules(): Pick<HeartbeatSettings, 'beat' | 'voters' | 'addresses'> {
+    const { store, paths } = this.services;
+    const members = readMembers(store);
+    const beat = { deadline: limits.deadline, watchdog: watchdogSeconds(paths) };
+    if (!members || !ridesOutOutages(store)) return { beat };
+    const needsReset = Object.values(this.unfreezable).includes('reset');
+    return {
+      beat: needsReset ? { ...beat, deadline: resetDeadlineSeconds(store) } : beat,
+      voters: votersOf(members),
+      addresses: Object.fromEntries(
+        Object.entries(members.nodes).map(([name, node]) => [name, addressesOf(node)]),
+      ),
+    };
+  }
+
   async setGuests(vmids: readonly number[]): Promise<void> {
-    const needsReset = (vmid: number) => this.isOwner(vmid) && resetReason(this.services, vmid) !== undefined;
-    const words = vmids.map((vmid) => `${vmid}${needsReset(vmid) ? '!' : ''}`);
-    await sendGuardRequest(this.services.paths, ['guests', ...words].join(' '));
+    const { services } = this;
+    if (!this.isClustered()) await abandonFrozenGuests(services.paths);
+    const mounts = await readMounts();
+    const running = new Set(vmids.filter(this.isRunning));
+    // A guest that arrives before the next round gets the method that is always safe.
+    const methodOf = (vmid: number): FenceMethod =>
+      running.has(vmid) || this.isOwner(vmid) ? fenceMethod(services, vmid, mounts) : 'reset';
+    const methods = new Map(vmids.map((vmid) => [vmid, methodOf(vmid)]));
+    this.unfreezable = Object.fromEntries(
+      [...methods].filter(([vmid, method]) => running.has(vmid) && (method === 'kill' || method === 'reset')),
+    );
+    await setGuardedGuests(services.paths, methods);
   }
 
   async guardStatus(): Promise<GuardStatus | undefined> {

@@ -33,7 +33,7 @@ export interface GuardHost {
   canReplaceGuard(): Promise<boolean>;
   /** Rejects with RyokanError if the node cannot run a guard. */
   startGuard(): Promise<void>;
-  /** Passes the current etcd endpoints to the heartbeat process. A standalone node has none. */
+  /** Passes the current etcd endpoints and rules to the heartbeat process. A standalone node has none. */
   updateEndpoints(): Promise<void>;
   setGuests(vmids: readonly number[]): Promise<void>;
   guardStatus(): Promise<GuardStatus | undefined>;
@@ -145,10 +145,14 @@ export class Protection {
     }
     if (!host.isGuardRunning() || this.status?.phase === 'waiting') await this.withdrawFalseKeys(guests);
     if (guests.length > 0 && (host.isGuardRunning() || !this.isReleased)) {
-      await host.updateEndpoints();
-      if (!host.isGuardRunning()) await host.startGuard();
+      if (!host.isGuardRunning()) {
+        await host.updateEndpoints();
+        await host.startGuard();
+      }
       // Sent in every round, because the guard adds guests to its list by itself when it detects a fence.
       await host.setGuests(guests);
+      // The deadline depends on the guests.
+      await host.updateEndpoints();
       this.status = await host.guardStatus();
       this.problem = this.status?.problem || this.problem;
     }

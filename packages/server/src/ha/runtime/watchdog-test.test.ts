@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Watchdog } from '../../host/hardware/watchdog.ts';
 import { dataPaths } from '../../host/paths.ts';
+import { testServices } from '../../node/testing/services.ts';
 import type { HaRuntimeServices } from './services.ts';
-import { concludeWatchdogTest, testWatchdog } from './watchdog-test.ts';
+import { cancelWatchdogTest, concludeWatchdogTest, testWatchdog, watchdogSeconds } from './watchdog-test.ts';
 
 function testbed() {
   const root = mkdtempSync(join(tmpdir(), 'ryokan-watchdog-'));
@@ -35,4 +36,18 @@ test('removes the marker if the daemon starts again without a reset', async () =
   writeFileSync(marker, JSON.stringify({ identity: 'iTCO_wdt', boot }));
   await concludeWatchdogTest({ paths } as HaRuntimeServices);
   expect(existsSync(marker)).toBe(false);
+});
+
+test('measures the time until the reset, and assumes twice the timeout without a measurement', async () => {
+  const { paths, watchdog, marker } = testbed();
+  writeFileSync(paths.nodeJson, '{"testedWatchdog":"iTCO_wdt"}');
+  expect(watchdogSeconds(paths)).toBe(10);
+  const command = ['sh', '-c', 'while [ -d "$0" ]; do sleep 0.1; done', paths.root];
+  await testWatchdog(paths, watchdog, { command, armMs: 0 });
+  const recorded = () => JSON.parse(readFileSync(marker, 'utf8')).seconds;
+  await vi.waitFor(() => expect(recorded()).toBeGreaterThan(0.3), { timeout: 60_000 });
+  await cancelWatchdogTest(paths);
+  writeFileSync(marker, JSON.stringify({ identity: 'iTCO_wdt', boot: 'earlier', seconds: 9.1 }));
+  await concludeWatchdogTest(testServices({ paths }));
+  expect(watchdogSeconds(paths)).toBe(9);
 });

@@ -1,7 +1,8 @@
 /**
  * Tests that a watchdog really resets the machine. A watchdog is trusted only after this test, because BIOS
  * settings can disable it and only a real test reveals that. The test writes a marker file and stops feeding
- * the watchdog. The daemon finds the marker after the next boot.
+ * the watchdog. The daemon finds the marker after the next boot. Until the reset, the marker is rewritten with the
+ * elapsed time, because some devices take twice as long as they claim.
  */
 import { rm, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
@@ -10,8 +11,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { testWatchdogCommand } from '../../cluster/fencing/guard.ts';
+import { limits } from '../../cluster/fencing/keys.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import type { Watchdog } from '../../host/hardware/watchdog.ts';
+import { softdogIdentity, type Watchdog } from '../../host/hardware/watchdog.ts';
 import { changeSettings, readSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { launch } from '../../host/process/launch.ts';
@@ -21,7 +23,13 @@ import type { HaRuntimeServices } from './services.ts';
 interface TestMarker {
   readonly identity: string;
   readonly boot: string;
+  /** The machine was reset before this time had passed, or the next write would have replaced the value. */
+  readonly seconds?: number;
 }
+
+const recordIntervalMs = 100;
+/** The running measurement, which must end before its marker is removed. */
+let measurement: { readonly stop: AbortController; readonly done: Promise<void> } | undefined;
 
 const markerFile = (paths: DataPaths): string => join(paths.root, 'watchdog-test.json');
 const bootId = (): string => (readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? '').trim();
@@ -46,6 +54,28 @@ export function assertWatchdogTested(
   );
 }
 
+/** Returns how long the watchdog takes to reset this node. */
+export function watchdogSeconds(paths: DataPaths): number {
+  const { testedWatchdog, watchdogSeconds: measured } = readSettings(paths);
+  const isExact = testedWatchdog === undefined || softdogIdentity.test(testedWatchdog);
+  // The margin of the silence limit covers the rounding.
+  return Math.max(limits.watchdog, Math.round(measured ?? limits.watchdog * (isExact ? 1 : 2)));
+}
+
+async function recordElapsedTime(paths: DataPaths, marker: TestMarker, signal: AbortSignal): Promise<void> {
+  const begin = performance.now();
+  let slowestMs = 0;
+  while (!signal.aborted) {
+    const now = performance.now();
+    await writeFileAtomic(
+      markerFile(paths),
+      JSON.stringify({ ...marker, seconds: (now - begin + 2 * slowestMs) / 1000 }),
+    );
+    await sleep(recordIntervalMs);
+    slowestMs = Math.max(slowestMs, performance.now() - now);
+  }
+}
+
 interface TestOptions {
   readonly command?: readonly string[];
   /** How long the caller waits for a failure to arm the watchdog. */
@@ -61,7 +91,14 @@ export async function testWatchdog(
   { command = testWatchdogCommand(path), armMs = 1000, resetMs = 60_000 }: TestOptions = {},
 ): Promise<void> {
   const marker: TestMarker = { identity, boot: bootId() };
+  await cancelWatchdogTest(paths);
   await writeFileAtomic(markerFile(paths), JSON.stringify(marker));
+  const stop = new AbortController();
+  // A marker that is no longer updated would report too short a time.
+  const done = recordElapsedTime(paths, marker, stop.signal)
+    .catch(() => rm(markerFile(paths), { force: true }))
+    .catch((error: unknown) => recordUnexpected(error, 'the watchdog test'));
+  measurement = { stop, done };
   const guardEnd = runGuard(command);
   const failure = await Promise.race([guardEnd, sleep(armMs, undefined, { ref: false })]);
   if (failure !== undefined) {
@@ -100,12 +137,16 @@ export async function concludeWatchdogTest({
 }: Pick<HaRuntimeServices, 'paths' | 'log'>): Promise<void> {
   const text = readTextIfPresent(markerFile(paths));
   if (text === undefined) return;
-  const { identity, boot } = JSON.parse(text) as TestMarker;
+  const { identity, boot, seconds } = JSON.parse(text) as TestMarker;
   if (boot === bootId()) return cancelWatchdogTest(paths);
-  await changeSettings(paths, { testedWatchdog: identity });
+  await changeSettings(paths, { testedWatchdog: identity, watchdogSeconds: seconds });
   await rm(markerFile(paths), { force: true });
-  log.info({ watchdog: identity }, 'the watchdog has reset this node in its test');
+  log.info({ watchdog: identity, seconds }, 'the watchdog has reset this node in its test');
 }
 
 /** Removes the test marker, so that a reboot for another reason does not count as a reset. */
-export const cancelWatchdogTest = (paths: DataPaths): Promise<void> => rm(markerFile(paths), { force: true });
+export async function cancelWatchdogTest(paths: DataPaths): Promise<void> {
+  measurement?.stop.abort();
+  await measurement?.done;
+  await rm(markerFile(paths), { force: true });
+}

@@ -1,4 +1,5 @@
 /** The steps and checks of a random run that concern fencing and have no scenario command. */
+import { keys } from '../../cluster/fencing/keys.ts';
 import { withoutPendingOrders } from '../restored-status.ts';
 import type { ManagerStatus } from '../status.ts';
 import type { Simulation } from './simulation.ts';
@@ -7,7 +8,7 @@ import { moveGuest, type World } from './world.ts';
 /** Time after a node's last outage within which its guard may still kill guests. */
 const killGraceSeconds = 15;
 /** Time for fencing, a manager election and a start, with the long rounds of a random run. */
-const failoverSeconds = 36;
+const failoverSeconds = 39;
 
 export class FencingTrial {
   private readonly world: World;
@@ -19,6 +20,10 @@ export class FencingTrial {
     this.world = world;
     world.onKill = (sid, node) => {
       this.noteOutages();
+      const stored = simulation.etcd?.keys.data;
+      // A config restore deletes the terms, and with them the proof that the node was not fenced.
+      if (!stored?.has(keys.fence(node)) && stored?.has(keys.terms(node)))
+        throw new Error(`the guard of ${node} killed ${sid} although the node was not fenced`);
       if (world.time - (this.lastOutage.get(node) ?? 0) > killGraceSeconds)
         throw new Error(`the guard of ${node} killed ${sid} although the node is in the majority`);
     };
@@ -33,6 +38,25 @@ export class FencingTrial {
   /** Delays the responses to all heartbeats. */
   slowStore(seconds: number): void {
     if (this.simulation.etcd) this.simulation.etcd.latency = seconds;
+  }
+
+  /** Runs an outage of the healed cluster, and throws if any guest loses its process or stays frozen. */
+  async assertRidesOut(outage: () => Promise<void>): Promise<void> {
+    const { world, simulation } = this;
+    const { onKill } = world;
+    world.onKill = (sid, node) => {
+      throw new Error(`the guard of ${node} killed ${sid} in an outage of the whole cluster`);
+    };
+    await outage();
+    await simulation.runUntil(world.time + 15);
+    this.assertNoneFrozen();
+    world.onKill = onKill;
+  }
+
+  assertNoneFrozen(): void {
+    for (const [sid, nodes] of this.world.running)
+      for (const node of nodes)
+        if (this.world.frozen.has(`${sid}@${node}`)) throw new Error(`${sid} is frozen on ${node}`);
   }
 
   backUp(): void {

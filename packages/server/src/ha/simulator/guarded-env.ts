@@ -4,8 +4,8 @@
  * and for scenarios with the timing of Proxmox VE.
  */
 import { Fences } from '../../cluster/fencing/fences.ts';
-import { haPrefix } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
+import type { KeyValue } from '../../config-store/etcd/wire.ts';
 import { vmidOf } from '../configuration.ts';
 import type { Env, NodeLiveness } from '../env.ts';
 import { type GuardHost, Protection } from '../runtime/protection.ts';
@@ -18,6 +18,7 @@ export class GuardedEnv extends NodeEnv {
   private readonly liveness: PeerLiveness;
   private readonly fences: Fences;
   private readonly protection: Protection;
+  private watched: ReadonlyMap<string, KeyValue> = new Map();
   private guard: SimulatedGuard | undefined;
 
   constructor(
@@ -35,6 +36,7 @@ export class GuardedEnv extends NodeEnv {
       liveness: this.liveness,
       isSuspended: () => this.ending() !== undefined || this.managerStatus()?.value.disarm !== undefined,
     });
+    etcd.receivers.delete(node);
     this.publishGuard();
   }
 
@@ -42,8 +44,11 @@ export class GuardedEnv extends NodeEnv {
     await this.guard?.tick();
     this.publishGuard();
     if (!this.hasQuorum()) return;
+    // Like a watch, report only the changes.
     const { data } = this.etcd.keys;
-    this.liveness.seeAll([...data].flatMap(([name, found]) => (name.startsWith(haPrefix) ? found : [])));
+    for (const [name, { key }] of this.watched) if (!data.has(name)) this.liveness.forget(key);
+    for (const [name, found] of data) if (this.watched.get(name) !== found) this.liveness.see(found);
+    this.watched = new Map(data);
   }
 
   override reconcileProtection(): Promise<void> {
@@ -61,6 +66,9 @@ export class GuardedEnv extends NodeEnv {
   override isFenced(node: string): boolean {
     return this.liveness.fences.has(node);
   }
+
+  fenceGrace = (): number => this.liveness.graceSeconds();
+  endFenceGrace = (): void => void this.fences.endGrace();
 
   override async takeOver({
     sid,
@@ -80,6 +88,7 @@ export class GuardedEnv extends NodeEnv {
       this.log('warning', `'${sid}' was not taken over: ${refusal}`);
       return false;
     }
+    this.world.locks.delete(sid);
     return this.world.transact(this.node, (documents) =>
       (documents.epochs[sid] ?? 0) === epoch ? moveGuest(documents, sid, from, to) : undefined,
     );
@@ -131,6 +140,7 @@ export class GuardedEnv extends NodeEnv {
       guardStatus: async () => this.guard?.status,
       endGuard: async (mode) => {
         if (await this.guard?.end(mode)) this.guard = undefined;
+        if (!this.guard) this.etcd.receivers.delete(node);
         this.publishGuard();
         return this.guard === undefined;
       },

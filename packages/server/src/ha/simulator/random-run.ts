@@ -1,6 +1,6 @@
 /**
  * Simulates a random cluster with random rules, faults and operator steps, on the real manager, agent and
- * fencing code. No guest may ever run twice, no strict rule may be violated, and no node in the majority may
+ * fencing code. No guest may ever run twice, no strict rule may be violated, and only a fenced node may
  * kill a guest. Once all faults are cleared, every service must run again and must survive the failure of its
  * node. Runs are deterministic for a given seed.
  */
@@ -67,6 +67,31 @@ export async function randomRun(seed: number): Promise<void> {
     log.push(`        ${world.time}: ${name}`);
     run();
   };
+  /** Faults that hit all nodes at once. */
+  const outages = {
+    async switchReboot() {
+      for (const node of nodes) act(`network ${node} off`);
+      await pass(15 + random.number(110));
+      for (const node of random.shuffle(nodes)) {
+        act(`network ${node} on`);
+        await pass(random.number(25));
+      }
+    },
+    async flapping() {
+      for (const state of ['off', 'on', 'off', 'on', 'off', 'on']) {
+        for (const node of nodes) act(`network ${node} ${state}`);
+        await pass(1 + random.number(14));
+      }
+    },
+    async slowDisks() {
+      world.isStalled = true;
+      step('etcd stalls', () => trial.noteOutages());
+      await pass(random.number(60));
+      if (!injectFaults) trial.assertNoneFrozen();
+      step('etcd continues', () => trial.noteOutages());
+      world.isStalled = false;
+    },
+  };
   /** Sequences that single random commands would rarely form. */
   const procedures: readonly ((node: string, sid: string) => Promise<void>)[] = [
     async function repairWhileDisarmed(node, sid) {
@@ -94,6 +119,14 @@ export async function randomRun(seed: number): Promise<void> {
       await pass(random.number(25));
       step('restore the config', () => trial.restore());
     },
+    async function staggeredBoot() {
+      for (const node of nodes) act(`power ${node} off`);
+      for (const node of random.shuffle(nodes)) {
+        act(`power ${node} on`);
+        await pass(random.number(25));
+      }
+    },
+    ...Object.values(outages),
     async function slowStore() {
       const latency = round === 1 ? 1 + random.number(maxLatencySeconds) : 0;
       // A lost response on top of this latency exceeds the guard's deadline.
@@ -130,7 +163,11 @@ export async function randomRun(seed: number): Promise<void> {
     for (const sid of documents.configuration.services.keys()) act(`service ${sid} started`);
     await settle(simulation);
     assertAllRunning(world);
-    if (realFencing) await trial.assertFailover(random.pick(nodes));
+    if (!realFencing) return;
+    await trial.assertRidesOut(random.pick(Object.values(outages)));
+    act('crm n1 recover-now');
+    await pass(15);
+    await trial.assertFailover(random.pick(nodes));
   } catch (error) {
     log.push(describe(documents));
     const reason = error instanceof Error ? error.message : String(error);
@@ -156,12 +193,12 @@ async function settle(simulation: Simulation): Promise<void> {
 }
 
 function assertValidPlacement(
-  { running, documents }: World,
+  { running, frozen, documents }: World,
   nodes: readonly string[],
   sid: string,
   node: string,
 ): void {
-  const on = [...(running.get(sid) ?? [])];
+  const on = [...(running.get(sid) ?? [])].filter((name) => !frozen.has(`${sid}@${name}`));
   if (on.length > 1) throw new Error(`${sid} runs on ${on.join(' and ')}`);
   const rules = effectiveRules(documents.configuration.rules, nodes);
   const rule = rules.nodeRules.get(sid);

@@ -11,6 +11,8 @@ export class SimulatedEtcd {
   readonly keys = new MemoryEtcd();
   /** Seconds until a heartbeat is answered, as with a slow disk under the leader. */
   latency = 0;
+  /** The heartbeat processes by node. Each returns its response to a packet. */
+  readonly receivers = new Map<string, (packet: string) => string | undefined>();
   private epochs: Readonly<Record<string, number>> = {};
 
   constructor(private readonly world: World) {}
@@ -33,6 +35,15 @@ export class SimulatedEtcd {
         return response as Answer;
       },
     };
+  }
+
+  /** Delivers a ping and its acknowledgement. */
+  sendPacket(from: string, to: string, packet: string): void {
+    // Pings add nothing to prompt heartbeats, and checking their signatures would slow down every run.
+    if (this.latency === 0 && this.world.hasQuorum(from)) return;
+    if (!this.world.partition(from).some(({ name }) => name === to)) return;
+    const response = this.receivers.get(to)?.(packet);
+    if (response !== undefined) this.receivers.get(from)?.(response);
   }
 
   /** Gives each new epoch a revision. In a real cluster, the config documents are keys of the same etcd. */

@@ -1,6 +1,6 @@
 /**
  * A guard process on a simulated node. It runs the real heartbeat code. The guard itself is a C program
- * (packages/guard/main.c), so its phases are modeled here, with kills that always succeed at once.
+ * (packages/guard/main.c), so its phases are modeled here, with freezes and kills that always succeed at once.
  */
 import type { GuardStatus } from '../../cluster/fencing/guard.ts';
 import { Heartbeat } from '../../cluster/fencing/heartbeat.ts';
@@ -17,29 +17,44 @@ export class SimulatedGuard {
   private phase: GuardStatus['phase'] = 'waiting';
   private guests: ReadonlySet<number> | undefined;
   private lastSent = Number.NEGATIVE_INFINITY;
+  /** The epoch of each frozen guest. */
+  private readonly frozen = new Map<string, number | undefined>();
   private notBefore = Number.NEGATIVE_INFINITY;
   private mustRejoin = false;
   /** True while a heartbeat is being sent. Only the responses to heartbeats are delayed. */
   private isSending = false;
   private readonly delayed: { readonly at: number; readonly deliver: () => void }[] = [];
-  private readonly heartbeat: Heartbeat;
+  private heartbeat: Heartbeat;
 
   constructor(
     private readonly node: string,
     private readonly world: World,
     private readonly etcd: SimulatedEtcd,
   ) {
+    this.heartbeat = this.startHeartbeat();
+    etcd.receivers.set(node, (packet) => this.heartbeat.receive(packet));
+  }
+
+  private startHeartbeat(): Heartbeat {
+    const { node, world, etcd } = this;
     const clock = () => world.time * 1000;
     const client = etcd.client(node, (timeout) => this.delay(timeout));
-    this.heartbeat = new Heartbeat({
+    return new Heartbeat({
       node,
-      beat: limits,
+      rules: () => ({ beat: limits, voters: [...world.nodes.keys()] }),
+      sendPacket: (peer, packet) => etcd.sendPacket(node, peer, packet),
       client: () => client,
       liveness: new PeerLiveness(undefined, clock),
       clock: () => BigInt(Math.round(clock())) * 1_000_000n,
       uptime: clock,
       guard: {
         sent: (at) => this.onSent(Number(at) / 1e9),
+        acknowledged: (at) =>
+          this.phase === 'alive' ? this.onSent(Number(at) / 1e9) : this.heartbeat.expire(),
+        // The deadline never changes here. cluster/fencing/protocol.test.ts varies it.
+        limit: () => {},
+        abandon: () => (this.phase === 'frozen' ? this.onFenced([]) : undefined),
+        kill: (vmids) => this.kill(vmids),
         fenced: (vmids) => this.onFenced(vmids),
         log: (line) => world.log('info', `${node}/guard`, line),
       },
@@ -70,7 +85,7 @@ export class SimulatedGuard {
         for (let turn = 0; turn < turnsPerResponse; turn++) await undefined;
       }
     }
-    if (this.phase === 'alive' && world.time - this.lastSent >= limits.deadline) this.phase = 'idle';
+    if (this.phase === 'alive' && world.time - this.lastSent >= limits.deadline) this.freeze();
     if (this.phase === 'idle') this.kill(this.guests ?? []);
     this.isSending = true;
     const beat = heartbeat.beat();
@@ -82,14 +97,18 @@ export class SimulatedGuard {
   }
 
   setGuests(vmids: readonly number[]): void {
+    if (this.phase === 'frozen') return;
     this.guests = new Set(vmids);
     if (this.phase === 'alive') this.heartbeat.guard(vmids.join(' '));
   }
 
   /** Returns whether the guard has exited. */
   async end(mode: 'fenced' | 'open'): Promise<boolean> {
+    if (this.phase === 'frozen') return false;
     if (mode === 'fenced' && this.running(this.guests ?? []).length > 0) return false;
-    return (await this.heartbeat.end(mode)) || mode === 'fenced';
+    if ((await this.heartbeat.end(mode)) || mode === 'fenced') return true;
+    this.heartbeat = this.startHeartbeat();
+    return false;
   }
 
   private delay(timeout: number): Promise<void> | undefined {
@@ -104,11 +123,34 @@ export class SimulatedGuard {
     this.lastSent = Math.max(this.lastSent, sent);
     if (this.phase === 'alive' || !this.guests) return;
     this.phase = 'alive';
+    this.thaw();
     this.setGuests([...this.guests]);
   }
 
+  private freeze(): void {
+    const { world, node } = this;
+    for (const sid of this.running(this.guests ?? [])) {
+      world.log('warning', `${node}/guard`, `freezing ${sid}`);
+      world.frozen.add(`${sid}@${node}`);
+      this.frozen.set(sid, world.documents.epochs[sid]);
+    }
+    this.phase = this.frozen.size > 0 ? 'frozen' : 'idle';
+  }
+
+  private thaw(): void {
+    const { world, node } = this;
+    for (const [sid, epoch] of this.frozen) {
+      if (!world.isRunning(sid, node)) continue;
+      if (world.documents.epochs[sid] !== epoch) throw new Error(`${node} thawed ${sid} after a takeover`);
+      world.log('info', `${node}/guard`, `thawing ${sid}`);
+      world.run(sid, node);
+    }
+    this.frozen.clear();
+  }
+
   private onFenced(vmids: readonly number[]): void {
-    if (this.phase === 'alive') this.phase = 'idle';
+    if (this.phase !== 'waiting') this.phase = 'idle';
+    this.frozen.clear();
     this.kill(this.phase === 'idle' ? [...vmids, ...(this.guests ?? [])] : vmids);
     this.mustRejoin = true;
   }

@@ -4,6 +4,7 @@
  */
 import type { Configuration } from '../configuration.ts';
 import type { Revised, Work } from '../env.ts';
+import { blocksFailover } from '../failover-locks.ts';
 import type { Load } from '../placement/load.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { FakeServices } from './fake-service.ts';
@@ -90,6 +91,10 @@ export class World {
   readonly nodes: ReadonlyMap<string, SimulatedNode>;
   /** Nodes on which each guest is running. A guest that ran on more than one node would corrupt its disk. */
   readonly running = new Map<string, Set<string>>();
+  /** The instances in `running` that a guard has frozen, as `SID@NODE`. */
+  readonly frozen = new Set<string>();
+  /** True while the disks are so slow that etcd commits nothing. The network still works. */
+  isStalled = false;
   /** Failures injected by the scenario, each with its remaining count. */
   readonly failures: { sid: string; kind: Work['kind']; node: string | undefined; left: number }[] = [];
   /** Guest locks by service ID, such as `backup`. */
@@ -163,6 +168,7 @@ export class World {
   }
 
   hasQuorum(name: string): boolean {
+    if (this.isStalled) return false;
     const present = this.partition(name).map((node) => node.name);
     return this.options.isQuorum?.(present) ?? present.length * 2 > this.nodes.size;
   }
@@ -172,6 +178,8 @@ export class World {
   }
 
   blockingReason(sid: string, node: string): string | undefined {
+    const lock = this.locks.get(sid);
+    if (blocksFailover(lock) && node !== this.ownerOf(sid)) return `it is locked (${lock})`;
     return this.options.blockingReason?.(sid, node);
   }
 
@@ -192,11 +200,13 @@ export class World {
     const node = this.node(name);
     if (node.power === power) return;
     node.power = power;
+    // A node that boots recovers its interrupted tasks, which releases their locks.
+    for (const [sid, lock] of this.locks)
+      if (this.ownerOf(sid) === name && (power ? this.time > 0 : !blocksFailover(lock)))
+        this.locks.delete(sid);
     if (power) return;
     // The watchdog stops when the node loses power.
     node.expired = true;
-    // Release the locks of the node's guests, because the tasks that hold them die with the node.
-    for (const sid of this.locks.keys()) if (this.ownerOf(sid) === name) this.locks.delete(sid);
     this.endGuests(name);
     for (const job of this.active) if (job.node === name) job.outcome = 'failed';
     this.active = this.active.filter(({ outcome }) => outcome === 'running');
@@ -293,6 +303,7 @@ export class World {
     const { beat, expired } = this.node(target);
     const staysRunning = online && this.isRunning(sid, node);
     if (staysRunning && (beat === undefined || expired)) return false;
+    if (staysRunning && this.frozen.has(`${sid}@${node}`)) return false;
     const before = this.documents;
     this.transact(target, (documents) => moveGuest(documents, sid, node, target));
     if (this.documents === before) return false;
@@ -303,6 +314,7 @@ export class World {
 
   run(sid: string, node: string): void {
     this.runsOn(sid).add(node);
+    this.frozen.delete(`${sid}@${node}`);
     this.onRun(sid, node);
   }
 

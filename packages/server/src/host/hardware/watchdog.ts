@@ -16,7 +16,7 @@ export interface Watchdog {
   readonly identity: string;
 }
 
-const software = /^Software Watchdog$/i;
+export const softdogIdentity = /^Software Watchdog$/i;
 
 /**
  * Lists the watchdogs in the sysfs directory `root`. Hardware watchdogs come first, because the software
@@ -33,7 +33,7 @@ export function watchdogs(root = '/sys/class/watchdog'): Watchdog[] {
     path: `/dev/${name}`,
     identity: (readTextIfPresent(join(root, name, 'identity')) ?? '').trim(),
   }));
-  const rank = ({ identity }: Watchdog) => Number(software.test(identity));
+  const rank = ({ identity }: Watchdog) => Number(softdogIdentity.test(identity));
   return found.sort((a, b) => rank(a) - rank(b));
 }
 
@@ -60,7 +60,7 @@ export function findWatchdog(wanted: string | undefined): Watchdog | undefined {
 
 async function chooseWatchdog(wanted: string | undefined): Promise<Watchdog | undefined> {
   const present = findWatchdog(wanted);
-  if (present || (wanted !== undefined && !software.test(wanted))) return present;
+  if (present || (wanted !== undefined && !softdogIdentity.test(wanted))) return present;
   await run('modprobe', ['softdog'], { okCodes: [0, 1] }).catch(() => undefined);
   return findWatchdog(wanted);
 }

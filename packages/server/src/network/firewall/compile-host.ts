@@ -8,6 +8,7 @@
 import { type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
 import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { pingPort } from '../../cluster/fencing/keys.ts';
 import { clientPort, peerPort } from '../../cluster/members-document.ts';
 import { effectiveRanges } from './address.ts';
 import { cephPorts } from './ceph-peers.ts';
@@ -234,7 +235,7 @@ const neighborDiscovery = (options: Record<string, string>): string[] =>
     : [];
 
 /**
- * Always allows API, etcd and migration traffic to and from peers, so that no rule can cut a node off from
+ * Always allows API, etcd, HA and migration traffic to and from peers, so that no rule can cut a node off from
  * its cluster.
  */
 function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
@@ -250,7 +251,10 @@ function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
     const apiPorts =
       direction === 'in' ? [apiPort] : familyPeers.map(({ port }) => port).filter((port) => port > 0);
     const ports = [...new Set([...apiPorts, clientPort, peerPort])].map(String);
-    return [`${match} tcp dport ${nftSet([...ports, migrationPorts])} accept`];
+    return [
+      `${match} tcp dport ${nftSet([...ports, migrationPorts])} accept`,
+      `${match} udp dport ${pingPort} accept`,
+    ];
   });
   return [...toPeers, ...(fromMigration ? [`${fromMigration} tcp dport ${migrationPorts} accept`] : [])];
 }

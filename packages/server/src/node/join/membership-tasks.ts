@@ -1,7 +1,7 @@
 /** The tasks that create and leave a cluster. See join-task.ts for joining. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { guardStatus } from '../../cluster/fencing/guard.ts';
+import { abandonFrozenGuests, guardStatus } from '../../cluster/fencing/guard.ts';
 import { backUpNewMembership } from '../../config-store/backups.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
@@ -84,6 +84,7 @@ export async function leaveCluster(
 async function assertGuardedGuestsStopped({ store, paths }: Services): Promise<void> {
   const running = [...haGuests(store).keys()].filter((vmid) => isGuestRunning(paths, vmid));
   if (running.length === 0 || ((await guardStatus(paths))?.phase ?? 'waiting') === 'waiting') return;
+  await abandonFrozenGuests(paths);
   throw new RyokanError(
     'state',
     msg(

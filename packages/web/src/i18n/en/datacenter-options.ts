@@ -69,6 +69,7 @@ export const datacenterOptions = {
   'dc.haMigrate': 'Migrate first',
   'dc.haFailover': 'Always fail over',
   'dc.haColdStartWait': 'Wait for a node before using replicas',
+  'dc.haResetDeadline': 'Wait before an isolated node resets',
   'dc.haFreeze': 'Always wait for the node',
   'dc.crs': 'HA load balancing',
   'dc.crsLoad': 'Compare nodes by',

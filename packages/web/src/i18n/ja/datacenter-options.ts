@@ -73,6 +73,7 @@ export const datacenterOptions = {
   'dc.haMigrate': '先にマイグレーション',
   'dc.haFailover': '常にフェイルオーバー',
   'dc.haColdStartWait': 'レプリカで起動する前にノードを待つ時間',
+  'dc.haResetDeadline': '孤立したノードをリセットするまでの時間',
   'dc.haFreeze': '常にノードの復帰を待機',
   'dc.crs': 'HA の負荷分散',
   'dc.crsLoad': 'ノードの比較基準',

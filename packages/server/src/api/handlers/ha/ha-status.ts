@@ -18,7 +18,7 @@ import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
 import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
-import { forecast } from '../../../ha/forecast.ts';
+import { forecast, outageLimitSeconds } from '../../../ha/forecast.ts';
 import { disarmForUser } from '../../../ha/pause.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
 import { assertArmed, assertMaintenancePossible } from '../../../ha/request-checks.ts';
@@ -85,13 +85,15 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   };
   table.on(haWhatIf, async ({ node }) => {
     assertHaNodeExists(services, node);
-    const result = await forecast(await haStateForFailure(services), node);
+    const present = await haStateForFailure(services);
+    const result = await forecast(present, node);
     return {
       node,
       quorate: result.quorate ? (1 as const) : (0 as const),
       guests: result.guests.map(({ sid, reason, ...rest }) => ({
         ...guestOf(sid),
         ...rest,
+        'outage-limit': outageLimitSeconds(present, sid),
         ...withTexts({ reason }),
       })),
       nodes: [...result.memory].map(([name, memory]) => ({ node: name, memory })),

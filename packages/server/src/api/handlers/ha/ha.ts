@@ -91,8 +91,8 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
       .filter(({ sid }) => type === undefined || sid.startsWith(`${type}:`))
       .map(formatter()),
   );
-  table.on(haAdvice, ({ sid }) =>
-    adviceFor(services, existingSid(store, sid)).map((advice) => withTexts({ advice })),
+  table.on(haAdvice, async ({ sid }) =>
+    (await adviceFor(services, existingSid(store, sid))).map((advice) => withTexts({ advice })),
   );
   table.on(haResource, ({ sid }) => {
     const service = ha.env.configuration().services.get(configuredSid(store, sid));

@@ -15,7 +15,9 @@ import { recreateFile } from '../../../host/files.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
+import { isShared } from '../../../storage/storage-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { haGuests } from '../../core/ha-start.ts';
 import { refreshCloudInitAtStart } from '../cloud-init/refresh.ts';
 import { customCpuOf } from '../command-line/cpu-models.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
@@ -155,8 +157,14 @@ async function locateVolume(services: GuestServices, drive: DriveValue): Promise
   const format =
     (['qcow2', 'vmdk', 'luks'] as const).find((candidate) => candidate === volume.format) ?? 'raw';
   const { capabilities } = await services.storage.driver(parseVolumeId(drive.file).storage);
+  const source = await services.storage.blockSource(drive.file);
+  // The frozen instance on a fenced node keeps its locks, which would prevent the failover.
+  const skipsLocks =
+    source.driver === 'file' &&
+    haGuests(services.store).has(volume.vmid ?? 0) &&
+    isShared(services.storage.config(parseVolumeId(drive.file).storage));
   return {
-    source: await services.storage.blockSource(drive.file),
+    source: skipsLocks ? { ...source, locking: 'off' } : source,
     format,
     ...(format === 'luks' ? { keyId: keyId(volume.vmid ?? 0) } : {}),
     ...(capabilities.directIo ? {} : { directIo: false }),

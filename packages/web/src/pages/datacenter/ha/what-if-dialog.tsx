@@ -66,7 +66,7 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                 {
                   key: 'outcome',
                   title: t('ha.outcome'),
-                  width: 'min(26rem, 34vw)',
+                  width: 'min(20rem, 34vw)',
                   render: (guestOutcome) => {
                     const reason = localized(textIn(guestOutcome, 'reason') ?? '');
                     return (
@@ -88,10 +88,18 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                 {
                   key: 'seconds',
                   title: t('ha.seconds'),
-                  width: '6rem',
+                  width: '8rem',
                   wide: true,
                   numeric: true,
                   render: ({ seconds }) => seconds ?? '',
+                },
+                {
+                  key: 'outage-limit',
+                  title: t('ha.outageLimit'),
+                  width: '9rem',
+                  wide: true,
+                  numeric: true,
+                  render: (guest) => guest['outage-limit'] ?? t('ha.noOutageLimit'),
                 },
               ]}
               empty={<Empty title={t('ha.noGuests')}>{t('ha.noGuestsBody')}</Empty>}

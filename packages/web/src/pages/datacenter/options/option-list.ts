@@ -109,6 +109,7 @@ const cluster = {
           freeze: 'dc.haFreeze',
         },
       },
+      'reset-deadline': { label: 'dc.haResetDeadline', unit: 's' },
       'cold-start-wait': { label: 'dc.haColdStartWait', unit: 's' },
     },
   },

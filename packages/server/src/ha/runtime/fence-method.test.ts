@@ -1,0 +1,89 @@
+/** @module-tag safety */
+import { closeSync, constants, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { claimPidFile } from '../../host/process/pidfile.ts';
+import { testServices } from '../../node/testing/services.ts';
+import { fenceMethod } from './fence-method.ts';
+
+test.each([
+  ['with the page cache', constants.O_RDWR, true],
+  ['with direct I/O', constants.O_RDWR | constants.O_DIRECT, false],
+  ['read-only', constants.O_RDONLY, false],
+])('decides on a reset for a shared raw file that is open %s', async (_title, flags, needsReset) => {
+  const paths = dataPaths(mkdtempSync('/var/tmp/ryokan-reset-'));
+  onTestFinished(() => rmSync(paths.root, { recursive: true }));
+  for (const folder of [paths.qemuRun, join(paths.root, '100')]) mkdirSync(folder, { recursive: true });
+  // This process stands in for QEMU.
+  claimPidFile(qemuRunPaths(paths, 100).pid);
+  const file = openSync(join(paths.root, '100/vm-100-disk-0.raw'), flags | constants.O_CREAT);
+  onTestFinished(() => closeSync(file));
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+      { path: 'nodes/pve1/qemu-server/100.conf', text: 'scsi0: nas:100/vm-100-disk-0.raw\n' },
+    ],
+  );
+  const storage = {
+    config: () => ({ storage: 'nas', type: 'dir', shared: true, properties: { shared: '1' } }),
+  };
+  expect(fenceMethod(testServices({ store, paths, storage }), 100, [])).toBe(needsReset ? 'reset' : 'kill');
+});
+
+const nfs = 'nfs4 hard,proto=tcp';
+
+test.each([
+  ['lvmthin', '', '', '', 'freeze'],
+  ['lvmthin', '', '', 'hostpci0: 0000:01:00.0', 'kill'],
+  ['lvmthin', '', '', 'scsi1: /dev/sdb,shared=1', 'reset'],
+  ['lvm', 'shared', '', '', 'reset'],
+  ['rbd', '', '', '', 'freeze'],
+  ['rbd', 'krbd', '', '', 'reset'],
+  ['cifs', '', 'cifs hard', '', 'reset'],
+  ['nfs', '', nfs, '', 'hold'],
+  ['nfs', '', nfs, 'hostpci0: 0000:01:00.0', 'reset'],
+  ['nfs', '', `${nfs},port=3049`, '', 'reset'],
+  ['nfs', '', 'nfs soft,proto=tcp', '', 'reset'],
+  ['nfs', '', 'nfs4 hard,proto=rdma', '', 'reset'],
+  ['dir', 'shared', nfs, '', 'hold'],
+  ['dir', 'shared', 'ext4 rw', '', 'reset'],
+])(
+  'a VM on %s (%s, mounted as "%s") with "%s" gets the method %s',
+  async (type, flag, mount, line, method) => {
+    const pve1 = {
+      id: 1,
+      address: '192.0.2.1',
+      port: 8006,
+      fingerprint: '',
+      publicKey: '',
+      features: ['ha-freeze'],
+    };
+    const store = new MemoryStore();
+    await store.commit(
+      [],
+      [
+        { path: 'cluster.json', text: JSON.stringify({ name: 'a', version: 1, nodes: { pve1 } }) },
+        { path: 'vmlist/100', text: 'qemu pve1\n' },
+        { path: 'nodes/pve1/qemu-server/100.conf', text: `scsi0: nas:vm-100-disk-0\n${line}\n` },
+      ],
+    );
+    const storage = { config: () => ({ storage: 'nas', type, properties: { [flag]: '1' } }) };
+    const [fileSystem = '', options = ''] = mount.split(' ');
+    const mounts = [
+      {
+        root: '/',
+        point: '/mnt/pve',
+        source: '',
+        type: fileSystem,
+        options: options.split(','),
+        isReadOnlyFileSystem: false,
+      },
+    ];
+    expect(fenceMethod(testServices({ store, storage }), 100, mounts)).toBe(method);
+  },
+);

@@ -1,0 +1,91 @@
+/**
+ * Chooses what the guard does to a guest when its node misses the deadline. The kernel may still hold writes of a
+ * frozen or killed guest, and would deliver them after the guest has started elsewhere. See
+ * docs/decisions/0022-riding-out-outages.md.
+ */
+import { posix } from 'node:path';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { everyNodeHas } from '../../cluster/features.ts';
+import type { FenceMethod } from '../../cluster/fencing/guard.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { type Guest, loadGuest } from '../../guests/guest.ts';
+import type { Mount } from '../../host/mount-table.ts';
+import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
+import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
+
+type Services = Pick<GuestServices, 'store' | 'storage' | 'paths'> & { readonly settings: NodeSettings };
+type Disk = ReturnType<Guest['disks']>[number];
+
+/** Matches the cache modes that use the host's page cache. */
+const cachedMode = /(?:^|,)cache=(?!(?:none|directsync)(?:,|$))/;
+/** These devices work on while QEMU is frozen. */
+const independentDevice = /^(?:hostpci|virtiofs)\d+$/;
+const defaultResetDeadlineSeconds = 60;
+
+/** Returns false while a node runs a release that kills its guests and knows no pings. */
+export function ridesOutOutages(store: Pick<ConfigStore, 'get'>): boolean {
+  const members = readMembers(store);
+  return members !== undefined && everyNodeHas(members, 'ha-freeze');
+}
+
+/** Returns the deadline of a node that runs a guest with the method `reset`. */
+export function resetDeadlineSeconds(store: ConfigStore): number {
+  const given = /(?:^|[, ])reset-deadline=(\d+)/.exec(datacenterOption(store, 'ha') ?? '')?.[1];
+  // The file can be edited by hand. The margin for clock drift covers only deadlines up to the maximum.
+  return Math.min(Math.max(Number(given ?? defaultResetDeadlineSeconds), 9), 600);
+}
+
+/** Never touches a storage, which may be hanging. */
+export function fenceMethod(services: Services, vmid: number, mounts: readonly Mount[]): FenceMethod {
+  try {
+    const guest = loadGuest(services, vmid);
+    const shared = guest.disks().filter((disk) => isShared(storageOf(services, disk)));
+    if (!ridesOutOutages(services.store))
+      return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
+    const methods = shared.map((disk) => diskMethod(services, guest, disk, mounts));
+    const canFreeze = !Object.keys(guest.config.properties).some((key) => independentDevice.test(key));
+    if (methods.includes('reset')) return 'reset';
+    if (methods.includes('hold')) return canFreeze ? 'hold' : 'reset';
+    return canFreeze ? 'freeze' : 'kill';
+  } catch {
+    // The guest has a host disk, or its config or a storage cannot be read.
+    return 'reset';
+  }
+}
+
+const storageOf = ({ storage }: Services, { volid }: Disk) => storage.config(parseVolumeId(volid).storage);
+
+function diskMethod(services: Services, guest: Guest, disk: Disk, mounts: readonly Mount[]): FenceMethod {
+  const config = storageOf(services, disk);
+  if (config.type === 'rbd')
+    return guest.driver.type === 'qemu' && !isOn(config.properties.krbd) ? 'freeze' : 'reset';
+  if (config.type !== 'nfs' && config.type !== 'dir') return 'reset';
+  const folder = posix.join(mountPointOf(config), '/');
+  const { type = '', options = [] } =
+    mounts
+      .filter(({ point }) => folder.startsWith(posix.join(point, '/')))
+      .sort((a, b) => a.point.length - b.point.length)
+      .at(-1) ?? {};
+  if (/^nfs4?$/.test(type)) return canHold(options) ? 'hold' : 'reset';
+  // The storage is not mounted yet, or QEMU uses its own client.
+  if (config.type === 'nfs') return 'hold';
+  // The nodes of a lab share one kernel, so no network lies between them and the folder.
+  return isLabNode(services.settings) && !isCached(services, guest, disk) ? 'freeze' : 'reset';
+}
+
+/** The guard blocks only TCP port 2049, and a soft mount would turn the wait into I/O errors. */
+const canHold = (options: readonly string[]): boolean =>
+  options.includes('hard') &&
+  options.some((option) => /^proto=tcp6?$/.test(option)) &&
+  options.every((option) => !option.startsWith('port=') || option === 'port=2049');
+
+function isCached({ paths }: Services, { vmid, driver, config }: Guest, { key, volid }: Disk): boolean {
+  if (driver.type === 'lxc' || cachedMode.test(config.properties[key] ?? '')) return true;
+  // A raw file that is misaligned for direct I/O is opened with the page cache, whatever its cache mode.
+  return (
+    volid.endsWith('.raw') && driver.lifecycle.cachesWrites?.(paths, vmid, parseVolumeId(volid).name) === true
+  );
+}

@@ -1,0 +1,72 @@
+/** The faults that hit all nodes at once. Unless a node itself fails, every guest must keep its process. */
+import { sleep } from '../../support/node/wait.ts';
+import { type Fault, type FaultKind, reconnect, slowDisk } from './faults.ts';
+import type { Site } from './site.ts';
+
+/** Time after which the guards have frozen their guests. */
+const freezeMs = 12_000;
+
+const setSwitch = ({ hosts }: Site, state: 'up' | 'down') =>
+  Promise.all(hosts.filter(({ node }) => node.isOn).map(({ node }) => node.setCable(state)));
+
+const switchOutage = (site: Site, meanwhile: () => unknown): Fault => ({
+  durationSeconds: 8,
+  sparesGuests: true,
+  async inject() {
+    await setSwitch(site, 'down');
+    await sleep(freezeMs);
+    await meanwhile();
+  },
+  heal: () => setSwitch(site, 'up'),
+});
+
+export const outageKinds: Readonly<Record<string, FaultKind>> = {
+  'outage of the switch': (_victim, site, random) => switchOutage(site, () => sleep(random.below(20_000))),
+
+  'outage with a killed daemon': (victim, site) => switchOutage(site, () => victim.send('SIGKILL', 'daemon')),
+
+  // The watchdog resets the node unless a new guard starts in time.
+  'outage with a killed guard': (victim, site) => ({
+    ...switchOutage(site, () => victim.send('SIGKILL', 'guard')),
+    sparesGuests: false,
+  }),
+
+  'outage with flapping': (_victim, site, random) =>
+    switchOutage(site, async () => {
+      for (const state of ['up', 'down', 'up', 'down'] as const) {
+        await setSwitch(site, state);
+        await sleep(random.below(6000));
+      }
+    }),
+
+  'outage in one direction': (_victim, site) => ({
+    durationSeconds: 20,
+    sparesGuests: true,
+    inject: () =>
+      Promise.all(site.hosts.map((host, index) => host.dropTrafficFrom(site.hosts.slice(index + 1)))),
+    heal: () => reconnect(site),
+  }),
+
+  'outage of all disks': (_victim, site, random) => {
+    const delayMs = random.pick([1500, 10_000]);
+    const disks = site.hosts.map((host) => slowDisk(host, delayMs));
+    return {
+      detail: `${delayMs} ms`,
+      durationSeconds: 30,
+      sparesGuests: true,
+      inject: () => Promise.all(disks.map((disk) => disk.inject())),
+      heal: () => Promise.all(disks.map((disk) => disk.heal())),
+    };
+  },
+
+  'outage of the power with a late boot': (victim, site) => ({
+    durationSeconds: 30,
+    sparesGuests: true,
+    restartsAll: true,
+    async inject() {
+      await Promise.all(site.hosts.map(({ node }) => node.cutPower()));
+      await Promise.all(site.others(victim).map((host) => host.boot()));
+    },
+    heal: async () => {},
+  }),
+};
