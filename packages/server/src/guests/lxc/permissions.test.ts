@@ -1,10 +1,11 @@
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import type { Caller } from '../../access/caller.ts';
 import { testServices } from '../../node/testing/services.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import { authorizeLxcCreate } from './permissions.ts';
 
-const token = { isRoot: false, can: () => true, authorize: () => {} } as unknown as Caller;
+const token = partial<Caller>({ isRoot: false, can: () => true, authorize: () => {} });
 
 function authorize(features: string): void {
   const change: ConfigChange = { set: { features }, delete: [], revert: [], force: false };
