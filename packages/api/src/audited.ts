@@ -63,7 +63,7 @@ const plainTexts: ReadonlySet<string> = new Set([
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
   ...['auth-id', 'method', 'path-group', 'search', 'service', 'share'],
-  ...['unmet-options', 'unused-options'],
+  ...['addresses', 'expire', 'unmet-options', 'unused-options'],
 ]);
 
 /**

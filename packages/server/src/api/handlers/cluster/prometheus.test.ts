@@ -16,6 +16,7 @@ it('omits the findings about guests and nodes that the caller cannot view', asyn
   prometheusHandler(
     table,
     testServices({
+      guests: { all: () => new Map().values() },
       health: { findings: () => findings },
       membership: {},
       quorum: {},
