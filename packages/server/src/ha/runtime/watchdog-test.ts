@@ -18,6 +18,7 @@ import { changeSettings, readSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { launch } from '../../host/process/launch.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import type { HaRuntimeServices } from './services.ts';
 
 interface TestMarker {
@@ -65,15 +66,17 @@ export function watchdogSeconds(paths: DataPaths): number {
 async function recordElapsedTime(paths: DataPaths, marker: TestMarker, signal: AbortSignal): Promise<void> {
   const begin = performance.now();
   let slowestMs = 0;
-  while (!signal.aborted) {
+  let previous = begin;
+  const record = async () => {
     const now = performance.now();
+    slowestMs = Math.max(slowestMs, now - previous);
+    previous = now;
     await writeFileAtomic(
       markerFile(paths),
       JSON.stringify({ ...marker, seconds: (now - begin + 2 * slowestMs) / 1000 }),
     );
-    await sleep(recordIntervalMs);
-    slowestMs = Math.max(slowestMs, performance.now() - now);
-  }
+  };
+  await waitUntil(() => signal.aborted || record().then(() => false), { intervalMs: recordIntervalMs });
 }
 
 interface TestOptions {
