@@ -217,7 +217,7 @@ export const migrationCheck =
       const text = pattern.exec(summary)?.[1];
       return text === undefined ? '?' : Number(text);
     };
-    const [pause, rate] = [figure(/paused for (\d+) ms/), figure(/([\d.]+) MiB\/s/)];
+    const [pause, rate] = [figure(/paused for (\d+) ms/), figure(/([\d.]{1,16}) MiB\/s/)];
     const [disk, memory] = [hex(after.disk), hex(after.memory)];
     const detail = msg(
       'selftest.migrated',

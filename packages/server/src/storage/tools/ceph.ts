@@ -105,7 +105,7 @@ export class CephClient {
     const { monhost } = this.properties;
     if (monhost !== undefined && this.user === 'admin') {
       const conf = readTextIfPresent('/etc/ceph/ceph.conf') ?? '';
-      const monitors = /^\s*mon[_ -]host\s*=(.*)$/m.exec(conf)?.[1] ?? '';
+      const monitors = /^[ \t]*mon[_ -]host[ \t]*=(.*)$/m.exec(conf)?.[1] ?? '';
       if (conf.startsWith(managedConfHeader) && !(await shareMonitor(monhost, monitors))) return undefined;
     }
     return readTextIfPresent(`/etc/ceph/ceph.client.${this.user}.keyring`);
