@@ -72,7 +72,8 @@ test.each(selftestPresets)('uses the hardware of the wizard for %s', async (pres
     String(value).replace(/^local:\d+|,import-from=image|,link_down=1/g, '');
   for (let index = 0; index < words.length; index += 2) {
     const key = words[index]?.slice(2) ?? '';
-    if (!['memory', 'boot', 'start'].includes(key))
+    // The wizard adds rng0 only for a network boot, and the test VM boots from its disk.
+    if (!['memory', 'boot', 'rng0', 'start'].includes(key))
       expect(comparable(options[key]), key).toBe(comparable(words[index + 1]));
   }
 });
@@ -176,7 +177,7 @@ test('backs up and restores a container on a storage that holds no VMs', { timeo
   const path = await mkdtemp(join(tmpdir(), 'ryokan-trees-'));
   onTestFinished(() => rm(path, { recursive: true, force: true }));
   await chmod(path, 0o755);
-  await admin.call('POST', '/storage', { storage: 'trees', type: 'dir', path, content: 'rootdir,backup' });
+  await node.addStorage({ storage: 'trees', type: 'dir', path, content: 'rootdir,backup' });
   const args = ['selftest', '--storages', 'trees', '--checks', 'snapshot,backup'];
   const { stdout } = await node.cliWith({ timeout }, ...args);
   expect(stdout).toMatch(/^PASSED .*Back up from 'trees' to 'trees'/m);
