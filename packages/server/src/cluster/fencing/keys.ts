@@ -48,7 +48,7 @@ export interface Beat {
   readonly pings?: PingTerms;
   /** The nodes that the sender has given up, each with the revision of its last heartbeat. */
   readonly gaveUp?: Readonly<Record<string, number>>;
-  /** Seconds for which the sender fences nobody. Absent in releases that acknowledge no pings. */
+  /** Remaining grace period of the sender, in seconds. Absent in releases that acknowledge no pings. */
   readonly grace?: number;
 }
 
