@@ -25,9 +25,25 @@ export interface Finding {
   readonly subject?: Subject;
   /** Set if several nodes can see the same problem, as with a shared storage. It is then listed once. */
   readonly shared?: 0 | 1;
+  /**
+   * Set for a problem of this node whose cause usually affects the others too, such as a server that is down. A
+   * cluster lists and announces it once, with the names of the affected nodes.
+   */
+  readonly common?: 0 | 1;
+  /** A count that grows with the damage, such as bad sectors. A much higher one is announced again. */
+  readonly magnitude?: number;
   readonly texts?: TextsByProperty;
   /** ID of the API method that fixes the problem. */
   readonly action?: string;
+}
+
+/** A device that a check has found, whether it is healthy or not. */
+export interface SeenDevice {
+  /** The ID that a finding about the device has. */
+  readonly id: string;
+  readonly subject: Subject;
+  /** False if the device did not report its state, as when it is asleep. */
+  readonly hasState: boolean;
 }
 
 export interface HealthCheck {
@@ -49,6 +65,11 @@ export interface HealthCheck {
   inputs?(): string;
   /** For a check that reads periodic measurements: measures now. Called before a run that a user has forced. */
   refresh?(): Promise<void>;
+  /**
+   * For a check of hardware: returns the devices that the last run has found. A fault then stays open, also across
+   * restarts, until its device reports a state without it. See node/health/device-faults.ts.
+   */
+  devices?(): readonly SeenDevice[];
   /** Returns no findings only if everything is healthy. Throws if the state cannot be determined. */
   run(): readonly Finding[] | Promise<readonly Finding[]>;
 }
@@ -60,18 +81,22 @@ export interface FindingDetails {
   readonly remedy?: AnyText | undefined;
   readonly subject?: Subject | undefined;
   readonly isShared?: boolean;
+  readonly isCommon?: boolean;
+  readonly magnitude?: number | undefined;
 }
 
 export const finding = (
   id: string,
   severity: Finding['severity'],
   text: AnyText,
-  { evidence, guests, remedy, subject, isShared }: FindingDetails = {},
+  { evidence, guests, remedy, subject, isShared, isCommon, magnitude }: FindingDetails = {},
 ): Finding => ({
   id,
   severity,
   ...(subject === undefined ? {} : { subject }),
   ...(isShared ? { shared: 1 } : {}),
+  ...(isCommon ? { common: 1 } : {}),
+  ...(magnitude === undefined ? {} : { magnitude }),
   ...(guests ? { guests: [...guests] } : {}),
   ...withTexts({
     text,
