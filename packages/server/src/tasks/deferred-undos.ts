@@ -2,6 +2,7 @@
  * Retries the undos that could not run because the cluster was unreachable, or that were postponed because their guest
  * was busy. Their records survive a restart in node.db.
  */
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
 import { waitUntil } from '../util/wait-until.ts';
@@ -22,6 +23,11 @@ interface Options {
 export class DeferredUndos {
   private timer: NodeJS.Timeout | undefined;
   private closed = false;
+  /** The retries that are running or queued, by UPID. */
+  private readonly retries = new Map<
+    string,
+    { readonly guests: readonly string[]; readonly done: Promise<void> }
+  >();
 
   constructor(
     private readonly options: Options,
@@ -31,9 +37,12 @@ export class DeferredUndos {
   open(): void {
     if (this.closed) return;
     this.timer = setTimeout(() => {
-      void this.retry()
-        .catch((err: unknown) => this.options.log.error({ err }, 'retrying deferred undos failed'))
-        .finally(() => this.open());
+      try {
+        this.startRetries();
+      } catch (error) {
+        this.logFailure(error);
+      }
+      this.open();
     }, retryIntervalMs).unref();
   }
 
@@ -54,26 +63,56 @@ export class DeferredUndos {
     return this.options.db.newestUndo(`${deferredPrefix}${upid}`)?.args.postponed;
   }
 
-  private async retry(): Promise<void> {
-    const { db, undos, logFolder, log } = this.options;
-    for (const upid of db.deferredTasks()) {
-      const key = `${deferredPrefix}${upid}`;
-      const report = (line: AnyText) =>
-        db.task(upid) ? new TaskLogWriter(logFolder, upid).line(line) : log.info(String(line));
-      if (!undos.cluster.isClustered && this.postponedIn(upid) !== 'standalone') {
-        // The node has left its cluster and no longer sees the other nodes' guests. It cannot tell which
-        // resources those guests use, so the undos are dropped.
-        for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
-          report(
-            msg(
-              'task.undoAfterLeave',
-            )`not reverted, because the node has left its cluster: ${describeUndo(undo)}`,
-          );
-          db.removeUndo(undo.seq);
-        }
-      } else if (!this.isBusy(upid, key)) await undos.runAll(db, key, report, { interrupted: true });
-      if (this.closed) return;
+  private logFailure(err: unknown): void {
+    this.options.log.error({ err }, 'retrying deferred undos failed');
+  }
+
+  /** Tasks of the same guest are retried newest first. The others run concurrently, so a hung storage delays only its guests. */
+  private startRetries(): void {
+    for (const upid of this.options.db.deferredTasks()) {
+      if (this.retries.has(upid)) continue;
+      const guests = this.guestsOf(upid);
+      const ahead = [...this.retries.values()].filter((other) =>
+        other.guests.some((id) => guests.includes(id)),
+      );
+      const done = Promise.all(ahead.map((other) => other.done))
+        .then(() => this.retry(upid))
+        .catch((error: unknown) => this.logFailure(error))
+        .finally(() => this.retries.delete(upid));
+      this.retries.set(upid, { guests, done });
     }
+  }
+
+  /** Returns the VMIDs that a task or its undos name. All tasks without one share the queue `node`. */
+  private guestsOf(upid: string): string[] {
+    const named = this.options.db
+      .undoArgs(`${deferredPrefix}${upid}`)
+      .flatMap((args) => [
+        String(args.vmid),
+        ...(JSON.stringify(args).match(/(?<=\b(?:vm|base|subvol|basevol)-)\d+/g) ?? []),
+      ]);
+    const vmids = [parseUpid(upid)?.id ?? '', ...named].flatMap((id) => /^\d+/.exec(id)?.[0] ?? []);
+    return vmids.length > 0 ? vmids : ['node'];
+  }
+
+  private async retry(upid: string): Promise<void> {
+    if (this.closed) return;
+    const { db, undos, logFolder, log } = this.options;
+    const key = `${deferredPrefix}${upid}`;
+    const report = (line: AnyText) =>
+      db.task(upid) ? new TaskLogWriter(logFolder, upid).line(line) : log.info(String(line));
+    if (!undos.cluster.isClustered && this.postponedIn(upid) !== 'standalone') {
+      // The node has left its cluster and no longer sees the other nodes' guests. It cannot tell which
+      // resources those guests use, so the undos are dropped.
+      for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
+        report(
+          msg(
+            'task.undoAfterLeave',
+          )`not reverted, because the node has left its cluster: ${describeUndo(undo)}`,
+        );
+        db.removeUndo(undo.seq);
+      }
+    } else if (!this.isBusy(upid, key)) await undos.runAll(db, key, report, { interrupted: true });
   }
 
   /**
