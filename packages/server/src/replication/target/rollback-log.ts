@@ -5,6 +5,7 @@
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { reserveOf } from '../../backup/space/target-space.ts';
 import { syncFolder } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { bytesOf, type IncrementRecord, maxRecordBytes } from '../increment.ts';
@@ -12,6 +13,14 @@ import { commitIncrement, replicaPaths } from './replica.ts';
 
 /** Space that the log leaves for the node's databases. */
 const minFreeBytes = 128 * 1024 ** 2;
+
+/**
+ * Returns the bytes that the log leaves free. Guests may use the same file system, so this is the reserve of a backup.
+ * If little more than that is free to begin with, the log may take half, so that a quiet guest can still migrate.
+ */
+export function rollbackReserve(usage: Readonly<Record<'bavail' | 'blocks' | 'bsize', number>>): number {
+  return Math.max(minFreeBytes, Math.min(reserveOf(usage), (usage.bavail * usage.bsize) / 2));
+}
 
 export class RollbackLog {
   private queued: Buffer[] = [];
@@ -21,11 +30,13 @@ export class RollbackLog {
   private constructor(
     private readonly files: ReturnType<typeof replicaPaths>,
     private readonly file: FileHandle,
+    private readonly reserveBytes: number,
   ) {}
 
   /** The caller must hold the replica's lock and have merged the last increment. */
   static async open(paths: DataPaths, job: string, volumes: readonly string[]): Promise<RollbackLog> {
     const files = replicaPaths(paths, job);
+    const reserveBytes = rollbackReserve(await statfs(files.folder));
     const file = await open(files.increment, 'w', 0o600);
     try {
       await commitIncrement(paths, job, { isRollback: true, volumes });
@@ -33,7 +44,7 @@ export class RollbackLog {
       await file.close();
       throw error;
     }
-    return new RollbackLog(files, file);
+    return new RollbackLog(files, file, reserveBytes);
   }
 
   /** Resolves when the record is on disk. Concurrent calls share one flush. */
@@ -65,7 +76,7 @@ export class RollbackLog {
     const { bavail, bsize } = await statfs(folder);
     const bytes = Buffer.concat(this.queued);
     this.queued = [];
-    if (bavail * bsize < minFreeBytes + bytes.length)
+    if (bavail * bsize < this.reserveBytes + bytes.length)
       throw new RyokanError(
         'no-space',
         msg(
