@@ -14,7 +14,7 @@ import { SelftestClient } from './client.ts';
 import { guestProgram } from './guest-program.ts';
 import { planSelftest, stepsFor } from './plan.ts';
 import { type CheckResult, failed, plannedRow, rowOf } from './report.ts';
-import { kvmObstacle, type NodeFacts, type StorageFacts } from './survey.ts';
+import { kvmObstacle, type NodeFacts, removalObstacle, type StorageFacts } from './survey.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -54,6 +54,19 @@ test('embeds a program that matches the assembled source', ({ skip }) => {
 test('does not report KVM as failed while the node is still probing it', () => {
   expect(kvmObstacle('tcg', pendingReason)).toBeUndefined();
   expect(kvmObstacle('tcg', '/dev/kvm is missing')).toMatchObject({ outcome: 'failed' });
+});
+
+test('skips a backup server unless its user is known to be allowed to delete', async () => {
+  const mayRemove = vi
+    .fn()
+    .mockResolvedValueOnce(true)
+    .mockResolvedValueOnce(false)
+    .mockRejectedValue(new Error('offline'));
+  const config = vi.fn().mockReturnValue({ properties: {} });
+  const driver = vi.fn().mockResolvedValue({ datastore: { mayRemove } });
+  const services = testServices({ storage: { config, driver } });
+  for (const outcome of [undefined, 'skipped', 'skipped'])
+    expect((await removalObstacle(services, { storage: 'pbs', type: 'pbs' }))?.outcome).toBe(outcome);
 });
 
 test('plans a backup with every storage, and fails only that of an offline one', () => {

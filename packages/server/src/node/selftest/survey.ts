@@ -1,4 +1,5 @@
 /** Collects what the plan of a self-test needs to know about a node and the cluster's VMs. */
+import { textOf } from '@ryokan/api/errors.ts';
 import { backupDefaults } from '@ryokan/api/methods/backup/backup.ts';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeStatus, nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
@@ -59,18 +60,10 @@ export async function surveyNode(
         )
       : undefined;
   const used = rows.filter(({ storage }) => named.length === 0 || named.includes(storage));
-  const storages = used.map((row): StorageFacts => {
+  const storages = used.map(async (row): Promise<StorageFacts> => {
     const id = row.storage;
     const obstacle = storageObstacle(id, row);
-    const immutable =
-      Number(services.storage.config(id).properties['immutable-days']) > 0
-        ? skipped(
-            msg(
-              'selftest.immutable',
-            )`backups on storage '${id}' are immutable, so the test could not remove its own`,
-          )
-        : undefined;
-    const backupObstacle = obstacle ?? immutable ?? hook;
+    const backupObstacle = obstacle ?? (await removalObstacle(services, row)) ?? hook;
     return { id, content: splitList(row.content), isShared: Boolean(row.shared), obstacle, backupObstacle };
   });
   const { accelerator, cpuinfo, memory, qemuversion = '' } = status;
@@ -87,7 +80,7 @@ export async function surveyNode(
         .map(({ iface }) => iface)
         .sort()[0],
     },
-    storages,
+    storages: await Promise.all(storages),
     kvmObstacle: kvmObstacle(accelerator.name, textIn(accelerator, 'reason') ?? ''),
     guestObstacle:
       memory.available < minFreeBytes
@@ -112,6 +105,34 @@ export async function surveyNode(
 export function kvmObstacle(accelerator: string, reason: AnyText): CheckResult | undefined {
   const isPending = typeof reason !== 'string' && reason.id === pendingReason.id;
   return accelerator === 'kvm' || isPending ? undefined : failed(reason);
+}
+
+/** The test creates no backup that it cannot remove. */
+export async function removalObstacle(
+  { storage }: Pick<Services, 'storage'>,
+  { storage: id, type }: { readonly storage: string; readonly type: string },
+): Promise<CheckResult | undefined> {
+  if (Number(storage.config(id).properties['immutable-days']) > 0)
+    return skipped(
+      msg(
+        'selftest.immutable',
+      )`backups on storage '${id}' are immutable, so the test could not remove its own`,
+    );
+  if (type !== 'pbs') return undefined;
+  try {
+    if (await (await storage.driver(id)).datastore?.mayRemove?.()) return undefined;
+    return skipped(
+      msg(
+        'selftest.mayNotRemove',
+      )`the user of storage '${id}' lacks Datastore.Prune on the backup server, so the test could not remove its backup`,
+    );
+  } catch (error) {
+    return skipped(
+      msg(
+        'selftest.removalUnknown',
+      )`cannot check whether the test may remove its backup from storage '${id}': ${textOf(error)}`,
+    );
+  }
 }
 
 function storageObstacle(

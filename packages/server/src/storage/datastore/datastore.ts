@@ -34,6 +34,8 @@ export interface Datastore {
    * `collect` discards them.
    */
   pruneUnfinished?(filter: { readonly type?: SnapshotType; readonly vmid?: number }): Promise<string[]>;
+  /** Returns false if the storage's account is not permitted to remove its backups. */
+  mayRemove?(): Promise<boolean>;
   /** Adds the log to a finished backup. */
   writeLog(name: string, text: string): Promise<void>;
   /**

@@ -402,6 +402,11 @@ test('records a verification in a directory in a form that the server can parse'
   ).toBe('ok');
 });
 
+test.each([true, false])('reports whether the user may delete: %s', async (mayDelete) => {
+  server.mayDelete = mayDelete;
+  expect(await datastore().mayRemove()).toBe(mayDelete);
+});
+
 test("stores the node's config without an error when the user may not delete", async () => {
   server.mayDelete = false;
   for (let count = 0; count < 7; count++)

@@ -122,6 +122,14 @@ export class ServerDatastore implements Datastore {
     return this.removeIfAllowed(unfinished);
   }
 
+  async mayRemove(): Promise<boolean> {
+    const { store, namespace } = this.options;
+    const path = `/datastore/${store}${namespace ? `/${namespace}` : ''}`;
+    // The value of a privilege only says whether it propagates.
+    const granted = await this.api.call<Record<string, object>>('/access/permissions', { query: { path } });
+    return ['Datastore.Modify', 'Datastore.Prune'].some((name) => name in (granted[path] ?? {}));
+  }
+
   /** Returns the names of the removed snapshots. If the user may not delete, the server's own jobs prune them. */
   private async removeIfAllowed(snapshots: readonly ListedSnapshot[]): Promise<string[]> {
     const removed: string[] = [];

@@ -144,6 +144,13 @@ export class TestBackupServer {
 
   private manage(call: string, values: URLSearchParams, body: Buffer): unknown {
     if (call === 'GET /admin/datastore') return [{ store: 'store', comment: 'for tests' }];
+    if (call === 'GET /access/permissions')
+      return {
+        [values.get('path') ?? '/']: {
+          'Datastore.Backup': true,
+          ...(this.mayDelete ? { 'Datastore.Prune': false } : {}),
+        },
+      };
     const [, verb, store, endpoint] = /^(\w+) \/admin\/datastore\/([^/]+)\/([\w-]+)$/.exec(call) ?? [];
     assertRequest(store === 'store', `no such datastore '${store}'`, 404);
     if (endpoint === 'status') return { total: 1e12, used: 1e9, avail: 9e11 };

@@ -18,6 +18,10 @@ export const selftest = {
   'selftest.guestHangs': 'ゲストの処理が {0} 分間進みませんでした',
   'selftest.hook':
     'バックアップすると /etc/vzdump.conf のフックスクリプトが実行されます。問題がなければ、--storages でストレージを指定してください',
+  'selftest.mayNotRemove':
+    'ストレージ「{0}」のユーザーにはバックアップサーバーの Datastore.Prune がないため、テスト用のバックアップを削除できません',
+  'selftest.removalUnknown':
+    'ストレージ「{0}」からテスト用のバックアップを削除できるかどうかを確認できません: {1}',
   'selftest.immutable':
     'ストレージ「{0}」のバックアップは一定期間削除できないため、テスト用のバックアップが残ってしまいます',
   'selftest.interrupted': 'このチェックの途中でセルフテストが終了しました',
