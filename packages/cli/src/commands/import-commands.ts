@@ -18,7 +18,10 @@ const storage = { type: 'string', format: 'pve-storage-id' } as const;
 const importFormat = { type: 'string', enum: importableFormats } as const;
 const importFormatHelp = { description: 'Format of the source image. Default: detected from its content.' };
 const formatHelp = { description: 'Format of the new disks. Default: setting of the storage.' };
-const bridgeHelp = { description: 'Bridge of the network devices. Default: user-mode networking.' };
+const bridgeHelp = {
+  description:
+    'Bridge of the network devices. Adds one if the source has none. Default: user-mode networking.',
+};
 const dryrunHelp = { description: 'Only show the new configuration.' };
 
 const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(session.localNode)}`;
@@ -121,6 +124,10 @@ async function create(session: Session, parsed: ParsedArguments, metadata: Impor
   for (const { type, key = '', value = '' } of metadata.warnings) {
     system.err(`not kept: ${[type, key, value].filter((part) => part !== '').join(' ')}\n`);
   }
+  if (!Object.keys(params).some((key) => /^net\d+$/.test(key)))
+    system.err(
+      `the source has no network device. To add one: qm set ${params.vmid} --net0 e1000,bridge=vmbr0\n`,
+    );
   if (text('dryrun') === '1') {
     system.out(`${JSON.stringify(params, null, 3)}\n`);
     return exitCode.ok;
