@@ -262,7 +262,9 @@ export const lxcUpdateFields = {
 export const lxcStoredFields = {
   ...lxcConfigFields,
   lxc: text('Raw lines of LXC, `lxc.<key>: <value>` each.'),
-  meta: text('Creation time (`ctime`), permanent ID (`uid`) and the time when it got that ID (`rtime`).'),
+  meta: text(
+    'Creation time (`ctime`), permanent ID (`uid`), the time when it got that ID (`rtime`) and its default for `nesting`.',
+  ),
   parent: Optional(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
   snaptime: number('When the snapshot was made, in seconds since the epoch.', { minimum: 0 }),
   snapstate: Optional(

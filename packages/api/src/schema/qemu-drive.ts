@@ -168,7 +168,7 @@ export const efidiskFields = Type.Object({
     Enum(['2011', '2023', '2023w', '2023k'], {
       default: '2011',
       description:
-        'Microsoft certificates on the volume. A new disk with keys gets 2023k unless you specify 2011. Changing the value does not enroll any.',
+        'Microsoft certificates on the volume. A new disk with keys gets 2023k unless you specify 2011. Changing it to a value of 2023 enrolls them, in a running VM at its next start. Suspend BitLocker first.',
     }),
   ),
 });

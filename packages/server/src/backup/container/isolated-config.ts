@@ -1,4 +1,5 @@
 /** The allow list for the config of a temporary container. See `isolated` in `RestoreOptions`. */
+import { withExplicitFeatures } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
@@ -12,7 +13,7 @@ const containerOptions: ReadonlySet<string> = new Set([
 /** Storage volumes are allowed because the restore creates a new volume for each of them. */
 export function isolatedContainerConfig(properties: ConfigProperties): ConfigProperties {
   const allowed = Object.fromEntries(
-    Object.entries(properties).filter(
+    Object.entries(withExplicitFeatures(properties)).filter(
       ([key, text]) =>
         containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcDriver.config.volumeOf(key, text)),
     ),

@@ -3,6 +3,7 @@
  * attributed to their guest after its VMID has been reused.
  */
 
+import { type CreationDefault, creationDefaults } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { everyNodeHas } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -60,22 +61,39 @@ function withMeta(
 export const withoutUid = (properties: ConfigProperties): ConfigProperties =>
   withMeta(properties, { rtime: undefined, uid: undefined });
 
+/** Returns the config without the members of `meta` that the first releases and Proxmox VE may reject. */
+export const withPortableMeta = (properties: ConfigProperties): ConfigProperties =>
+  withMeta(withoutUid(properties), Object.fromEntries(creationDefaults.map((name) => [name, undefined])));
+
+/** Adds a default to the values of a new guest. Returns false if a node of the cluster would reject it. */
+export function recordCreationDefault(
+  store: ConfigStore,
+  values: Record<string, string>,
+  name: CreationDefault,
+): boolean {
+  if (!supportsUids(store)) return false;
+  Object.assign(values, withMeta(values, { [name]: '1' }));
+  return true;
+}
+
 /** Returns a config that replaces `current`, such as that of a snapshot, with the uid of `current`. */
 export const withUidOf = (current: ConfigProperties, properties: ConfigProperties): ConfigProperties =>
   withMeta(properties, { rtime: memberOf(current.meta, 'rtime'), uid: uidOf(current) });
 
-/** Nodes without the feature refuse to start a VM whose `meta` has a uid. */
+/** Nodes without the feature refuse to start a VM whose `meta` has a uid or another unknown member. */
 function supportsUids(store: ConfigStore): boolean {
   const members = readMembers(store);
   return members === undefined || everyNodeHas(members, 'guest-uid');
 }
 
 const assignUid = (store: ConfigStore, properties: ConfigProperties, uid = randomId()): ConfigProperties =>
-  supportsUids(store) ? withMeta(properties, { rtime: String(Date.now()), uid }) : withoutUid(properties);
+  supportsUids(store)
+    ? withMeta(properties, { rtime: String(Date.now()), uid })
+    : withPortableMeta(properties);
 
 /** Returns the config for a new guest or a clone. Its creation time keeps it from matching an older fingerprint. */
 export function withNewIdentity(store: ConfigStore, properties: ConfigProperties): ConfigProperties {
-  if (!supportsUids(store)) return withoutUid(properties);
+  if (!supportsUids(store)) return withPortableMeta(properties);
   return assignUid(store, withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) }));
 }
 

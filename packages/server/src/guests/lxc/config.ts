@@ -1,6 +1,7 @@
 /** Converts the string values of a container config to a typed `LxcConfig`. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { effectiveFeatures } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { featureFields, type LxcConfig, lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TObject, TSchema } from '@ryokan/api/schema/types.ts';
@@ -53,9 +54,10 @@ export function fieldsOfKey<T extends TObject>(fields: T, key: string, text: str
   }
 }
 
-/** Returns the parsed `features` option. */
+/** Returns the parsed `features` option, including the container's default for nesting. */
 export function featuresOf(config: LxcConfig): Static<typeof featureFields> {
-  return config.features === undefined ? {} : fieldsOfKey(featureFields, 'features', config.features);
+  const features = effectiveFeatures({ ...config });
+  return features === undefined ? {} : fieldsOfKey(featureFields, 'features', features);
 }
 
 /** Returns the property string schema of a key, or undefined for plain values. */

@@ -66,6 +66,7 @@ export function cpuFacts(cpuinfo = readTextIfPresent('/proc/cpuinfo') ?? ''): {
   readonly cpuVendor?: 'intel' | 'amd';
   readonly addressBits?: number;
   readonly lacksVme?: boolean;
+  readonly lacksRdrand?: boolean;
 } {
   const [first = ''] = cpuinfo.split('\n\n');
   const vendor = first.includes('GenuineIntel')
@@ -78,5 +79,6 @@ export function cpuFacts(cpuinfo = readTextIfPresent('/proc/cpuinfo') ?? ''): {
     ...(vendor === undefined ? {} : { cpuVendor: vendor }),
     ...(bits === undefined ? {} : { addressBits: Number(bits) }),
     ...(/^flags\s*:(?!.* vme\b)/m.test(first) ? { lacksVme: true } : {}),
+    ...(/^flags\s*:(?!.* rdrand\b)/m.test(first) ? { lacksRdrand: true } : {}),
   };
 }

@@ -28,6 +28,7 @@ import {
   refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
+import { enrollAsRequested, withoutEnrollRequest } from './firmware/enroll-keys.ts';
 import { assertSecureBootPossible } from './firmware/secure-boot.ts';
 import { guestAccount } from './guest-account.ts';
 import { hashGuestPassword } from './guest-password.ts';
@@ -69,9 +70,11 @@ export async function updateVm(
       mergeChange(guest.file, { ...options.change, set }, running, vmid),
     );
     assertDistinctVolumes(applyPending(file).properties);
-    await writeGuest(store, guest, file, options.author);
+    const unenrolled = withoutEnrollRequest(guest.file, file);
+    await writeGuest(store, guest, unenrolled ?? file, options.author);
     const dropped = droppedVolumes(guest.file.properties, file.properties);
     await removeDroppedVolumes(services, vmid, dropped, context);
+    if (unenrolled) await enrollAsRequested(services, vmid, options.author, context);
     if (!running) return {};
     context.keep?.();
     const keys = [...options.change.delete, ...Object.keys(set)];

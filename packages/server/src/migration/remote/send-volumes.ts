@@ -1,12 +1,14 @@
 /** Defines the options of a migration to another cluster and transfers the guest's volumes. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { withExplicitFeatures } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { withoutUid } from '../../guests/core/identity.ts';
+import { withPortableMeta } from '../../guests/core/identity.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -65,11 +67,13 @@ export function volumesOf(
  * because the target cluster may run a release that rejects it. See `offerUid`.
  */
 export function withoutDiscs(driver: GuestDriver, file: GuestConfigFile): GuestConfigFile {
-  const own = Object.entries(withoutUid(file.properties)).flatMap(([key, text]) => {
-    if (['lock', 'parent', 'vmstate'].includes(key)) return [];
-    const isDisc = driver.config.isVolumeKey(key) && text.includes('media=cdrom');
-    return [[key, isDisc ? 'none,media=cdrom' : text] as const];
-  });
+  const own = Object.entries(withPortableMeta(withExplicitFeatures(file.properties))).flatMap(
+    ([key, text]) => {
+      if (['lock', 'parent', 'vmstate'].includes(key)) return [];
+      const isDisc = driver.config.isVolumeKey(key) && text.includes('media=cdrom');
+      return [[key, isDisc ? 'none,media=cdrom' : text] as const];
+    },
+  );
   return newConfigFile(Object.fromEntries(own));
 }
 

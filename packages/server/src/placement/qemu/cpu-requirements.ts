@@ -4,6 +4,7 @@
  * The comparison between nodes has not been tested on real hardware.
  */
 
+import { hasCreationDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type Accelerator, flagsOfCpu } from '../../guests/qemu/command-line/cpu-flags.ts';
@@ -35,7 +36,15 @@ export async function cpuRequirements(
   if (properties.cpu === undefined) return undefined;
   const running = vmProcess(services.paths, vmid);
   const args = running ? commandLine(running.pid) : await startCommand(services, vmid);
-  const wanted = neededCpu(args, running !== undefined);
+  // Each start decides again whether to add RDRAND by default, so that flag does not restrict a stopped VM.
+  const keepsRdrand =
+    running !== undefined ||
+    !hasCreationDefault(properties.meta, 'rdrand') ||
+    properties.cpu.includes('+rdrand');
+  const wanted = neededCpu(
+    keepsRdrand ? args : args.map((arg) => arg.replace(',rdrand=on', '')),
+    running !== undefined,
+  );
   if (!wanted) return undefined;
   const name = `${wanted.accelerator} ${wanted.cpu}`;
   const flags = flagsCache.get(name) ?? comparableFlags(wanted.cpu, wanted.accelerator);

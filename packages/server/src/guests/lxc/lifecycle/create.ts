@@ -16,14 +16,14 @@ import { newConfigFile } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
-import { withNewIdentity } from '../../core/identity.ts';
+import { recordCreationDefault, withNewIdentity } from '../../core/identity.ts';
 import { assertNoOtherUser } from '../../core/owned-volumes.ts';
 import { requireLxcConfig } from '../config.ts';
 import { volumeOf } from '../config-change.ts';
 import { idRanges } from '../ids.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { detectSystem } from '../setup/detect.ts';
-import { defaultFeatures } from '../setup/nesting.ts';
+import { needsDefaultNesting } from '../setup/nesting.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
@@ -187,9 +187,8 @@ async function populateVolumes(
     const found = detectSystem(tree);
     values.ostype ??= found.ostype;
     values.arch ??= found.arch ?? 'amd64';
-    const features = defaultFeatures(tree, requireLxcConfig(values, vmid));
-    if (features !== undefined) {
-      values.features = features;
+    const needsNesting = needsDefaultNesting(tree, requireLxcConfig(values, vmid));
+    if (needsNesting && recordCreationDefault(services.store, values, 'nesting')) {
       context.log(msg('lxc.nestingEnabled')`features: enabled nesting, which systemd in this template needs`);
     }
     const config = requireLxcConfig(values, vmid);

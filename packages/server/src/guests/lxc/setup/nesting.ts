@@ -33,12 +33,12 @@ function withNesting({ features = '' }: LxcConfig): string {
 }
 
 /**
- * Returns the features for a new container if they differ from the requested ones. A privileged container never
- * gets nesting by default, because it could then write to the node's /proc and /sys.
+ * Returns true if nesting should be the default of a new container. A privileged container never gets it, because it
+ * could then write to the node's /proc and /sys.
  */
-export function defaultFeatures(tree: ContainerTree, config: LxcConfig): string | undefined {
-  if (!config.unprivileged || featuresOf(config).nesting !== undefined) return undefined;
-  return bootsCurrentSystemd(tree, config) ? withNesting(config) : undefined;
+export function needsDefaultNesting(tree: ContainerTree, config: LxcConfig): boolean {
+  if (!config.unprivileged || featuresOf(config).nesting !== undefined) return false;
+  return bootsCurrentSystemd(tree, config);
 }
 
 /**

@@ -62,6 +62,7 @@ export interface QemuHost {
   readonly cpuVendor?: 'intel' | 'amd';
   /** The CPU lacks the virtual 8086 mode extensions. Only virtual CPUs do. */
   readonly lacksVme?: boolean;
+  readonly lacksRdrand?: boolean;
   /** The `-cpu` value that a saved state was created with. Overrides the config. */
   readonly savedCpu?: string;
   /** Machine type of a running or saved VM. Overrides the config. */

@@ -2,6 +2,7 @@
  * Builds the config of a clone from its source, with a new name, UUIDs and MAC addresses. This module does no
  * I/O.
  */
+import { hasCreationDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { qemuNetKeys, qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { defaultCloneName } from '../../core/copy/clone-name.ts';
@@ -44,7 +45,7 @@ export function cloneProperties(original: ConfigProperties, identity: CloneIdent
   }
   clone.name = identity.name ?? defaultCloneName('VM', original.name, identity.vmid);
   if (identity.description) clone.description = identity.description;
-  clone.meta = identity.meta;
+  clone.meta = hasCreationDefault(original.meta, 'rdrand') ? `${identity.meta},rdrand=1` : identity.meta;
   clone.smbios1 = withUuid(original.smbios1, identity.newUuid());
   if (original.vmgenid !== undefined && original.vmgenid !== '0') clone.vmgenid = identity.newUuid();
   return clone;

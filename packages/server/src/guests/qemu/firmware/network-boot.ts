@@ -1,11 +1,14 @@
 /** OVMF 2024.05 and later, as in Debian 13, offers network boot only if the VM has a source of random numbers. */
+import { hasCreationDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { bootIndexes } from '../command-line/boot-order.ts';
+import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { newVolumeRequest, parseDrive } from '../drive-value.ts';
+import { cpuFacts } from '../qemu-facts.ts';
 import { hasLegacyFirmware } from './efi-disk.ts';
 
 /** CPU types with the RDRAND instruction, which the firmware accepts too. The x86-64-vN types lack it. */
@@ -20,23 +23,26 @@ function devicesBeforeNetwork(config: QemuConfig): string[] | undefined {
   return position < 0 ? undefined : order.slice(0, position);
 }
 
-/**
- * Returns true if a new VM should get `rng0` because it will boot from the network. A network device later in a
- * requested order does not show that. Terraform always lists one there, and restarts the VM at every apply if it has
- * an undeclared `rng0`.
- */
+/** Returns true if a new VM will boot from the network, because only empty disks precede it, and has no random source. */
 export function needsRandomSource(requested: ConfigProperties, boot: string): boolean {
   const earlier = devicesBeforeNetwork(readQemuConfig({ ...requested, boot }).config);
   if (earlier === undefined) return false;
-  if (requested.boot !== undefined) return earlier.length === 0;
   return earlier.every((key) => {
     const drive = parseDrive(key, requested[key] ?? '');
     return newVolumeRequest(drive) !== undefined && drive['import-from'] === undefined;
   });
 }
 
+/**
+ * Returns true if the VM's CPU gets RDRAND as its random source. A migration and a saved state carry the CPU flags,
+ * so they also work on a node that does not know this default. An implicit RNG device would be missing there.
+ */
+export const addsRdrand = (config: QemuConfig, { lacksRdrand }: Pick<QemuHost, 'lacksRdrand'>): boolean =>
+  hasCreationDefault(config.meta, 'rdrand') && !lacksRdrand && devicesBeforeNetwork(config) !== undefined;
+
 export function networkBootNotes(config: QemuConfig, vmid: number): Text[] {
-  if (devicesBeforeNetwork(config) === undefined || hasLegacyFirmware()) return [];
+  if (devicesBeforeNetwork(config) === undefined || hasLegacyFirmware() || addsRdrand(config, cpuFacts()))
+    return [];
   return [
     msg(
       'qemu.networkBootNeedsRng',

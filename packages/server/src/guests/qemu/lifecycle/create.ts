@@ -9,7 +9,6 @@ import {
   qemuVolumeKeys,
 } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
-import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { ConfigChange } from '../../core/config/config-change.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
@@ -19,7 +18,7 @@ import { assertOwnDisk } from '../../core/copy/template.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
-import { withNewIdentity } from '../../core/identity.ts';
+import { recordCreationDefault, withNewIdentity } from '../../core/identity.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
 import { volumeOf } from '../config-change.ts';
@@ -53,10 +52,7 @@ export async function createVm(
     context.signal.throwIfAborted();
   }
   values.boot ??= defaultBoot(values);
-  if (needsRandomSource(given, values.boot)) {
-    values.rng0 = 'source=/dev/urandom';
-    context.log(msg('qemu.rngAdded')`rng0: added a random source, which UEFI network boot needs`);
-  }
+  if (needsRandomSource(given, values.boot)) recordCreationDefault(services.store, values, 'rdrand');
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
 }

@@ -37,6 +37,7 @@ import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { logUnreadableBootDisk } from '../firmware/boot-controller.ts';
 import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
+import { enrollAsRequested, withoutEnrollRequest } from '../firmware/enroll-keys.ts';
 import { networkBootNotes } from '../firmware/network-boot.ts';
 import { certificateNotes, warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
 import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
@@ -211,7 +212,13 @@ async function configForStart(
   const due = applyPending(stored.file, undefined, vmid);
   // Record the hardware version at the first start, so that the VM sees the same hardware from then on.
   const pinned = { ...due, properties: withHardware(due.properties) };
-  const guest = await storeForStart(services, stored, pinned, (line) => context.warn(line));
+  const unenrolled = withoutEnrollRequest(stored.file, pinned);
+  let guest = await storeForStart(services, stored, unenrolled ?? pinned, (line) => context.warn(line));
+  // Without a quorum, nothing was stored and the request stays pending.
+  if (unenrolled && guest !== stored) {
+    await enrollAsRequested(services, vmid, 'start', context);
+    guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
+  }
   // Remove the volumes of disks whose deletion was pending until this start.
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
   const gone = dropped.filter((volid) => !referencesVolume(guest.file, volid));

@@ -171,6 +171,7 @@ export const qemu = {
     'efidisk0: 「{0}」に有効な UEFI 変数がないため、変更しませんでした。リストアするか、新しい EFI ディスクを作成してください。',
   'qemu.efiStoreFull':
     'efidisk0: 「{0}」に証明書を追加する空きがないため、変更しませんでした。VM を一度起動してファームウェアに領域を整理させ、シャットダウンしてから再試行してください。',
+  'qemu.notEnrolled': 'efidisk0: 証明書を登録できませんでした: {0}',
   'qemu.enrollRunning':
     'VM {0} は実行中です。BitLocker を使用している場合は保護を一時停止し、VM をシャットダウンしてから再試行してください。',
   'qemu.enrollTemplate':
@@ -189,7 +190,6 @@ export const qemu = {
     '警告: 事前に「manage-bde -protectors -disable C:」で保護を一時停止していない場合、セキュアブート証明書の変更後に BitLocker の回復キーが必要になります。TPM を利用するほかの暗号化も同様です。',
   'qemu.networkBootNeedsRng':
     'UEFI のネットワークブートには乱数源が必要です。使用する場合は「qm set {0} --rng0 source=/dev/urandom」を実行してください。',
-  'qemu.rngAdded': 'rng0: UEFI のネットワークブートに必要な乱数源を追加しました',
   'qemu.windowsDiskSmall':
     'Windows 11 には 64 GiB 以上のディスクが必要ですが、最大のディスクは {0} GiB です。',
   'qemu.legacyIgdNeeds':

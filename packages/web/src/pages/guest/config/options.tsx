@@ -1,4 +1,5 @@
 import { guestAction } from '@ryokan/api/guest-actions.ts';
+import { effectiveFeatures } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { Fragment, lazy, type ReactNode, Suspense, useState } from 'react';
@@ -98,7 +99,7 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
                   ) : null
                 }
               >
-                <OptionValue row={row} entry={entry} ostype={valueAfterRestart(entries.get('ostype'))} />
+                <OptionValue row={row} entry={entry} entries={entries} />
                 {row.fixed && row.help ? <p className="ry-subtle">{t(row.help)}</p> : null}
               </ValueRow>
             </Fragment>
@@ -114,15 +115,15 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
   );
 }
 
-function OptionValue(props: { row: OptionRow; entry: ConfigEntry | undefined; ostype: string | undefined }) {
+function OptionValue(props: { row: OptionRow; entry: ConfigEntry | undefined; entries: Entries }) {
   const t = useT();
-  const { row, entry, ostype } = props;
-  const now = optionText(row, entry?.value, ostype, t);
+  const { row, entry, entries } = props;
+  const now = optionText(row, entry?.value, entries, t);
   if (!entry || !hasPending(entry)) return <>{now}</>;
   return (
     <Change
       before={now}
-      after={optionText(row, valueAfterRestart(entry), ostype, t)}
+      after={optionText(row, valueAfterRestart(entry), entries, t)}
       beforeLabel={t('hardware.now')}
       afterLabel={t('hardware.next')}
       reasons={entry.reason === undefined ? [] : [entry.reason]}
@@ -131,17 +132,13 @@ function OptionValue(props: { row: OptionRow; entry: ConfigEntry | undefined; os
 }
 
 /** Formats an option value for display. An unset option shows its default, labeled as such. */
-function optionText(
-  row: OptionRow,
-  value: string | undefined,
-  ostype: string | undefined,
-  t: Translate,
-): string {
+function optionText(row: OptionRow, value: string | undefined, entries: Entries, t: Translate): string {
   const { option } = row;
+  const other = (key: string) => valueAfterRestart(entries.get(key));
   const yesNo = (on: boolean) => (on ? t('word.yes') : t('word.no'));
   switch (option.kind) {
     case 'flag': {
-      const preset = row.key === 'localtime' ? localtimePreset(ostype) : option.preset;
+      const preset = row.key === 'localtime' ? localtimePreset(other('ostype')) : option.preset;
       return value === undefined ? t('form.default', { value: yesNo(preset) }) : yesNo(value === '1');
     }
     case 'choice': {
@@ -169,10 +166,14 @@ function optionText(
     }
     case 'number':
       return value ?? t('form.default', { value: option.preset });
-    case 'features':
-      return value === undefined
-        ? '–'
-        : featureNames(readPropertyString(featureFields, value).value ?? {}).join(', ') || '–';
+    case 'features': {
+      const text = effectiveFeatures({
+        features: value,
+        meta: other('meta'),
+        unprivileged: other('unprivileged'),
+      });
+      return featureNames(readPropertyString(featureFields, text ?? '').value ?? {}).join(', ') || '–';
+    }
     case 'variables':
       return value === undefined ? '–' : variableLines(value).split('\n').join(', ');
     case 'agent':

@@ -1,4 +1,5 @@
 import { Label } from '@patternfly/react-core';
+import { effectiveFeatures } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { lxcInterfaces, lxcStatusCurrent } from '@ryokan/api/methods/lxc/lxc.ts';
 import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -18,6 +19,7 @@ export default function ContainerSummary({ guest, state }: GuestTabProps) {
   const { data: current } = useCall(lxcStatusCurrent, { node, vmid });
   const { data: config } = useGuestConfig(guest);
   const running = state.status !== 'stopped' && state.status !== 'unknown';
+  const features = effectiveFeatures({ ...config });
   const measured = { ...guest, ...current };
   return (
     <GuestSummary
@@ -33,10 +35,7 @@ export default function ContainerSummary({ guest, state }: GuestTabProps) {
           config && (distributions[String(config.ostype)] ?? String(config.ostype ?? '–')),
         ],
         [t('container.unprivileged'), config && <Privileges key="p" unprivileged={isUnprivileged(config)} />],
-        [
-          t('container.features'),
-          config?.features ? <Features key="f" text={String(config.features)} /> : undefined,
-        ],
+        [t('container.features'), features ? <Features key="f" text={features} /> : undefined],
         [t('summary.addresses'), running ? <Addresses key="a" guest={guest} /> : undefined],
       ]}
       figures={

@@ -1,3 +1,4 @@
+import { nestsByDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
 import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useState } from 'react';
@@ -19,7 +20,13 @@ export default function FeaturesForm({ row, entries, target, value, onClose }: F
   );
   const unprivileged = valueAfterRestart(entries.get('unprivileged')) === '1';
   const features = formatPropertyString(featureFields, values);
-  const fields = { fields: featureFields, words: featureFieldTexts, values, onChange: setValues };
+  const preset = nestsByDefault({ meta: entries.get('meta')?.value, unprivileged });
+  const { nesting } = featureFieldTexts;
+  const words =
+    preset && nesting
+      ? { ...featureFieldTexts, nesting: { ...nesting, preset: true as const } }
+      : featureFieldTexts;
+  const fields = { fields: featureFields, words, values, onChange: setValues };
   const set = Object.values(values).some((feature) => feature !== undefined && feature !== false);
   return (
     <ConfigDialog

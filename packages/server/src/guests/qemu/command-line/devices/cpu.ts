@@ -5,6 +5,7 @@ import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { vendorOf } from '../../capabilities.ts';
 import { optionOf } from '../../config.ts';
+import { addsRdrand } from '../../firmware/network-boot.ts';
 import { hotplugFeatures } from '../../hotplug-features.ts';
 import { type Arguments, type DeviceSink, type OptionValue, optionText } from '../arguments.ts';
 import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
@@ -66,6 +67,7 @@ export function addCpu(guest: CommandLineContext, args: Arguments): void {
   }
   const properties: Record<string, OptionValue> = {
     ...features,
+    ...(addsRdrand(guest.config, guest.host) ? { rdrand: true } : {}),
     ...(guest.accelerator === 'kvm' ? kvmFeatures(guest, cpu, model) : {}),
     ...flagFeatures(guest, cpu),
     ...addressBits(guest, cpu),
