@@ -110,7 +110,11 @@ it('parses SMART health and wearout', () => {
     raw: { string: '61' },
   };
   expect(
-    smartState({ smart_status: { passed: true }, ata_smart_attributes: { table: [attribute] } }),
+    smartState({
+      model_family: 'Samsung based SSDs',
+      smart_status: { passed: true },
+      ata_smart_attributes: { table: [attribute] },
+    }),
   ).toMatchObject({ health: 'PASSED', wearout: 93 });
   const log = { percentage_used: 12, critical_warning: 0 };
   expect(smartState({ smart_status: { passed: false }, nvme_smart_health_information_log: log })).toEqual({
@@ -121,17 +125,14 @@ it('parses SMART health and wearout', () => {
   expect(smartState({})).toEqual({ health: 'UNKNOWN' });
 });
 
-it.each([
-  'Perc_Rated_Life_Remain',
-  'Percent_Life_Remaining',
-  'Percent_Lifetime_Used',
-  'Lifetime_Remaining%',
-  'SSD_Life_Left_Perc',
-])('reads the wearout of an SSD from the SMART attribute %s', (name) => {
-  const attribute = { id: 202, name, value: 4, worst: 4, thresh: 0, when_failed: '' };
-  const table = [{ ...attribute, flags: { string: '-O--CK' }, raw: { string: '0' } }];
-  expect(smartState({ ata_smart_attributes: { table } }).wearout).toBe(4);
-});
+it.each(['Perc_Rated_Life_Remain', 'Percent_Life_Remaining', 'Percent_Lifetime_Used', 'Lifetime_Remaining%'])(
+  'reads the wearout of an SSD from the SMART attribute %s',
+  (name) => {
+    const attribute = { id: 202, name, value: 4, worst: 4, thresh: 0, when_failed: '' };
+    const table = [{ ...attribute, flags: { string: '-O--CK' }, raw: { string: '0' } }];
+    expect(smartState({ ata_smart_attributes: { table } }).wearout).toBe(4);
+  },
+);
 
 it('counts a plain partition with the database of a stopped OSD as in use', () => {
   const partuuid = '0f3c8a52-7a1e-4c55-9d0e-2b6f1c9a7e41';

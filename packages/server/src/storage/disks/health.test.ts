@@ -67,9 +67,9 @@ const disks = async () => [
   { path: '/dev/vda', type: 'disk', size: 1 },
 ];
 const passed = { smart_status: { passed: true } };
-const attribute = (id: number, raw: string) => ({
+const attribute = (id: number, raw: string, name = 'A') => ({
   ...passed,
-  ata_smart_attributes: { table: [{ id, name: 'A', when_failed: '', raw: { string: raw } }] },
+  ata_smart_attributes: { table: [{ id, name, when_failed: '', raw: { string: raw } }] },
 });
 const sasErrors = (operation: string, uncorrected: number) => ({
   ...passed,
@@ -88,6 +88,9 @@ test.each<[string, object, string[]]>([
   ['a SAS disk with uncorrected read errors', sasErrors('read', 12), ['warning']],
   ['a SAS disk with uncorrected write errors', sasErrors('write', 1), ['warning']],
   ['a worn SSD', { ...passed, nvme_smart_health_information_log: { percentage_used: 95 } }, ['warning']],
+  ['reads that are counted under the ID of errors', attribute(198, '900', 'Host_Reads_GiB'), []],
+  ['a disk in standby', saying('Device is in STANDBY mode, exit(2)'), []],
+  ['a RAID volume', saying("DELL or MegaRaid controller, please try adding '-d megaraid,N'"), []],
   ['a failing disk', { smart_status: { passed: false } }, ['danger']],
   ['a disk without SMART', { smart_support: { available: false } }, ['info']],
   ['a disk that cannot be opened', saying('Smartctl open device: /dev/sda failed'), ['unknown']],
@@ -98,10 +101,7 @@ test.each<[string, object, string[]]>([
   );
 });
 
-test('keeps the last result of a disk in standby, and reports a missing smartctl as unknown', async () => {
-  const reports = [{ smart_status: { passed: false } }, saying('Device is in STANDBY mode, exit(2)')];
-  const check = smartCheck(disks, async () => reports.shift() ?? {});
-  for (let run = 0; run < 2; run++) expect(await check.run()).toMatchObject([{ severity: 'danger' }]);
+test('reports a missing smartctl as unknown', async () => {
   const withoutTool = smartCheck(disks, () => Promise.reject(new Error('not installed')));
   expect(await withoutTool.run()).toMatchObject([{ severity: 'unknown' }]);
 });
@@ -157,31 +157,18 @@ test.each(['failed', 'metadata_read_only', 'out_of_data'])(
 );
 
 test.each([
-  [{ smart_status: { passed: false } }, ['danger']],
-  [{ smart_support: { available: false } }, []],
-])('after the report %j, rates a disk whose size drops to 0 as %j', async (report, severities) => {
-  const disk = { path: '/dev/sda', type: 'disk', size: 1, serial: 'S1' };
-  const check = smartCheck(
-    async () => [disk],
-    async () => report,
-  );
-  await check.run();
-  disk.size = 0;
-  expect((await check.run()).map(({ severity }) => severity)).toEqual(severities);
-});
-
-test.each([
   ['no SMART support', async () => ({ smart_support: { available: false } })],
   ['no status', async () => saying('Read Device Identity failed')],
   ['a timeout', () => Promise.reject(new Error('timed out'))],
-])('keeps the finding of a failing disk after %s, until the disk passes', async (_name, unreadable) => {
-  let read = async (): Promise<SmartReport> => ({ smart_status: { passed: false } });
+  ['standby', async () => saying('Device is in STANDBY mode, exit(2)')],
+])('does not take %s as evidence that a disk is healthy', async (_name, unreadable) => {
+  let read: () => Promise<SmartReport> = unreadable;
   const check = smartCheck(disks, () => read());
   await check.run();
-  read = unreadable;
-  for (let run = 0; run < 2; run++) expect(await check.run()).toMatchObject([{ severity: 'danger' }]);
-  read = async () => passed;
-  expect(await check.run()).toEqual([]);
+  expect(check.devices?.()).toEqual([{ id: 'smart-S1', subject: 'disk/sda', hasState: false }]);
+  read = async () => sasErrors('read', 12);
+  expect(await check.run()).toMatchObject([{ magnitude: 12 }]);
+  expect(check.devices?.()).toMatchObject([{ hasState: true }]);
 });
 
 test.each([

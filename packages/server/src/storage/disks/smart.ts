@@ -1,7 +1,9 @@
 /** Reads the SMART data of disks with `smartctl --json`. */
-import { runTool } from '../../host/process/tools.ts';
 
-interface AtaAttribute {
+import { runTool } from '../../host/process/tools.ts';
+import { remainingEndurance } from './endurance.ts';
+
+export interface AtaAttribute {
   readonly id: number;
   readonly name: string;
   readonly value: number;
@@ -14,6 +16,15 @@ interface AtaAttribute {
 
 export interface SmartReport {
   readonly smartctl?: { readonly messages?: readonly { readonly string: string }[] };
+  /** Only for a disk in the drive database of smartmontools. */
+  readonly model_family?: string;
+  readonly model_name?: string;
+  readonly ata_device_statistics?: {
+    readonly pages?: readonly {
+      readonly table?: readonly { readonly name: string; readonly value?: number }[];
+    }[];
+  };
+  readonly endurance_used?: { readonly current_percent?: number };
   readonly smart_support?: { readonly available?: boolean };
   readonly scsi_grown_defect_list?: number;
   /** By operation: `read`, `write` and `verify`. */
@@ -50,51 +61,27 @@ export async function readSmartReport(
 ): Promise<SmartReport> {
   const args = [
     '--json',
+    '--info',
     '--health',
     '--attributes',
-    // SAS disks report their uncorrected errors only in this log.
-    ...(path.startsWith('/dev/sd') ? ['--log=error'] : []),
-    ...(wakes ? [] : ['--info', '--nocheck=standby']),
+    // SAS disks report their uncorrected errors only in the error log. Page 7 has the endurance of a SATA SSD.
+    ...(path.startsWith('/dev/sd') ? ['--log=error', '--log=devstat,7'] : []),
+    ...(wakes ? [] : ['--nocheck=standby']),
     path,
   ];
   const { stdout } = await runTool('smartctl', args, { okCodes: allExitCodes, timeout: 15_000 });
   return JSON.parse(stdout) as SmartReport;
 }
 
-/**
- * Prefixes of the attributes whose normalized value counts down from 100 as the flash cells wear out, also where the
- * name says "used". The names are from the drive database of smartmontools. The first one that a disk has counts.
- */
-const wearAttributes = [
-  'Wear_Leveling_Count',
-  'Percent_Lifetime_Remain',
-  'Remaining_Lifetime_Perc',
-  'SSD_Life_Left',
-  'Media_Wearout_Indicator',
-  'Perc_Write/Erase_Ct_BC',
-  'Perc_Rated_Life_Remain',
-  'Lifetime_Left',
-  'PCT_Life_Remaining',
-  'Lifetime_Remaining',
-  'Percent_Life_Remaining',
-  'Percent_Lifetime_Used',
-  'Perc_Rated_Life_Used',
-];
-
 export function smartState(report: SmartReport): SmartState {
   const passed = report.smart_status?.passed;
   const health = passed === undefined ? 'UNKNOWN' : passed ? 'PASSED' : 'FAILED';
   const attributes = report.ata_smart_attributes?.table;
   const log = report.nvme_smart_health_information_log;
-  const percentUsed = log?.percentage_used ?? report.scsi_percentage_used_endurance_indicator;
-  const percentLeft = typeof percentUsed === 'number' ? 100 - percentUsed : undefined;
-  const [wear] = wearAttributes.flatMap(
-    (prefix) => attributes?.find(({ name }) => name.startsWith(prefix)) ?? [],
-  );
-  const wearout = wear?.value ?? percentLeft;
+  const wearout = remainingEndurance(report);
   return {
     health,
-    ...(wearout === undefined ? {} : { wearout: Math.max(0, wearout) }),
+    ...(wearout === undefined ? {} : { wearout }),
     ...(attributes ? { attributes } : {}),
     ...(log
       ? {
