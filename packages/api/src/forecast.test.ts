@@ -18,3 +18,18 @@ it('returns undefined without growth or with less than two days of data', () => 
   expect(daysUntilFull(points(gib, 1), gib)).toBeUndefined();
   expect(daysUntilFull([], gib)).toBeUndefined();
 });
+
+it.each([1, 5, 10])('does not extrapolate one import at point %i', (start) => {
+  const withImport = (perDay: number) =>
+    points(perDay, 5).map(({ time, used }, i) => ({
+      time,
+      used: used + (i < start ? 0 : i === start ? 200 : 500) * gib,
+    }));
+  expect(daysUntilFull(withImport(0), 400 * gib)).toBeUndefined();
+  expect(daysUntilFull(withImport(gib), 400 * gib)).toBeCloseTo(400);
+});
+
+it('extrapolates a step that repeats every week', () => {
+  const weekly = points(0, 30).map(({ time }, i) => ({ time, used: Math.floor(i / 14) * 70 * gib }));
+  expect(daysUntilFull(weekly, 100 * gib)).toBeLessThan(14);
+});

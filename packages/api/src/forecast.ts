@@ -10,10 +10,12 @@ export interface SpacePoint {
 const daySeconds = 86_400;
 /** A few hours of growth are not enough to predict months. */
 const minHistoryDays = 2;
+/** Points are averages over 12 hours, so a copy that takes a night raises up to three of them. */
+const stepDays = 1.5;
 
 /**
  * Returns the number of days until `free` bytes are used up, based on a linear regression over the points.
- * Returns undefined if they cover too few days or the usage is not growing.
+ * Returns undefined if they cover too few days or the usage has grown at most once.
  */
 export function daysUntilFull(points: readonly SpacePoint[], free: number): number | undefined {
   const [first, last] = [points[0], points.at(-1)];
@@ -24,5 +26,22 @@ export function daysUntilFull(points: readonly SpacePoint[], free: number): numb
   const spread = days.reduce((sum, day) => sum + (day - meanDay) ** 2, 0);
   const slope =
     points.reduce((sum, { used }, i) => sum + ((days[i] ?? 0) - meanDay) * (used - meanUsed), 0) / spread;
-  return slope > 0 ? free / slope : undefined;
+  const growth = Math.min(slope, growthWithoutLargestStep(points, first, last));
+  return growth > 0 ? free / growth : undefined;
+}
+
+/** Returns the growth in bytes per day that remains without the steepest period, such as that of one import. */
+function growthWithoutLargestStep(
+  points: readonly SpacePoint[],
+  first: SpacePoint,
+  last: SpacePoint,
+): number {
+  const rates = points.map((start) => {
+    const end = points.find(({ time }) => time >= start.time + stepDays * daySeconds) ?? last;
+    const seconds = last.time - end.time + (start.time - first.time);
+    const bytes = last.used - end.used + (start.used - first.used);
+    // Averages of a constant usage differ by rounding errors.
+    return seconds > 0 ? (Math.round(bytes) / seconds) * daySeconds : 0;
+  });
+  return Math.min(...rates);
 }
