@@ -1,7 +1,8 @@
 /** InfluxDB's line protocol, over UDP or the HTTP API of version 2. */
+import { egressRequest } from '../../host/net/egress-request.ts';
 import { type Exporter, packLines, type ServerSettings, sendTimeoutMs, testTimeoutMs } from './exporter.ts';
 import { groupsOf, isFiniteNumber, nanoseconds, type Snapshot, type Values } from './snapshot.ts';
-import { sendRequest, serverUrl, udpExporter } from './transports.ts';
+import { requireSuccess, sendRequest, serverUrl, udpExporter } from './transports.ts';
 
 export function influxdbExporter(settings: ServerSettings): Exporter {
   const { influxdbproto: protocol = 'udp', organization = 'proxmox', bucket = 'proxmox' } = settings;
@@ -18,19 +19,44 @@ export function influxdbExporter(settings: ServerSettings): Exporter {
       ...(token ? { authorization: `Token ${token}` } : {}),
     },
   };
+  let adapt: ((body: Buffer) => Buffer) | undefined;
   return {
     retries: true,
     encode: (snapshot) => packLines(influxdbLines(snapshot), settings['max-body-size'] ?? 25_000_000),
     async send(bodies, signal) {
       const timeoutMs = sendTimeoutMs(timeout);
-      for (const body of bodies)
-        await sendRequest(writeUrl, { ...request, method: 'POST', body, timeoutMs, signal });
+      const post = (body: Buffer) =>
+        egressRequest(writeUrl, { ...request, method: 'POST', body, timeoutMs, signal });
+      for (const body of bodies) {
+        let response = await post(adapt?.(body) ?? body);
+        if (response.status === 400 || response.status === 422) {
+          const remedy = response.body.includes("'type', expected iox::column_type::field")
+            ? withoutTypeTag
+            : withoutTypeField;
+          if (remedy !== adapt) response = await post(remedy(body));
+          if (response.status < 300) adapt = remedy;
+        }
+        requireSuccess(response);
+      }
     },
     async test() {
       await sendRequest(url('health'), { ...request, method: 'GET', timeoutMs: testTimeoutMs(timeout) });
     },
   };
 }
+
+const editSystemLines = (body: Buffer, unwanted: RegExp): Buffer =>
+  Buffer.from(String(body).replace(/^system,.*/gm, (line) => line.replace(unwanted, '')));
+
+/**
+ * In Proxmox VE's measurement `system`, `type` is both a tag and a field, which InfluxDB 3 refuses. Dashboards may
+ * query either, so the field is only omitted for a server that accepts a request without it after refusing it.
+ */
+const withoutTypeField = (body: Buffer): Buffer =>
+  editSystemLines(body, /,type="[\w-]+"|(?<= )type="[\w-]+",/);
+
+/** For a database in which the line of a container has already made `type` a field. */
+const withoutTypeTag = (body: Buffer): Buffer => editSystemLines(body, /,type=[\w-]+(?= )/);
 
 type Tags = Readonly<Record<string, string | number>>;
 

@@ -7,7 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { egressConnectOptions } from '../../host/net/egress-policy.ts';
-import { type EgressRequest, egressRequest, explainConnectionError } from '../../host/net/egress-request.ts';
+import {
+  type EgressRequest,
+  type EgressResponse,
+  egressRequest,
+  explainConnectionError,
+} from '../../host/net/egress-request.ts';
 import { type Exporter, packLines, type ServerSettings, sendTimeoutMs, testTimeoutMs } from './exporter.ts';
 import type { Snapshot } from './snapshot.ts';
 
@@ -123,7 +128,10 @@ export function serverUrl(protocol: string, { server, port }: ServerSettings, pa
 
 /** Returns the start of the body if the status is 2xx. The error omits the body, which may repeat credentials. */
 export async function sendRequest(url: string, request: EgressRequest): Promise<string> {
-  const { status, body } = await egressRequest(url, request);
+  return requireSuccess(await egressRequest(url, request));
+}
+
+export function requireSuccess({ status, body }: EgressResponse): string {
   if (status >= 200 && status < 300) return body;
   const text =
     status === 401 || status === 403
