@@ -1,12 +1,20 @@
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { createKey } from '../../cluster/pki/issuing.ts';
 import { loadCertificate } from '../../cluster/pki/node-certificate.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
+import { dataPaths } from '../../host/paths.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import type { TaskRow } from '../../tasks/tasks.ts';
+import { testServices, testTask } from '../testing/services.ts';
+import { assertRenewable, orderCertificate } from './acme/certificate-tasks.ts';
 import { createPlugin } from './acme/plugins.ts';
+import { certificateId } from './acme/renewal-info.ts';
 import { userCertificate } from './certificates.fixture.ts';
 import { certificateCheck } from './health.ts';
 import { renewIfDue } from './renewal.ts';
@@ -162,4 +170,91 @@ test("reports the expiry of the node's certificate authority", async () => {
     'danger',
     'danger',
   ]);
+});
+
+type Reply = [status: number, retryAfter: number, body: object];
+
+/** Gives the node an account on a scripted ACME server. Returns the orders and the queries that it receives. */
+async function scriptedAuthority(store: MemoryStore, windowDays: () => number, orderReplies: Reply[] = []) {
+  const seen = { queries: [] as string[], orders: [] as { replaces?: string; time: number }[] };
+  const inDays = (days: number) => new Date(Date.now() + days * 86_400_000).toISOString();
+  const replyTo = (path: string, body: string): Reply => {
+    if (path.startsWith('/info/')) {
+      seen.queries.push(path.slice('/info/'.length));
+      return [200, 7200, { suggestedWindow: { start: inDays(windowDays()), end: inDays(windowDays() + 1) } }];
+    }
+    if (path !== '/order')
+      return [200, 0, { newNonce: `${url}/nonce`, newOrder: `${url}/order`, renewalInfo: `${url}/info` }];
+    seen.orders.push({
+      ...JSON.parse(String(Buffer.from(JSON.parse(body).payload, 'base64url'))),
+      time: Date.now(),
+    });
+    return orderReplies.shift() ?? [500, 0, {}];
+  };
+  const server = createServer(async (request, response) => {
+    const [status, seconds, body] = replyTo(request.url ?? '', (await request.toArray()).join(''));
+    response
+      .writeHead(status, { 'retry-after': String(seconds), 'replay-nonce': 'a' })
+      .end(JSON.stringify(body));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const url: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const account = { key: createKey(), directory: url, location: `${url}/1`, account: { status: 'valid' } };
+  await store.commit(
+    [],
+    [
+      { path: 'priv/acme/default', text: JSON.stringify(account) },
+      { path: 'nodes/pve1/config', text: 'acmedomain0: pve.example.org\n' },
+    ],
+  );
+  return seen;
+}
+
+test('encodes a serial number whose first bit is set with a leading zero', () => {
+  const raw = Buffer.from('0603551d2304183016801469885b6b87464041e1b37b847ba0ae2cde01c8d4', 'hex');
+  expect(certificateId({ raw, serialNumber: '87654321' })).toBe('aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE');
+});
+
+test('renews early when the authority moves the window, and queries only as often as it asks', async () => {
+  const { store, tick, started } = await nodeWith('acme');
+  let days = 60;
+  const { queries } = await scriptedAuthority(store, () => days);
+  await tick(0);
+  days = -2;
+  await tick(1);
+  expect([queries.length, started.length]).toEqual([1, 0]);
+  await tick(2);
+  expect([queries.length, started.length]).toEqual([2, 1]);
+  assertRenewable(pki, false);
+});
+
+test('renews in time although the window is after the expiry', async () => {
+  const { store, tick, started } = await nodeWith('acme');
+  await scriptedAuthority(store, () => 200);
+  await tick(due);
+  expect(started).toHaveLength(0);
+  await tick(68 * 24);
+  expect(started).toHaveLength(1);
+});
+
+test('waits for a busy authority, and starts no renewal until its rate limit has ended', async () => {
+  const { store, tick, started, endTask } = await nodeWith('acme');
+  const { queries, orders } = await scriptedAuthority(store, () => -2, [
+    [409, 0, { detail: 'already replaced' }],
+    [503, 1, {}],
+    [429, 30 * 3600, { detail: 'too many certificates' }],
+  ]);
+  await tick(0);
+  const services = testServices({ store, paths: { ...dataPaths(pki), pki } });
+  await expect(orderCertificate(services, testTask(), () => {})).rejects.toThrow(
+    /after .*too many certificates/,
+  );
+  expect(orders.map(({ replaces }) => replaces)).toEqual([queries[0], undefined, undefined]);
+  expect((orders[2]?.time ?? 0) - (orders[1]?.time ?? 0)).toBeGreaterThan(900);
+  endTask('rate limit');
+  for (const hours of [1, 29]) await tick(hours);
+  expect(started).toHaveLength(1);
+  await tick(31);
+  expect(started).toHaveLength(2);
 });

@@ -2,15 +2,18 @@
  * Starts the renewal of an ACME certificate when it is due. The state is on disk, so that restarts neither lose a
  * failure nor run into the rate limits of the certificate authority.
  */
+
 import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { certificateRenew } from '@ryokan/api/methods/node/certificates.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
-import { readWebCertificate, renewalTime, type WebCertificate } from './web-certificate.ts';
+import { isRateLimited, plannedRenewal, refreshRenewalInfo } from './acme/renewal-info.ts';
+import { readWebCertificate, type WebCertificate } from './web-certificate.ts';
 
 export interface RenewalState {
   /** The certificate that the attempts were for. */
@@ -24,6 +27,7 @@ export interface RenewalState {
 }
 
 export interface RenewalParts {
+  readonly store: ConfigStore;
   readonly paths: Pick<DataPaths, 'pki'>;
   readonly settings: { readonly node: string };
   readonly tasks: Pick<Tasks, 'start' | 'get'>;
@@ -53,8 +57,10 @@ export function retryDelayMs({ failures, lastAttempt }: RenewalState, { leaf }: 
 
 /** Advances the renewal by one step and returns without waiting for its task. */
 export async function renewIfDue(parts: RenewalParts, web: WebCertificate, now = Date.now()): Promise<void> {
-  if (web.source !== 'acme' || now < renewalTime(web.leaf)) return;
-  const { paths, settings, tasks } = parts;
+  if (web.source !== 'acme') return;
+  const { store, paths, settings, tasks } = parts;
+  await refreshRenewalInfo(store, settings.node, paths.pki, web.leaf, now);
+  if (now < plannedRenewal(paths.pki, web.leaf)) return;
   const fingerprint = web.leaf.fingerprint256;
   const stored = readRenewalState(paths.pki);
   // The time of the last attempt also applies to a new certificate, in case a wrong clock makes each one due at once.
@@ -69,7 +75,7 @@ export async function renewIfDue(parts: RenewalParts, web: WebCertificate, now =
     return recordFailure(parts, web, state, task?.status ?? 'the task was interrupted');
   }
   // The absolute value keeps an attempt that was recorded under a wrong clock from blocking all later ones.
-  if (Math.abs(now - state.lastAttempt) < retryDelayMs(state, web)) return;
+  if (Math.abs(now - state.lastAttempt) < retryDelayMs(state, web) || isRateLimited(paths.pki, now)) return;
   const attempt = { ...state, lastAttempt: now };
   await writeState(paths.pki, attempt);
   try {

@@ -1,4 +1,5 @@
 /** The tasks that order, renew and revoke the web certificate, and their preconditions. */
+
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { expiresWithin } from '../../../cluster/pki/issuing.ts';
@@ -6,6 +7,7 @@ import { sectionValue } from '../../../config-store/documents/section-document.t
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Services } from '../../services.ts';
 import {
+  readUsableWebCertificate,
   readWebCertificate,
   readWebCertificateText,
   renewalTime,
@@ -17,6 +19,8 @@ import { withAcmeClient } from './client.ts';
 import { requireProviderScripts } from './dns-providers.ts';
 import { accountOfNode, type OrderPlan, planOrder } from './node-config.ts';
 import { obtainCertificate } from './order.ts';
+import { RetryLaterError } from './pacing.ts';
+import { plannedRenewal, rateLimitFile, replacedId } from './renewal-info.ts';
 
 type Parts = Pick<Services, 'store' | 'paths' | 'settings' | 'locks'>;
 
@@ -53,7 +57,10 @@ export function assertRenewable(pki: string, force: boolean | undefined): void {
         'certificate.uploaded',
       )`The current certificate was uploaded. Use the force option to replace it with one from ACME`,
     );
-  if (!expiresWithin(leaf, manualRenewalMs) && Date.now() < renewalTime(leaf))
+  if (
+    !expiresWithin(leaf, manualRenewalMs) &&
+    Date.now() < Math.min(renewalTime(leaf), plannedRenewal(pki, leaf))
+  )
     throw new RyokanError(
       'state',
       msg(
@@ -97,9 +104,21 @@ function changeCertificate(
 
 /** `assertAllowed` runs under the lock, because another task may have installed a certificate since the request. */
 export const orderCertificate = (parts: Parts, task: TaskContext, assertAllowed: () => void): Promise<void> =>
-  changeCertificate(parts, task, () => {
+  changeCertificate(parts, task, async () => {
     assertAllowed();
-    return obtainCertificate(parts.store, requireOrderPlan(parts), task);
+    const { pki } = parts.paths;
+    const current = readUsableWebCertificate(pki);
+    try {
+      return await obtainCertificate(
+        parts.store,
+        requireOrderPlan(parts),
+        task,
+        current && replacedId(pki, current.leaf),
+      );
+    } catch (error) {
+      if (error instanceof RetryLaterError) await rateLimitFile.write(pki, { retryAt: error.retryAt });
+      throw error;
+    }
   });
 
 export const revokeCertificate = (parts: Parts, task: TaskContext): Promise<void> =>

@@ -1,10 +1,12 @@
 /** Connects the `acme-client` library to the node's HTTP client. Only workers may call this: its settings are global. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Client, ClientOptions } from 'acme-client';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { AcmeAccount } from './accounts.ts';
 import { acmeRequest, parseJsonObject } from './directory.ts';
+import { Pacing, RetryLaterError } from './pacing.ts';
 
 export type { Client as AcmeClient };
 
@@ -24,15 +26,25 @@ export async function withAcmeClient<T>(
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const library = await loadLibrary();
+  const pacing = new Pacing(signal);
+  // The library's polling swallows errors, so a rate limit has to end the work from outside.
+  const rateLimit = new AbortController();
   // The adapter also bypasses the library's retries, which would sleep for hours after a rate limit.
   library.axios.defaults.adapter = async (config) => {
-    const { status, statusText, headers, body } = await acmeRequest(store, config.url ?? '', {
-      method: config.method === 'post' ? 'POST' : config.method === 'head' ? 'HEAD' : 'GET',
-      headers: config.method === 'post' ? { 'content-type': 'application/jose+json' } : {},
-      body: typeof config.data === 'string' ? config.data : undefined,
-      // Only root@pam can register an account, and with it the address of the server.
-      reach: 'any',
-      signal,
+    rateLimit.signal.throwIfAborted();
+    const { url = '' } = config;
+    const request = () =>
+      acmeRequest(store, url, {
+        method: config.method === 'post' ? 'POST' : config.method === 'head' ? 'HEAD' : 'GET',
+        headers: config.method === 'post' ? { 'content-type': 'application/jose+json' } : {},
+        body: typeof config.data === 'string' ? config.data : undefined,
+        // Only root@pam can register an account, and with it the address of the server.
+        reach: 'any',
+        signal,
+      });
+    const { status, statusText, headers, body } = await pacing.send(url, request).catch((error: unknown) => {
+      if (error instanceof RetryLaterError) rateLimit.abort(error);
+      throw error;
     });
     const plainHeaders = Object.entries(headers).map(([name, value]) => [name, String(value)]);
     return {
@@ -56,7 +68,7 @@ export async function withAcmeClient<T>(
   });
   try {
     // The library's polling does not know the signal.
-    return await Promise.race([work(client), rejectOnAbort(signal)]);
+    return await Promise.race([work(client), rejectOnAbort(signal), rejectOnAbort(rateLimit.signal)]);
   } catch (cause) {
     if (cause instanceof RyokanError || signal.aborted) throw cause;
     throw new RyokanError('failed', msg('certificate.refused')`The ACME request failed: ${textOf(cause)}`, {

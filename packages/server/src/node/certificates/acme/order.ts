@@ -15,16 +15,23 @@ import type { OrderPlan } from './node-config.ts';
 
 const defaultValidationDelaySeconds = 30;
 
-/** Orders a certificate with a new key. */
+/** Orders a certificate with a new key. `replaces` identifies its predecessor, which lifts some rate limits. */
 export function obtainCertificate(
   store: ConfigStore,
   plan: OrderPlan,
   task: TaskContext,
+  replaces?: string,
 ): Promise<WebCertificate> {
   const names = plan.domains.map(({ domain }) => domain);
   task.log(msg('certificate.ordering')`Ordering a certificate for ${names.join(', ')}`);
   return withAcmeClient(store, plan.account, task.signal, async (client) => {
-    const order = await client.createOrder({ identifiers: names.map((value) => ({ type: 'dns', value })) });
+    const request = { identifiers: names.map((value) => ({ type: 'dns', value })) };
+    const renewal = { ...request, replaces };
+    const order = await client.createOrder(renewal).catch((error: unknown) => {
+      if (replaces === undefined || error instanceof RyokanError) throw error;
+      // The server refuses a predecessor of another account, with other domains, or with an unfinished order.
+      return client.createOrder(request);
+    });
     // One domain at a time, because some DNS providers hold only one TXT record.
     for (const authorization of await client.getAuthorizations(order))
       if (authorization.status !== 'valid')

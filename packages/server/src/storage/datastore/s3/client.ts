@@ -3,14 +3,16 @@
  * with Signature Version 4:
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
  */
+
 import { createHash, createHmac } from 'node:crypto';
 import { Agent as HttpAgent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { retryAfterMs } from '../../../host/net/retry-after.ts';
 import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
 import { CertificateError, hostOf, TlsAgent } from '../tls-agent.ts';
-import { parseError, parseListPage, retryAfterMs, type StoredObject } from './responses.ts';
+import { parseError, parseListPage, type StoredObject } from './responses.ts';
 
 export interface Bucket {
   /** URL such as `https://s3.example.com`, including the port if it is not the default. */

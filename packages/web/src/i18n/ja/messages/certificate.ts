@@ -75,6 +75,7 @@ export const certificate = {
     'HTTP チャレンジ用のポート 80 を開けません: {0}。このポートを使用しているプログラムを停止するか、DNS プラグインを使用してください。',
   'certificate.recordFailed': 'ACME プラグイン「{0}」で TXT レコード {1} を変更できませんでした: {2}',
   'certificate.recordLeft': 'DNS プロバイダで TXT レコード {0} を削除してください: {1}',
+  'certificate.retryLater': 'ACME サーバから、{0} 以降に再試行するよう求められました: {1}',
   'certificate.refused': 'ACME の要求に失敗しました: {0}',
   'certificate.registered': 'ACME アカウント「{0}」を登録しました: {1}',
   'certificate.removed': '証明書を削除しました。以後はノード自身の証明書を提示します。',
