@@ -11,7 +11,7 @@ import { type Condition, ConflictError, type Write } from '../config-store/store
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
 import { type HostViews, noHostViews } from './host-views.ts';
 import { ModificationTimes, type TimedStore } from './modification-times.ts';
-import { assertValidDocument, hasReader } from './validate.ts';
+import { assertSavable, hasReader } from './validate.ts';
 
 export type Entry =
   | { readonly kind: 'file'; readonly text: string; readonly revision: number; readonly isFixed?: true }
@@ -119,8 +119,8 @@ export class ConfigTree {
   async write(path: string, text: string, revision: number): Promise<number> {
     const expected = revision || (this.recentlyDisplaced(path)?.restoredRevision ?? 0);
     try {
-      return await this.change(path, () => {
-        assertValidDocument(path, text, this.previousText(path));
+      return await this.change(path, async () => {
+        await assertSavable(path, text, this.previousText(path));
         return this.planWrite(
           path,
           this.views.toDocument(path, text),
@@ -169,12 +169,12 @@ export class ConfigTree {
 
   private async move(from: string, to: string): Promise<void> {
     this.assertWritable(from);
-    await this.change(to, () => {
+    await this.change(to, async () => {
       const doc = this.document(from);
       if (!doc) throw new RyokanError('not-found', `${from} does not exist`);
       const [old, next] = [parseGuestPath(from), parseGuestPath(to)];
       // A guest with an invalid value must still be able to leave a failed node.
-      assertValidDocument(to, doc.text, old && old.type === next?.type ? doc.text : this.previousText(to));
+      await assertSavable(to, doc.text, old && old.type === next?.type ? doc.text : this.previousText(to));
       const isGone = old && old.vmid !== next?.vmid;
       // An editor may rename a temporary file over a guest's config, but one guest's config must not replace
       // another's.
@@ -259,13 +259,12 @@ export class ConfigTree {
     return [vmlist, refusals, ...Object.keys(this.views.generated)];
   }
 
-  private async change(
-    path: string,
-    plan: () => { readonly conditions: readonly Condition[]; readonly writes: readonly Write[] },
-  ): Promise<number> {
+  private async change<
+    Plan extends { readonly conditions: readonly Condition[]; readonly writes: readonly Write[] },
+  >(path: string, plan: () => Plan | Promise<Plan>): Promise<number> {
     try {
       this.assertWritable(path);
-      const { conditions, writes } = plan();
+      const { conditions, writes } = await plan();
       const revision = await this.store.commit(conditions, writes, { author });
       await this.onEdit?.(path, false);
       return revision;

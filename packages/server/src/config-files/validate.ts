@@ -8,7 +8,7 @@ import { clusterOptionsSet } from '@ryokan/api/methods/cluster/cluster.ts';
 import { nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { parseUserConfig } from '../access/user-config.ts';
-import { CephConf } from '../ceph/config/ceph-conf.ts';
+import { assertCephReads, cephConfProblems } from '../ceph/config/conf-check.ts';
 import { type DocumentName, identifyDocument } from '../config-store/catalog/catalog.ts';
 import { fileLines, type LineProblem } from '../config-store/documents/file-text.ts';
 import { scanOptions } from '../config-store/documents/options-document.ts';
@@ -29,7 +29,7 @@ const textChecks: Partial<Record<DocumentName, Check>> = {
   users: (text) => parseUserConfig(text).problems,
   cronJobs: (text) => parseVzdumpCron(text).problems,
   usedGuestIds: usedGuestIdProblems,
-  cephConf: (text) => cephConfProblems(text),
+  cephConf: cephConfProblems,
   datacenterOptions: (text) => optionFileProblems(clusterOptionsSet.params.properties, text),
   nodeOptions: (text) => optionFileProblems(nodeConfigSet.params.properties, text),
   clusterFirewall: (text) => firewallProblems(firewallFields.cluster, text),
@@ -52,14 +52,6 @@ function checkOf(path: string): Check | undefined {
     return result.damage ? [{ line: result.line, reason: result.damage }] : [];
   };
 }
-
-const cephConfProblems = (text: string): LineProblem[] =>
-  new CephConf(text).invalidLines().map((line) => ({
-    line,
-    reason: msg(
-      'config.invalidCephLine',
-    )`write it as '[section]' or 'option = value', or Ceph rejects the whole file`,
-  }));
 
 function optionFileProblems(fields: Fields, text: string): LineProblem[] {
   const { entries, invalidLines } = scanOptions(text);
@@ -114,4 +106,10 @@ export function assertValidDocument(path: string, text: string, previousText?: s
     return index < 0;
   });
   if (errors.length > 0) throw new RyokanError('parameter', describeProblems(errors));
+}
+
+/** Like `assertValidDocument`. If another program reads the document, that program must accept it too. */
+export async function assertSavable(path: string, text: string, previousText?: string): Promise<void> {
+  assertValidDocument(path, text, previousText);
+  if (identifyDocument(path).name === 'cephConf') await assertCephReads(text, previousText);
 }

@@ -17,16 +17,21 @@ afterEach(async () => {
   await rm(etc, { recursive: true });
 });
 
-test.each(['./hosts.new', '/var/lib/ryokan', '127.0.0.1 localhost\npve2 192.0.2.2'])(
-  'keeps the hosts file if the new content is %j',
-  async (data) => {
-    await expect(writeHosts(data, undefined)).rejects.toMatchObject({ errors: { data: expect.any(String) } });
-    expect(readHosts().data).toBe(before);
-  },
-);
+test.each([
+  '192.0.2.2\u3000pve2',
+  '192.0.2.2 pve2\u00a0',
+  '\ufeff192.0.2.2 pve2',
+  '192.0.2.02 pve2',
+  './hosts.new',
+  '/var/lib/ryokan',
+  '127.0.0.1 localhost\npve2 192.0.2.2',
+])('keeps the hosts file if the new content is %j', async (data) => {
+  await expect(writeHosts(data, undefined)).rejects.toMatchObject({ errors: { data: expect.any(String) } });
+  expect(readHosts().data).toBe(before);
+});
 
 test('accepts comments, IPv6 zones and the lines that the hosts file already has', async () => {
-  const data = `${before}\n# note\n  ::1\tlocalhost # note\r\nfe80::1%lo my_host\n`;
+  const data = `${before}\n# a\u3000note\n  ::1\tlocalhost # note\r\nfe80::1%lo my_host\n`;
   await writeHosts(data, undefined);
   expect(readHosts().data).toBe(data);
 });

@@ -1,12 +1,15 @@
 /** Reads and writes the host's /etc/resolv.conf and /etc/hosts. */
+
+import { isIP } from 'node:net';
 import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
-import { parseIp, withoutZone } from '@ryokan/api/ip-address.ts';
+import { withoutZone } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { parseResolvConf } from '../../host/net/resolv-conf.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
+import { unusualSpaceProblem } from '../../util/unusual-space.ts';
 
 export function readDns(): { readonly search: string | undefined; readonly servers: readonly string[] } {
   const text = readTextIfPresent(systemFile('resolv.conf')) ?? '';
@@ -20,7 +23,12 @@ export async function writeDns(search: string, servers: readonly string[]): Prom
   const others = (readTextIfPresent(path) ?? '')
     .split('\n')
     .filter((line) => line !== '' && !/^\s*(search|domain|nameserver)\s/.test(line));
-  const lines = [`search ${search}`, ...servers.map((server) => `nameserver ${server}`), ...others, ''];
+  const lines = [
+    `search ${search.replace(/\s+/g, ' ')}`,
+    ...servers.map((server) => `nameserver ${server}`),
+    ...others,
+    '',
+  ];
   await writeSystemFile(path, lines.join('\n'));
 }
 
@@ -33,10 +41,15 @@ export function readHosts(): { data: string; digest: string } {
 export function assertHostsChangeValid(data: string, digest: string | undefined): void {
   const present = readHosts();
   if (digest !== undefined && digest !== present.digest) throw digestMismatch();
+  const lines = new Set(present.data.split('\n'));
+  for (const [index, line] of data.split('\n').entries()) {
+    const reason = lines.has(line) ? undefined : unusualSpaceProblem(line.split('#', 1).join());
+    if (reason) throw new ParameterError({ data: msg('config.problemInLine')`line ${index + 1}: ${reason}` });
+  }
   const known = new Set(present.data.split('\n').map((line) => line.trim()));
   const index = data.split('\n').findIndex((line) => {
     const address = /^[^\s#]+/.exec(line.trim())?.[0];
-    return address !== undefined && !known.has(line.trim()) && parseIp(withoutZone(address)) === undefined;
+    return address !== undefined && !known.has(line.trim()) && !isIP(withoutZone(address));
   });
   if (index < 0) return;
   throw new ParameterError({

@@ -58,6 +58,10 @@ export const config = {
   'config.beforeSection': 'この行の前に [OPTIONS] などのセクションのヘッダが必要です',
   'config.unknownHeader': '「{0}」はセクションのヘッダとして正しくありません',
   'config.accessUnknownPath': 'このバージョンにはないパスのため、このルールは効果がありません',
+  'config.unusualSpace': '全角スペースまたは不可視の空白文字 ({0}) を半角スペースに置き換えてください',
+  'config.indentedCephHeader':
+    'セクション見出しの前の空白を削除してください。Ceph がファイル全体を読み込めなくなります',
+  'config.rejectedByCeph': 'Ceph がこのファイルを読み込めません: {0}',
   'config.invalidCephLine':
     '「[セクション]」または「オプション = 値」の形式で書いてください。このままでは Ceph がファイル全体を拒否します',
   'config.invalidSecretLine':
