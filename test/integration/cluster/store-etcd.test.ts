@@ -42,6 +42,20 @@ describe.skipIf(missing)('single etcd member', () => {
     await store.close();
   });
 
+  test('forgets the history of deleted documents in etcd and the replica, and keeps all others', async () => {
+    const store = await openClusterNode(fresh());
+    for (const path of ['a', 'ab']) for (const text of ['1', null]) await put(store, path, text);
+    await put(store, 'ab', '2');
+    await store.forgetDeleted?.(Date.now() - 3600_000);
+    expect(await store.history('a')).toHaveLength(2);
+    await store.forgetDeleted?.(Date.now() + 1000);
+    expect(await store.history('a')).toEqual([]);
+    expect(await store.history('ab')).toHaveLength(3);
+    await put(store, 'a', '3');
+    expect(await store.history('a')).toMatchObject([{ text: '3' }]);
+    await store.close();
+  });
+
   test('keeps two stores isolated when one key prefix is a prefix of the other', async () => {
     const options = fresh();
     const [store, other] = await Promise.all([

@@ -2,7 +2,9 @@
  * The config store of a standalone or clustered node. Reads always come from `config.db`. In a cluster,
  * commits go to etcd, even in processes that opened the store before the node joined.
  */
+
 import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
@@ -174,6 +176,16 @@ export class NodeStore implements ConfigStore {
       });
     for (const entry of shared) all.set(entry.revision, entry);
     return [...all.values()].sort((a, b) => b.revision - a.revision).slice(0, limit);
+  }
+
+  async forgetDeleted(beforeMs: number): Promise<void> {
+    if (this.#options.refusal?.()) return;
+    for (const [path, revision] of this.#copy.deletionsBefore(beforeMs)) {
+      // The local entry goes last, so that the next call repeats a removal that etcd has not completed.
+      if (this.isClustered) await this.#cluster().forgetHistory(path, beforeMs);
+      await this.#copy.forgetHistory(path, revision);
+      await setImmediate();
+    }
   }
 
   async close(): Promise<void> {

@@ -82,6 +82,7 @@ export function withDryRunSupport(engine: ConfigStore): ConfigStore {
     watch: (prefix: string, onChange: (changes: readonly Change[]) => void) => engine.watch(prefix, onChange),
     history: (path: string, limit?: number): Promise<HistoryEntry[]> => engine.history(path, limit),
     historyIndex: engine.historyIndex,
+    forgetDeleted: async (beforeMs: number) => engine.forgetDeleted?.(beforeMs),
     close: () => engine.close(),
   };
   engines.set(handle, engine);

@@ -101,6 +101,8 @@ export interface ConfigStore {
   history(path: string, limit?: number): Promise<HistoryEntry[]>;
   /** Only stores with a `config.db` have it. */
   readonly historyIndex?: HistoryIndex | undefined;
+  /** Removes the history of the documents that were deleted before that time. Only the store of a node has it. */
+  forgetDeleted?(beforeMs: number): Promise<void>;
   close(): Promise<void>;
 }
 

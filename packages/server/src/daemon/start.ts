@@ -65,6 +65,7 @@ import { bootGuests } from './boot.ts';
 import { showConfigFiles } from './config-files-process.ts';
 import { createDispatcher, markReady, printLoginHelp, runGateway, socketServices } from './endpoints.ts';
 import { provideHostInterface } from './host-interface.ts';
+import { startHousekeeping } from './housekeeping.ts';
 import { releaseUnusedClaims, sweepDataFolder, sweepSpool } from './recovery.ts';
 
 /** Starts the node and returns a function that stops it. */
@@ -119,6 +120,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // The space reserve and the daily backup come before recovery, which writes to the databases.
     fromComponent('space reserve', daemon.space),
     fromStarter('config backups', () => backUpDaily(paths, log)),
+    fromStarter('housekeeping', () => startHousekeeping(services, core.db)),
     fromStarter('event log', () => recordEvents(store, services.eventLog, log)),
     fromStarter('KSM', () => startKsmControl(services)),
     fromStarter('login watch', () => closeStreamsOnRevocation(services)),

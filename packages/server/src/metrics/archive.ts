@@ -32,6 +32,15 @@ export class MetricsArchive {
     this.db.prepare<[string]>('DELETE FROM points WHERE series = ?').run(name);
   }
 
+  /** Removes the series without a point since that time, such as those of removed storages and migrated guests. */
+  forgetIdle(sinceSeconds: number): void {
+    this.db
+      .prepare<[number]>(
+        'DELETE FROM points WHERE series IN (SELECT series FROM points GROUP BY series HAVING max(time) < ?)',
+      )
+      .run(sinceSeconds);
+  }
+
   close(): void {
     this.db.close();
   }

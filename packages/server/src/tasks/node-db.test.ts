@@ -73,7 +73,7 @@ describe('task index', () => {
   test('trims the oldest finished tasks and keeps running tasks', () => {
     for (let n = 0; n < 10; n++) db.insertTask(row(n), 'm');
     for (let n = 1; n < 10; n++) db.endTask(`UPID:n:${n}`, 'OK', 1);
-    expect(db.trim(4)).toHaveLength(5);
+    expect(db.trim(4, 2)).toHaveLength(5);
     expect(db.running()).toHaveLength(1);
     expect(db.list({ source: 'all' }).total).toBe(5);
   });

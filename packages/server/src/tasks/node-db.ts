@@ -138,17 +138,31 @@ export class NodeDb {
   }
 
   /**
-   * Removes finished tasks beyond the newest `keep` from the index and returns their UPIDs. The caller must
-   * delete their logs.
+   * Removes the finished tasks that are neither among the newest `keep` of all tasks, nor among the newest
+   * `keepPerType` successful or unsuccessful ones of their type. Returns their UPIDs. The caller must delete the logs.
    */
-  trim(keep: number): string[] {
-    const upids = this.sql<[number], [string]>(
-      `DELETE FROM tasks WHERE endtime IS NOT NULL AND rowid <= (SELECT max(rowid) FROM tasks) - ? RETURNING upid`,
+  trim(keep: number, keepPerType: number): string[] {
+    const upids = this.sql<[number, number], [string]>(
+      `SELECT upid FROM tasks WHERE rowid <= (SELECT max(rowid) FROM tasks) - ? AND rowid IN (
+         SELECT seq FROM (
+           SELECT rowid AS seq, row_number() OVER (PARTITION BY type, status = 'OK' ORDER BY rowid DESC) AS position
+           FROM tasks WHERE endtime IS NOT NULL)
+         WHERE position > ?)`,
     )
-      .all(keep)
-      .map(([upid]) => upid);
-    for (const upid of upids) this.sql<[string]>('DELETE FROM status_texts WHERE upid = ?').run(upid);
+      .all(keep, keepPerType)
+      .flat();
+    this.removeTasks(upids);
     return upids;
+  }
+
+  removeTasks(upids: readonly string[]): void {
+    if (upids.length === 0) return;
+    this.db.transaction(() => {
+      for (const upid of upids) {
+        this.sql<[string]>('DELETE FROM tasks WHERE upid = ?').run(upid);
+        this.sql<[string]>('DELETE FROM status_texts WHERE upid = ?').run(upid);
+      }
+    });
   }
 
   /** Appends a line to the cluster log and deletes all but the newest `keep` lines. */

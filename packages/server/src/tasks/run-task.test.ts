@@ -2,7 +2,7 @@
  * Tests how task output gets from the worker to clients that read the log later. Lines are stored in English,
  * and their message IDs are stored separately.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -85,5 +85,26 @@ test("stores the message ID of a task's error in the task index", async () => {
   expect(row?.status).toBe("disk 'd' is broken");
   expect(row && textIn(row, 'status')).toMatchObject({ id: 'a.broken', values: ['d'] });
   db.insertTask(partial({ ...row, upid: `${upid}2` }), 'qemu.start');
-  expect(db.trim(1)).toEqual([upid]);
+  expect(db.trim(1, 0)).toEqual([upid]);
+});
+
+test('hides the tokens of URLs in the log, its translations, the events and the status', async () => {
+  const url = 'https://me:hunter2@example.com/s/hunter2hunter2AB34/a.iso?token=hunter2';
+  const { lines, told } = await logOf((task) => {
+    task.log(url);
+    task.progress(1, url);
+    throw new RyokanError('failed', msg('a.failed')`download of ${url} failed`);
+  });
+  expect(lines[0]).toBe('https://***@example.com/s/***/a.iso?***');
+  const texts = [...(await taskLogTexts(folder, upid))];
+  expect(JSON.stringify([lines, told, texts, db.task(upid)])).not.toContain('hunter2');
+});
+
+test('keeps the start and the end of a log that exceeds the size limit', async () => {
+  await logOf((task) => {
+    for (let line = 0; line < 4000; line++) task.log([line, 'x'.repeat(8192)].join(' '));
+  });
+  const text = readFileSync(taskLogPath(folder, upid), 'utf8');
+  expect(text.length).toBeLessThan(18 * 1024 ** 2);
+  expect(text.slice(-9000)).toMatch(/\n3999 x+\nTASK OK\n$/);
 });

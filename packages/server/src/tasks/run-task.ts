@@ -2,13 +2,15 @@
  * Runs a single task inside a worker process. Provides its context and log, rolls back on failure and records
  * the exit status.
  */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text, toSingleLine, withTexts } from '@ryokan/api/text.ts';
+import { hideCredentialsIn } from '../util/url-credentials.ts';
 import { withCurrentTask } from './current-task.ts';
 import type { Job, ToDaemon } from './messages.ts';
 import type { NodeDb } from './node-db.ts';
 import type { TaskContext } from './task.ts';
-import { TaskLogWriter } from './task-log.ts';
+import { LimitedLog, TaskLogWriter } from './task-log.ts';
 import type { UndoTable } from './undo.ts';
 
 export interface RunTaskOptions {
@@ -38,10 +40,11 @@ export async function runTask(
   const { upid } = job;
   const writer = new TaskLogWriter(options.logFolder, upid);
   let lines = 0;
-  const logLine = (line: AnyText) => {
+  const output = new LimitedLog((line) => {
     writer.line(line);
     send({ type: 'log', upid, line: { n: ++lines, ...withTexts({ t: line }) } });
-  };
+  });
+  const logLine = (line: AnyText) => output.add(hideCredentialsIn(line));
   const log = (line: AnyText) => {
     if (line instanceof Text) logLine(toSingleLine(line));
     else for (const part of line.split('\n')) logLine(part);
@@ -65,7 +68,7 @@ export async function runTask(
         type: 'progress',
         upid,
         fraction: Math.min(1, Math.max(0, fraction)),
-        ...withTexts({ note }),
+        ...withTexts({ note: note && hideCredentialsIn(note) }),
       });
     },
     undo: (name, args) => db.addUndo(upid, undos.withGuestUid({ name, args })),
@@ -84,10 +87,11 @@ export async function runTask(
     succeeded = true;
   } catch (error) {
     await withCurrentTask(context, () => undos.runAll(db, upid, log));
-    status = options.signal.aborted ? interrupted : toSingleLine(textOf(error));
+    status = options.signal.aborted ? interrupted : hideCredentialsIn(toSingleLine(textOf(error)));
     if (status === '') status = 'unknown error';
     log(taskError(status));
   }
+  output.end();
   await options.cleanUp?.();
   db.endTask(upid, status, Math.floor(Date.now() / 1000));
   send({ type: 'end', upid });

@@ -4,10 +4,10 @@
  * `<UPID>.texts`, one JSON object per line.
  */
 import { appendFileSync, mkdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
-import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
+import { type AnyText, msg, Text, type WireText } from '@ryokan/api/text.ts';
 import { isNoSpace } from '../host/files.ts';
 import { eachLine } from '../host/line-file.ts';
 
@@ -49,6 +49,41 @@ export class TaskLogWriter {
       if (!isNoSpace(error)) throw error;
     }
   }
+}
+
+const maxLogLength = 16 * 1024 * 1024;
+const keptLastLines = 200;
+
+/** Passes lines on until the log is full. From then on it keeps only the last ones, which explain the result. */
+export class LimitedLog {
+  private length = 0;
+  private readonly lastLines: AnyText[] = [];
+
+  constructor(private readonly write: (line: AnyText) => void) {}
+
+  add(line: AnyText): void {
+    if (this.length >= maxLogLength) {
+      if (this.lastLines.push(line) > keptLastLines) this.lastLines.shift();
+      return;
+    }
+    this.write(line);
+    this.length += String(line).length + 1;
+    if (this.length >= maxLogLength)
+      this.write(
+        msg(
+          'task.logFull',
+        )`The log has reached its size limit. Its last ${keptLastLines} lines follow when the task ends`,
+      );
+  }
+
+  end(): void {
+    for (const line of this.lastLines.splice(0)) this.write(line);
+  }
+}
+
+export async function taskLogBytes(folder: string, upid: string): Promise<number> {
+  const sizeOf = async (path: string) => (await stat(path).catch(() => undefined))?.size ?? 0;
+  return (await sizeOf(taskLogPath(folder, upid))) + (await sizeOf(textsPath(folder, upid)));
 }
 
 /** Returns the translatable messages of a task log, keyed by their English text. */

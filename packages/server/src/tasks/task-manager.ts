@@ -2,6 +2,7 @@
  * Manages tasks in the daemon. Starts them in workers, tracks their state and cleans up after workers that
  * died.
  */
+
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -17,7 +18,8 @@ import type { LogLine, ToDaemon } from './messages.ts';
 import { inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
 import { killProcessGroup } from './process-group.ts';
 import { interrupted, taskError, workerEnded } from './run-task.ts';
-import { removeTaskLog, TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
+import { TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
+import { trimTasks } from './task-retention.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
 import { deferredPrefix, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
@@ -47,8 +49,6 @@ interface RunningTask {
   readonly waiters: ((row: TaskRow) => void)[];
 }
 
-/** Number of finished tasks to keep in the index. */
-const maxFinishedTasks = 5000;
 /** The index is trimmed each time this many tasks have ended. */
 const trimEvery = 500;
 /** Time that a worker has to reconnect after a daemon restart. */
@@ -304,9 +304,7 @@ export class TaskManager implements Tasks {
 
   private async trim(): Promise<void> {
     this.endedSinceTrim = 0;
-    for (const upid of this.options.db.trim(maxFinishedTasks)) {
-      await removeTaskLog(this.options.logFolder, upid);
-    }
+    await trimTasks(this.options.db, this.options.logFolder);
   }
 
   private adopt(upid: string, worker: Worker): void {

@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { HistoryEntry } from '../store.ts';
 import { keptChanges } from '../transaction.ts';
-import { decode, encode, type KeyValue, keysUnder, type RangeRequest, toNumber } from './wire.ts';
+import { decode, encode, type KeyValue, keysUnder, type Range, type RangeRequest, toNumber } from './wire.ts';
 
 /** The JSON value of a key in the ring. */
 interface StoredEntry {
@@ -43,6 +43,10 @@ export class HistoryRings {
 
   key(path: string, slot: number): string {
     return encode(`${this.#ring(path)}${slot}`);
+  }
+
+  all(path: string): Range {
+    return keysUnder(this.#ring(path));
   }
 
   next({ slot }: RingEnd): number {

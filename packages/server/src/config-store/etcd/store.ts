@@ -135,6 +135,19 @@ export class EtcdStore {
     }
   }
 
+  /** Removes the history of a document if its last change is a deletion before that time. */
+  async forgetHistory(path: string, beforeMs: number): Promise<void> {
+    const [last] = await this.history(path, 1);
+    if (!last || last.text !== null || last.time >= beforeMs) return;
+    const ring = this.#rings.all(path);
+    // The comparison covers every slot, so it fails if the document has been created again.
+    const next = last.revision - this.#state().base + 1;
+    const compare = [{ ...ring, target: 'MOD', result: 'LESS', mod_revision: `${next}` }];
+    const request = { compare, success: [{ request_delete_range: ring }], failure: [] };
+    await this.#client.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + this.#timeout);
+    this.#ends.delete(path);
+  }
+
   /** Closes the store after its pending commits have finished. Used when a new store replaces it. */
   async retire(): Promise<void> {
     await this.follower.close();

@@ -8,8 +8,8 @@ export const schemaVersion = 1;
 
 /**
  * SQLite compares text bytewise (BINARY collation), so the primary key sorts paths in byte order. Each
- * document's newest `history` row is never deleted, for two reasons: the store's revision is the highest
- * revision in that table, and deletions are recorded only there.
+ * document's newest `history` row is kept, because the store's revision is the highest revision in that
+ * table, and deletions are recorded only there. Only `forgetDeleted` removes the rows of old deletions.
  */
 const tables = `
   CREATE TABLE IF NOT EXISTS documents (

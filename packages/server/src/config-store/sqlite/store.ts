@@ -241,6 +241,18 @@ export class SqliteStore implements ConfigStore {
     return { revision: changed ? revision : last, changed };
   }
 
+  /** Lists the documents that were deleted before that time, except by the last change, which holds the revision. */
+  deletionsBefore(timeMs: number): [path: string, revision: number][] {
+    const query = `SELECT path, revision FROM history AS deletion WHERE text IS NULL AND time < ?
+      AND revision = (SELECT max(revision) FROM history WHERE path = deletion.path)
+      AND revision < (SELECT max(revision) FROM history)`;
+    return this.#do(() => this.#database.prepare<[number], [string, number]>(query).all(timeMs));
+  }
+
+  async forgetHistory(path: string, upToRevision: number): Promise<void> {
+    await this.exclusively(() => this.#statements.forgetUpTo.run(path, upToRevision));
+  }
+
   /** Revision of the last change, including deletions. */
   get lastRevision(): number {
     return this.#revision();
@@ -312,6 +324,9 @@ function prepareStatements(database: SqliteDatabase) {
     forget: prepare<[path: string, olderThan: number]>(
       `DELETE FROM history WHERE path = ?1 AND time < ?2 AND revision <
          (SELECT revision FROM history WHERE path = ?1 ORDER BY revision DESC LIMIT 1 OFFSET ${keptChanges - 1})`,
+    ),
+    forgetUpTo: prepare<[path: string, revision: number]>(
+      'DELETE FROM history WHERE path = ? AND revision <= ?',
     ),
     history: prepare<[path: string, limit: number], HistoryRow>(
       'SELECT revision, time, author, text FROM history WHERE path = ? ORDER BY revision DESC LIMIT ?',

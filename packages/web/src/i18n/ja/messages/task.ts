@@ -17,6 +17,7 @@ export const task = {
   'task.endedWithWarnings': 'タスクは警告付きで終了しました (警告: {0})',
   'task.interrupted': 'タスクは停止されました',
   'task.daemonEnded': 'ノードが停止されました',
+  'task.logFull': 'ログがサイズの上限に達しました。最後の {0} 行は、タスクの終了時に出力されます。',
   'task.workerEnded': 'ワーカープロセスが予期せず終了しました',
   'task.undone': '元に戻しました: {0}',
   'task.notUndone': '元に戻せませんでした: {0}: {1}',
