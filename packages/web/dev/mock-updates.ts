@@ -11,6 +11,11 @@ const updates = [
   return { Package, Title, OldVersion, Version, Security, Origin: 'Debian', Arch: 'amd64' };
 });
 
+const kernels = ['running', 'fallback', undefined, undefined].map((keep, age) => {
+  const release = `6.12.${43 - age}+deb13-amd64`;
+  return { release, packages: [`linux-image-${release}`], size: 160e6, keep };
+});
+
 const repository = (suite: string, Enabled: number) => ({
   Types: ['deb'],
   URIs: ['http://deb.debian.org/debian'],
@@ -57,6 +62,7 @@ export const updateRoutes: readonly Route[] = [
     'GET /nodes/[^/]+/apt/(?:changelog|termlog)',
     () => ok('tzdata (2025b-4+deb13u1) trixie; urgency=medium\n'),
   ],
+  ['GET /nodes/[^/]+/apt/cleanup', () => ok({ kernels, downloads: 734e6, 'boot-free': 212e6, digest: 'c1' })],
   ['GET /nodes/[^/]+/apt/readiness', () => ok({ 'boot-id': 'a1', interfaces: [] })],
   ['GET /nodes/[^/]+/apt/transaction-changelogs', () => ok([])],
   [

@@ -7,6 +7,7 @@ import type { ParamValues } from '../arguments.ts';
 import type { CliMethod } from '../manifest.ts';
 import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
+import { cleanableList } from './cleanup-presenter.ts';
 import { networkStatus } from './network-presenters.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
@@ -258,6 +259,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvesm status': plainList(storageColumns, (row) => text(row.storage)),
   'pvesm list': plainList(volumeColumns, (row) => text(row.volid)),
   'pvesm alloc': (data) => (typeof data === 'string' ? `successfully created '${data}'\n` : undefined),
+  'pvenode updates cleanable': cleanableList,
   'pvesm reclaimable': reclaimableList,
   'pvesm adopt-backups': adoptionList('adopted'),
   'pvesm adoptable': adoptionList('pvesm adopt-backups would adopt'),

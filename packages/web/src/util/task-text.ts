@@ -35,6 +35,7 @@ const texts: Readonly<Record<string, Key>> = {
   bulkmigrate: 'task.migrateall',
   migrateall: 'task.migrateall',
   aptupdate: 'task.aptupdate',
+  aptcleanup: 'task.aptcleanup',
   aptupgrade: 'task.aptupgrade',
   clusterupdate: 'task.clusterupdate',
   selftest: 'task.selftest',

@@ -115,6 +115,57 @@ export const nodeAptUpgrade = defineMethod({
   cli: { command: 'pvenode updates install' },
 });
 
+export const nodeAptCleanupPlan = defineMethod({
+  id: 'nodes.apt.cleanupPlan',
+  verb: 'GET',
+  path: '/nodes/{node}/apt/cleanup',
+  extension: true,
+  description: 'Lists the installed kernels, and what a cleanup would remove.',
+  params: nodeOnly,
+  returns: Type.Object({
+    kernels: Type.Array(
+      Type.Object({
+        release: Type.String(),
+        packages: Names('Image, headers and build tools of the kernel.'),
+        size: Type.Integer({ renderer: 'bytes' }),
+        keep: Optional(Enum(['running', 'newest', 'fallback', 'pinned', 'required'])),
+      }),
+      { description: 'Newest first. A cleanup removes the kernels that have no reason in `keep`.' },
+    ),
+    downloads: Type.Integer({ renderer: 'bytes', description: 'Size of the downloaded packages.' }),
+    'boot-free': Optional(Type.Integer({ renderer: 'bytes', description: 'Free space in /boot.' })),
+    digest: Type.String({ description: 'Identifies the packages that a cleanup would remove.' }),
+  }),
+  permission: audits,
+  proxyTo: 'node',
+  cli: { command: 'pvenode updates cleanable' },
+});
+
+export const nodeAptCleanup = defineMethod({
+  id: 'nodes.apt.cleanup',
+  verb: 'POST',
+  path: '/nodes/{node}/apt/cleanup',
+  extension: true,
+  description:
+    'Removes old kernels and downloaded packages. The running kernel, its fallback and the newest one are kept.',
+  params: Type.Object({
+    node: Node(),
+    kernels: Optional(Type.Boolean({ default: true, description: 'Remove old kernels.' })),
+    downloads: Optional(Type.Boolean({ default: true, description: 'Remove downloaded packages.' })),
+    digest: Optional(
+      Type.String({
+        maxLength: 64,
+        description: 'Fail if the old kernels differ from those with this digest.',
+      }),
+    ),
+  }),
+  returns: Type.String(),
+  permission: modifies,
+  proxyTo: 'node',
+  task: { type: 'aptcleanup' },
+  cli: { command: 'pvenode updates clean' },
+});
+
 export const nodeAptStatus = defineMethod({
   id: 'nodes.apt.status',
   verb: 'GET',

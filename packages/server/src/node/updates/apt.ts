@@ -49,18 +49,6 @@ export const aptUmask = 0o022;
 export const withAptLock = <T>({ locks }: AptServices, signal: AbortSignal, work: () => Promise<T>) =>
   locks.with('apt', work, { timeout: 600_000, signal });
 
-/** Hides the login and the query of each URL, and the parts of its path that look like an access token. */
-export const hideCredentials = (text: string): string =>
-  text.replace(
-    /(:\/\/)([^\s/]+)([^\s?]*)(\?\S+)?/g,
-    (_url, start: string, host: string, path: string, query: string | undefined) =>
-      `${start}${host.replace(/^.+@/, '***@')}${path.replace(/(?<=\/)[\w=-]{16,}(?=\/|\W*$)/g, hideToken)}${query ? '?***' : ''}`,
-  );
-
-/** Names such as `non-free-firmware` and the timestamps of snapshot.debian.org are not tokens. */
-const hideToken = (part: string): string =>
-  /^(?:[a-z]+(?:[_-](?:[a-z]+\d{0,2}|\d{1,2}))*|\d{8}T\d{6}Z)$/.test(part) ? part : '***';
-
 /** Parses the control format of deb822(5), in which an indented line continues a field. */
 export const parseStanzas = (text: string): Stanza[] =>
   text

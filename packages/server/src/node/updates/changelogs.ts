@@ -1,11 +1,13 @@
 /** Reads the changelogs of installed packages, and downloads those of updates through apt. */
+
 import { existsSync } from 'node:fs';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptUpdateChangelogs } from '@ryokan/api/methods/node/package-history.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
-import { type AptServices, aptEnvironment, assertManagesPackages, hideCredentials } from './apt.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
+import { type AptServices, aptEnvironment, assertManagesPackages } from './apt.ts';
 import { readMaybeCompressed, type Transaction } from './history.ts';
 import { machinePackages } from './packages.ts';
 

@@ -127,3 +127,13 @@ test('detects a write lock on the lock file only while it is held', () => {
   expect(states()).toEqual([false, false, false]);
   db.close();
 });
+
+test('reports a failing refresh only after it has failed for more than two days', () => {
+  const idsAfter = (hours: number) =>
+    listFindingIds(securityLine('trixie-security'), 'trixie-security', 'trixie-security', {
+      error: 'no route',
+      failingSince: Date.now() / 1000 - hours * 3600,
+    });
+  expect(idsAfter(25)).toEqual([]);
+  expect(idsAfter(51)).toEqual(['package-lists']);
+});

@@ -1,9 +1,12 @@
 /** Health checks for pending security updates, required reboots and unfinished updates. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text, textIn } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import type { Services } from '../services.ts';
 import { readOnlyReason } from './apt.ts';
+import { bootSpace } from './boot-space.ts';
+import { cleanupFindings, planCleanup } from './cleanup.ts';
 import { isDpkgLocked } from './dpkg-lock.ts';
 import { brokenPackages, isInstalling } from './install.ts';
 import { machinePackages, type UpgradePlan } from './packages.ts';
@@ -14,6 +17,7 @@ import {
   listsOutdated,
   type RefreshState,
   readRefreshState,
+  withoutRecentFailure,
 } from './refresh.ts';
 import { Repositories } from './repositories.ts';
 import { readRun } from './rolling/record.ts';
@@ -30,6 +34,7 @@ export function updatesCheck(services: Pick<Services, 'paths' | 'settings'>): He
       ...packageFindings(await machinePackages.plan()),
       ...listFindings(readRefreshState(paths)),
       ...rebootFindings(),
+      ...cleanupFindings(await planCleanup(), bootSpace()),
     ],
     () => isInstalling(paths) || isDpkgLocked(),
   );
@@ -94,6 +99,7 @@ export function* packageFindings({
       'warning',
       msg('updates.securityPending')`Pending security updates: ${security.length}`,
       {
+        isCommon: true,
         evidence: security.slice(0, maxNamedPackages).join(', '),
         remedy: msg(
           'updates.installRemedy',
@@ -126,8 +132,9 @@ export function* listFindings(
   folder = listsFolder,
   repositories = new Repositories(),
 ): Generator<Finding> {
-  if (!areListsOutdated(state, folder)) {
-    if (!repositories.hasSecuritySource(folder))
+  const hasSecurityLists = repositories.hasSecuritySource(folder);
+  if (!areListsOutdated(hasSecurityLists ? withoutRecentFailure(state) : state, folder)) {
+    if (!hasSecurityLists)
       yield finding(
         'security-repository',
         'unknown',
@@ -143,6 +150,7 @@ export function* listFindings(
     return;
   }
   yield finding('package-lists', 'unknown', listsOutdated, {
+    isCommon: true,
     evidence: state.error,
     remedy: msg('updates.refreshRemedy')`Check the repositories and run 'pvenode updates refresh'`,
   });

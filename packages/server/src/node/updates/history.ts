@@ -1,4 +1,5 @@
 /** Reads the transactions and the terminal output that apt records in /var/log/apt. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify, stripVTControlCharacters } from 'node:util';
@@ -8,7 +9,8 @@ import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptHistory } from '@ryokan/api/methods/node/package-history.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
-import { hideCredentials, parseStanzas, type Stanza, terminalLines } from './apt.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
+import { parseStanzas, type Stanza, terminalLines } from './apt.ts';
 
 export type Transaction = ResultOf<typeof nodeAptHistory>[number];
 type Change = Transaction['packages'][number];

@@ -2,6 +2,7 @@
  * Installs updates. An interrupted dpkg leaves the machine half configured, so apt runs in its own session and
  * systemd scope and writes to files. It survives a restart of the daemon, a stop of the task and the worker's death.
  */
+
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,15 +14,10 @@ import { launch } from '../../host/process/launch.ts';
 import { readPidFile } from '../../host/process/pidfile.ts';
 import { hasSystemd } from '../../host/process/systemd.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import {
-  type AptServices,
-  aptEnvironment,
-  aptUmask,
-  hideCredentials,
-  terminalLines,
-  withAptLock,
-} from './apt.ts';
+import { type AptServices, aptEnvironment, aptUmask, terminalLines, withAptLock } from './apt.ts';
+import { assertKernelsFit, bootSpace, bootSpaceWarning } from './boot-space.ts';
 import { machinePackages, type UpgradePlan, upgradeArgs } from './packages.ts';
 import { bootProblem, type Machine, rebootReasons } from './reboot.ts';
 import {
@@ -152,6 +148,11 @@ export function installUpdates(
       // An interrupted installation may have left a new kernel.
       return adviseOnReboot(task, tools.machine);
     }
+    // A cluster update downloads first, so it learns of a full /boot before it moves any guest.
+    const space = bootSpace(tools.machine?.root);
+    assertKernelsFit(plan.updates, space);
+    const shortage = bootSpaceWarning(space);
+    if (shortage) task.warn(shortage);
     await run('apt-get', [...aptOptions, '--download-only', ...upgradeArgs], {
       env: aptEnvironment(services),
       umask: aptUmask,
@@ -228,7 +229,7 @@ export function logAptLine(task: Pick<TaskContext, 'log' | 'warn'>, line: string
 }
 
 /** Runs a command that must not be interrupted and copies its output to the task log. Resolves to its success. */
-async function runDetached(
+export async function runDetached(
   services: AptServices,
   command: readonly string[],
   task: TaskContext,

@@ -1,10 +1,12 @@
 /** Lists installed Debian packages and their pending updates. Nothing is downloaded or installed. */
+
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
 import { run } from '../../host/process/exec.ts';
-import { hideCredentials, parseStanzas, type Stanza } from './apt.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
+import { parseStanzas, type Stanza } from './apt.ts';
 
 export type Update = ResultOf<typeof nodeAptUpdates>[number];
 type Installed = ResultOf<typeof nodeAptVersions>[number];

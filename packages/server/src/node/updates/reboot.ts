@@ -14,13 +14,13 @@ export interface Machine {
   readonly bootTimeMs: number;
 }
 
-const thisMachine = (): Machine => ({
+export const thisMachine = (): Machine => ({
   root: '/',
   kernel: release(),
   bootTimeMs: Date.now() - uptime() * 1000,
 });
 
-const flavorOf = (kernel: string): string | undefined => /-([a-z][\w-]*)$/.exec(kernel)?.[1];
+export const flavorOf = (kernel: string): string | undefined => /-([a-z][\w-]*)$/.exec(kernel)?.[1];
 
 /** Returns the newest installed kernel of the running flavor, which is the one that the boot loader prefers. */
 function newestKernel({ root, kernel }: Machine): string | undefined {

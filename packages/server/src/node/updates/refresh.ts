@@ -1,4 +1,5 @@
 /** Refreshes the package lists, on request and once a day, and announces new updates. */
+
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,15 +16,9 @@ import { defineStateFile } from '../../host/records/state-file.ts';
 import { notify } from '../../notifications/outbox.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isInFuture } from '../../util/future-time.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
 import type { Services } from '../services.ts';
-import {
-  type AptServices,
-  aptEnvironment,
-  aptUmask,
-  hideCredentials,
-  readOnlyReason,
-  withAptLock,
-} from './apt.ts';
+import { type AptServices, aptEnvironment, aptUmask, readOnlyReason, withAptLock } from './apt.ts';
 import { machinePackages, type Update } from './packages.ts';
 import { readRun } from './rolling/record.ts';
 
@@ -31,6 +26,8 @@ import { readRun } from './rolling/record.ts';
 export interface RefreshState {
   readonly refreshed?: number;
   readonly error?: string | undefined;
+  /** First of the refreshes that have failed in a row. */
+  readonly failingSince?: number | undefined;
   /** Last refresh that was to announce new updates, whether it succeeded or not. */
   readonly daily?: number;
   /** Versions that a notification has announced, by package name. */
@@ -64,6 +61,15 @@ export function areListsOutdated({ error, refreshed }: RefreshState, folder = li
   return error !== undefined || isOld || !readDirOrEmpty(folder).some((name) => name.includes('_Packages'));
 }
 
+/** Covers the next two nightly refreshes. */
+const failureGraceSeconds = 50 * 3600;
+
+/** A mirror that is unreachable for one night needs no administrator. */
+export function withoutRecentFailure(state: RefreshState): RefreshState {
+  const since = state.failingSince ?? state.refreshed ?? 0;
+  return Math.abs(now() - since) < failureGraceSeconds ? { ...state, error: undefined } : state;
+}
+
 export const listsOutdated = msg(
   'updates.listsOutdated',
 )`The package lists are missing or outdated, so security updates may go unnoticed`;
@@ -85,7 +91,11 @@ export function refreshLists(
   return withAptLock(services, task.signal, async () => {
     if (options.notify) await changeState(paths, { daily: now() });
     const error = await runAptUpdate(services, options.quiet === true, task);
-    await changeState(paths, error === undefined ? { refreshed: now(), error } : { error });
+    const { failingSince = now() } = readRefreshState(paths);
+    await changeState(
+      paths,
+      error === undefined ? { refreshed: now(), error, failingSince: undefined } : { error, failingSince },
+    );
     // One unreachable repository must not hide the updates of the others.
     const { updates } = await machinePackages.simulateUpgrade().catch((cause: unknown) => {
       if (error === undefined) throw cause;

@@ -1,7 +1,7 @@
 import { chmodSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { hideCredentials } from './apt.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
 import { folderWith } from './folder-testbed.ts';
 import { Repositories } from './repositories.ts';
 
@@ -156,4 +156,22 @@ it('adds the security updates of firmware and contrib', async () => {
 it('lists a file with a colon in its name, which apt reads too', () => {
   const root = folderWith({ 'etc/apt/sources.list.d/home:ann.list': 'deb https://vendor.example/apt /\n' });
   expect(new Repositories(root).list().files).toHaveLength(1);
+});
+
+it.each([
+  ['deb http://a.example/debian trixie', 'Malformed entry'],
+  ['deb [signed-by=/other.gpg] http://b.example/debian trixie contrib', 'Conflicting values'],
+  ['deb http://a.example/debian trixie main\u3000contrib', 'U+3000'],
+])('does not enable %j, and reports it once it is enabled by hand', async (line, reason) => {
+  const first = 'deb [signed-by=/b.gpg] http://b.example/debian trixie main\n';
+  const withList = (text: string) =>
+    machine({ 'etc/apt/sources.list': first + text, 'etc/apt/sources.list.d/more.sources': '' });
+  const disabled = withList(`# ${line}\n`);
+  await expect(disabled.repositories.change(disabled.listPath, 1, true)).rejects.toThrow(reason);
+  const { repositories, listPath } = withList(`${line}\n`);
+  expect((await repositories.listChecked()).errors).toMatchObject([
+    { error: expect.stringContaining(reason) },
+  ]);
+  await repositories.change(listPath, 1, false);
+  expect((await repositories.listChecked()).errors).toEqual([]);
 });

@@ -1,4 +1,5 @@
 /** Lists, adds, enables and disables the apt repositories of the machine. */
+
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,7 +9,8 @@ import type { nodeAptRepositories } from '@ryokan/api/methods/node/repositories.
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { ensureDir, readDirOrEmpty, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { hideCredentials } from './apt.ts';
+import { hideCredentials } from '../../util/url-credentials.ts';
+import { sourceProblems } from './source-check.ts';
 import { parseSourceFile, type Repository, type SourceEntry } from './source-files.ts';
 
 type Listing = ResultOf<typeof nodeAptRepositories>;
@@ -90,6 +92,17 @@ export class Repositories {
     };
   }
 
+  /** Like `list`, with the errors that only apt finds. Their files stay listed, so that the entry can be disabled. */
+  async listChecked(): Promise<Listing> {
+    const listing = this.list();
+    const folder = join(this.root, 'etc/apt');
+    const problems = await sourceProblems(folder, this.read()).catch((error: unknown) => [
+      { path: folder, reason: messageOf(error) },
+    ]);
+    const errors = problems.map(({ path, reason }) => ({ path, error: String(reason) }));
+    return { ...listing, errors: [...listing.errors, ...errors] };
+  }
+
   async add(handle: string, digest?: string): Promise<void> {
     const standard = standardRepositories.find((candidate) => candidate.handle === handle);
     if (!standard) {
@@ -109,10 +122,10 @@ export class Repositories {
       );
     const path = join(this.root, 'etc/apt/sources.list.d', `${handle}.sources`);
     const found = findStandard(files, standard, codename);
-    if (found) return write(found.path, found.entry.withEnabled(true));
+    if (found) return this.writeChecked(found.path, found.entry.withEnabled(true));
     // Appending keeps the file's other entries, also if it is damaged.
     const before = readTextIfPresent(path)?.trimEnd();
-    await write(path, `${before ? `${before}\n\n` : ''}${stanzaOf(standard, codename, files)}`);
+    await this.writeChecked(path, `${before ? `${before}\n\n` : ''}${stanzaOf(standard, codename, files)}`);
   }
 
   /** Only a file that `list` reports can be changed. */
@@ -123,7 +136,8 @@ export class Repositories {
         'not-found',
         msg('updates.noRepository')`There is no repository at index ${index} of '${path}'`,
       );
-    if (enabled !== undefined) await write(path, entry.withEnabled(enabled));
+    if (enabled) await this.writeChecked(path, entry.withEnabled(true));
+    else if (enabled === false) await write(path, entry.withEnabled(false));
   }
 
   /**
@@ -140,6 +154,25 @@ export class Repositories {
     return readDirOrEmpty(listsFolder)
       .filter((name) => suites.some((suite) => isReleaseFileOf(suite, name)))
       .some((name) => isSecurityRelease(readTextIfPresent(join(listsFolder, name)) ?? '', codename));
+  }
+
+  /** A file that already has a problem does not block the change. */
+  private async writeChecked(path: string, text: string): Promise<void> {
+    const folder = join(this.root, 'etc/apt');
+    const files = this.read();
+    const faulty = [...files.filter(({ error }) => error), ...(await sourceProblems(folder, files))];
+    const changed = [...files.filter((file) => file.path !== path), { path, text }];
+    const added = (await sourceProblems(folder, changed)).find(
+      (problem) => !faulty.some((file) => file.path === problem.path),
+    );
+    if (added)
+      throw new RyokanError(
+        'state',
+        msg(
+          'updates.sourcesRejected',
+        )`The repository was not changed, because apt could not use it: ${added.reason}. Correct the file first`,
+      );
+    await write(path, text);
   }
 
   private readUnchanged(digest: string | undefined): SourceFile[] {

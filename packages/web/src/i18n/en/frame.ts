@@ -169,6 +169,7 @@ export const frame = {
   'task.qmdelsnapshot': 'VM {{id}} – Delete snapshot',
   'task.qmdestroy': 'VM {{id}} – Remove',
   'task.aptupdate': 'Refresh package lists',
+  'task.aptcleanup': 'Clean up packages',
   'task.aptupgrade': 'Install updates',
   'task.clusterupdate': 'Update cluster',
   'task.selftest': 'Self-test',

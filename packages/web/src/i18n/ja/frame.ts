@@ -169,6 +169,7 @@ export const frame = {
   'task.qmdelsnapshot': 'VM {{id}} – スナップショットの削除',
   'task.qmdestroy': 'VM {{id}} – 削除',
   'task.aptupdate': 'パッケージリストの更新',
+  'task.aptcleanup': 'パッケージのクリーンアップ',
   'task.aptupgrade': 'アップデートのインストール',
   'task.clusterupdate': 'クラスタアップデート',
   'task.selftest': 'セルフテスト',

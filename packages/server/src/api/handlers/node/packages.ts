@@ -1,4 +1,5 @@
 /** Handlers for the Debian packages and the apt repositories of a node. */
+
 import { release } from 'node:os';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -10,6 +11,8 @@ import {
   nodeAptUpdateChangelogs,
 } from '@ryokan/api/methods/node/package-history.ts';
 import {
+  nodeAptCleanup,
+  nodeAptCleanupPlan,
   nodeAptIndex,
   nodeAptReadiness,
   nodeAptRefresh,
@@ -36,6 +39,7 @@ import {
   transactionChangelogs,
   updateChangelogs,
 } from '../../../node/updates/changelogs.ts';
+import { cleanUp, planCleanup } from '../../../node/updates/cleanup.ts';
 import { AptHistory } from '../../../node/updates/history.ts';
 import { assertNotInstalling, installUpdates, isInstalling } from '../../../node/updates/install.ts';
 import { machinePackages } from '../../../node/updates/packages.ts';
@@ -49,6 +53,13 @@ export function packageTaskHandlers(table: HandlerTable, services: Services): vo
   table.onTask(nodeAptRefresh, {
     check: () => assertManagesPackages(services),
     run: (params, task) => refreshLists(services, params, task),
+  });
+  table.onTask(nodeAptCleanup, {
+    check() {
+      assertManagesPackages(services);
+      assertNotInstalling(services);
+    },
+    run: (params, task) => cleanUp(services, params, task),
   });
   table.onTask(nodeAptUpgrade, {
     check({ override }, { user }) {
@@ -84,6 +95,7 @@ export function packageHandlers(table: HandlerTable, services: Services): void {
     ),
   );
   table.on(nodeAptStatus, () => updateStatus(services));
+  table.on(nodeAptCleanupPlan, () => planCleanup());
   table.on(nodeAptReadiness, () => readiness(services));
   historyHandlers(table, services);
   repositoryHandlers(table, services);
@@ -113,7 +125,7 @@ function repositoryHandlers(table: HandlerTable, services: Services): void {
     edit(() => repositories.add(handle, digest));
   const change = ({ path, index, enabled, digest }: ParamsOf<typeof nodeAptRepositoryChange>) =>
     edit(() => repositories.change(path, index, enabled, digest));
-  table.on(nodeAptRepositories, () => repositories.list());
+  table.on(nodeAptRepositories, () => repositories.listChecked());
   table.on(nodeAptRepositoryAdd, (params) => add(params).then(() => null), { plan: add });
   table.on(nodeAptRepositoryChange, (params) => change(params).then(() => null), { plan: change });
 }

@@ -16,6 +16,21 @@ export const updates = {
     '一覧の表示後に、利用可能なアップデートが変わりました。内容を確認してからやり直してください。',
   'updates.keptBack':
     '次のパッケージは、保留またはピン留めされているか、依存関係を満たせないため、アップデートされません: {0}',
+  'updates.bootShortage': '/boot の空き容量は {0} ですが、カーネルのアップデートには約 {1} が必要です。',
+  'updates.cleanupRemedy':
+    '「pvenode updates clean」で、古いカーネルとダウンロード済みのパッケージを削除してください。',
+  'updates.bootFull': '何もインストールしていません。{0}。{1}',
+  'updates.bootRemedy':
+    '/boot のほかのファイルを削除するか、/boot を拡張してください。各カーネルを残す理由は「pvenode updates cleanable」で確認できます。',
+  'updates.cleanable': '古いカーネルとダウンロード済みのパッケージが {0} を使用しています。',
+  'updates.kernelsChanged':
+    '一覧の表示後に、削除対象のカーネルが変わりました。内容を確認してからやり直してください。',
+  'updates.downloadsRemoved': 'ダウンロード済みのパッケージ ({0}) を削除しました。',
+  'updates.noOldKernels': '削除できる古いカーネルはありません。',
+  'updates.removingKernel': 'カーネル {0} を削除しています。',
+  'updates.kernelNotRemoved': 'dpkg がカーネル {0} を削除できませんでした。タスクのログを確認してください。',
+  'updates.sourcesRejected':
+    'apt が読み込めなくなるため、リポジトリを変更しませんでした: {0}。先にファイルを修正してください。',
   'updates.nothingToInstall': 'インストールするアップデートはありません。',
   'updates.downloadDeferred':
     '以前のインストールが完了していないため、何もダウンロードしませんでした。次回のインストールで、残りの処理を完了してからアップデートをダウンロードします。',

@@ -26,6 +26,7 @@ import { CheckField } from '../../../forms/fields.tsx';
 import { useOverride } from '../../../forms/override-field.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
+import { CleanupDialog } from './cleanup-dialog.tsx';
 import { useUpdateTasks } from './use-update-tasks.ts';
 
 type Update = ResultOf<typeof nodeAptUpdates>[number];
@@ -111,6 +112,7 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
   // The dialog keeps the status that it was opened with, so that it confirms what the user has seen.
   const [toInstall, setToInstall] = useState<Status>();
   const [shown, setShown] = useState<Update>();
+  const [isCleaning, setCleaning] = useState(false);
   const refresh = () => void run(t('updates.refreshFailed'), () => api.call(nodeAptRefresh, { node }));
   return (
     <>
@@ -137,6 +139,14 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
                     {t('updates.refreshed')} <Time at={status['last-refresh']} />
                   </span>
                 )}
+                <Button
+                  size="sm"
+                  variant="secondary"
+                  isDisabled={isDisabled}
+                  onClick={() => setCleaning(true)}
+                >
+                  {t('updates.cleanup')}
+                </Button>
                 <Button size="sm" variant="secondary" isDisabled={isDisabled} onClick={refresh}>
                   {t('updates.refresh')}
                 </Button>
@@ -157,6 +167,7 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
       {toInstall ? (
         <InstallDialog node={node} status={toInstall} onClose={() => setToInstall(undefined)} />
       ) : null}
+      {isCleaning ? <CleanupDialog node={node} onClose={() => setCleaning(false)} /> : null}
       {shown ? <ChangelogDialog node={node} update={shown} onClose={() => setShown(undefined)} /> : null}
     </>
   );

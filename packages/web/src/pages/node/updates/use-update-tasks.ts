@@ -1,12 +1,12 @@
 import { clusterUpdatePlan, clusterUpdateStatus } from '@ryokan/api/methods/cluster/cluster-update.ts';
 import { nodeAptHistory } from '@ryokan/api/methods/node/package-history.ts';
-import { nodeAptStatus, nodeAptUpdates } from '@ryokan/api/methods/node/packages.ts';
+import { nodeAptCleanupPlan, nodeAptStatus, nodeAptUpdates } from '@ryokan/api/methods/node/packages.ts';
 import { useEffect } from 'react';
 import { useTasks } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { invalidate } from '../../../api/query.ts';
 
-const types = ['aptupdate', 'aptupgrade', 'clusterupdate'];
+const types = ['aptupdate', 'aptupgrade', 'aptcleanup', 'clusterupdate'];
 
 /** Reloads the page's data when an update task ends. Returns whether one is running on the node, or on any node. */
 export function useUpdateTasks(node?: string): boolean {
@@ -18,6 +18,7 @@ export function useUpdateTasks(node?: string): boolean {
             nodeAptStatus,
             nodeAptUpdates,
             nodeAptHistory,
+            nodeAptCleanupPlan,
             clusterUpdatePlan,
             clusterUpdateStatus,
           );

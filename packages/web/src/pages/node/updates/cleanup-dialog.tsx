@@ -1,0 +1,68 @@
+import { nodeAptCleanup, nodeAptCleanupPlan } from '@ryokan/api/methods/node/packages.ts';
+import { useState } from 'react';
+import { useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { CheckField } from '../../../forms/fields.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+
+/** Offers to remove old kernels and downloaded packages, and shows why the other kernels are kept. */
+export function CleanupDialog({ node, onClose }: { node: string; onClose: () => void }) {
+  const t = useT();
+  const format = useFormat();
+  const answer = useCall(nodeAptCleanupPlan, { node });
+  const [kernels, setKernels] = useState(true);
+  const [downloads, setDownloads] = useState(true);
+  const old = answer.data?.kernels.filter(({ keep }) => !keep) ?? [];
+  const hasDownloads = Boolean(answer.data?.downloads);
+  return (
+    <ConfirmDialog
+      title={t('updates.cleanupTitle', { node })}
+      confirm={t('updates.cleanup')}
+      disabled={!(kernels && old.length > 0) && !(downloads && hasDownloads)}
+      onClose={onClose}
+      run={() => api.call(nodeAptCleanup, { node, kernels, downloads, digest: answer.data?.digest ?? '' })}
+    >
+      <Loaded answer={answer}>
+        {(plan) => (
+          <div className="ry-updates-stack">
+            {old.length > 0 ? (
+              <CheckField
+                id="clean-kernels"
+                label={t('updates.cleanKernels', {
+                  size: format.bytes(old.reduce((sum, { size }) => sum + size, 0)),
+                  releases: old.map(({ release }) => release).join(', '),
+                })}
+                value={kernels}
+                onChange={setKernels}
+              />
+            ) : null}
+            {hasDownloads ? (
+              <CheckField
+                id="clean-downloads"
+                label={t('updates.cleanDownloads', { size: format.bytes(plan.downloads) })}
+                value={downloads}
+                onChange={setDownloads}
+              />
+            ) : null}
+            {old.length > 0 || hasDownloads ? null : <p>{t('updates.nothingToClean')}</p>}
+            <div className="ry-updates-lines">
+              {plan.kernels.map(({ release, keep }) =>
+                keep ? (
+                  <span key={release}>
+                    <span className="ry-id">{release}</span> ({t(`updates.keep.${keep}`)})
+                  </span>
+                ) : null,
+              )}
+              {plan['boot-free'] === undefined ? null : (
+                <span>{t('updates.bootFree', { size: format.bytes(plan['boot-free']) })}</span>
+              )}
+            </div>
+          </div>
+        )}
+      </Loaded>
+    </ConfirmDialog>
+  );
+}
