@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { withClusterLock } from './cluster-lock.ts';
 
@@ -80,4 +80,17 @@ it('takes over an expired lock on a later attempt if the timeout is shorter than
     await new Promise((resolve) => setTimeout(resolve, 350));
   }
   expect(await attempt()).toBe('mine');
+});
+
+it('counts the duration of the acquiring commit toward the expiry', async () => {
+  const store = new MemoryStore();
+  const commit = store.commit.bind(store);
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  vi.spyOn(store, 'commit').mockImplementationOnce((...args) => {
+    vi.advanceTimersByTime(50_000);
+    return commit(...args);
+  });
+  const work = withClusterLock(store, 'storage-san', async (assertHeld) => assertHeld(), { node: 'a' });
+  await expect(work).rejects.toThrow('could not be renewed');
 });

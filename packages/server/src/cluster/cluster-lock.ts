@@ -51,9 +51,8 @@ export async function withClusterLock<T>(
   const path = pathOf(name);
   const started = processStat(process.pid)?.startTime ?? 0;
   const me: Holder = { node, pid: process.pid, started, id: randomUUID(), renewed: 0 };
-  let revision = await acquire(store, name, me, { signal, timeout, expiry });
+  let { revision, startedAt: renewedAt } = await acquire(store, name, me, { signal, timeout, expiry });
   let renewed = 0;
-  let renewedAt = performance.now();
   let renewal = Promise.resolve();
   const timer = setInterval(() => {
     renewal = renewal
@@ -98,7 +97,7 @@ async function acquire(
   name: string,
   me: Holder,
   { signal, timeout, expiry }: { signal: AbortSignal | undefined; timeout: number; expiry: number },
-): Promise<number> {
+): Promise<{ revision: number; startedAt: number }> {
   const path = pathOf(name);
   let seen = sightings.get(store)?.get(name);
   const tryAcquire = async () => {
@@ -107,20 +106,23 @@ async function acquire(
     if (!doc || isDead(doc, me.node) || performance.now() - (seen?.since ?? 0) > expiry) {
       try {
         const condition = { path, revision: doc?.revision ?? 0 };
-        return await store.commit([condition], [{ path, text: JSON.stringify(me) }], { author: me.node });
+        // Other nodes count the expiry from when they see the lock, which can be long before a slow commit returns.
+        const startedAt = performance.now();
+        const write = { path, text: JSON.stringify(me) };
+        return { revision: await store.commit([condition], [write], { author: me.node }), startedAt };
       } catch (error) {
         if (!(error instanceof ConflictError)) throw error;
       }
     }
     return undefined;
   };
-  const revision = await waitUntil(tryAcquire, {
+  const acquired = await waitUntil(tryAcquire, {
     intervalMs: 20,
     maxIntervalMs: 500,
     timeoutMs: timeout,
     signal,
   });
-  if (revision !== undefined) return revision;
+  if (acquired) return acquired;
   if (seen) sightings.set(store, new Map(sightings.get(store)).set(name, seen));
   const doc = store.get(path);
   const holder = doc ? holderOf(doc)?.node : undefined;
