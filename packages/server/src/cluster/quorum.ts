@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
+import { cpuSlowdown } from '../util/slowdown.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { Membership } from './membership.ts';
 
@@ -33,7 +34,7 @@ const lossFile = (paths: DataPaths): string => join(paths.run, 'no-quorum');
 /** Returns an error if quorum is known to be lost, or undefined otherwise. */
 export function quorumLoss(paths: DataPaths): RyokanError | undefined {
   const loss = readLoss(paths);
-  if (!loss || Date.now() - loss.time > markerMaxAgeMs) return undefined;
+  if (!loss || Date.now() - loss.time > markerMaxAgeMs * cpuSlowdown()) return undefined;
   const missing = loss.missing.join(', ');
   const text =
     missing === ''
@@ -108,7 +109,7 @@ export class QuorumWatch {
       this.good = !this.parts.membership.members || (await this.parts.membership.hasQuorum());
       if (this.closed) return;
       if (this.good) this.regain();
-      else if (performance.now() - this.lastGood > electionGraceMs) this.lose();
+      else if (performance.now() - this.lastGood > electionGraceMs * cpuSlowdown()) this.lose();
     } catch (error) {
       recordUnexpected(error, 'the watch on the quorum');
     }

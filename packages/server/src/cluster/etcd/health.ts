@@ -8,6 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { toNumber } from '../../config-store/etcd/wire.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { type Histogram, histogramDelta, histogramQuantile, readMetrics } from './metrics.ts';
 
 /** Times are in ms and sizes in bytes. */
@@ -146,7 +147,10 @@ export function timedRequest(
     const begin = performance.now();
     const options = { agent, method: body === undefined ? 'GET' : 'POST' };
     const httpRequest = (base.startsWith('https:') ? https : http).request(new URL(path, base), options);
-    const timer = setTimeout(() => httpRequest.destroy(new Error('no answer in time')), requestTimeoutMs);
+    const timer = setTimeout(
+      () => httpRequest.destroy(new Error('no answer in time')),
+      requestTimeoutMs * cpuSlowdown(),
+    );
     const fail = (error: Error) => {
       clearTimeout(timer);
       reject(error);

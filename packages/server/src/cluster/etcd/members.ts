@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
 import { grpcCode } from '../../config-store/etcd/wire.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 
 export interface EtcdMember {
   readonly id: string;
@@ -32,7 +33,7 @@ export class EtcdMembers {
     // etcd 3.4 returns the member list from local state. A linearizable read first ensures that this state is
     // current.
     const key = { key: Buffer.from('/').toString('base64'), count_only: true };
-    await this.client.request('/v3/kv/range', key, Date.now() + timeoutMs);
+    await this.client.request('/v3/kv/range', key, Date.now() + timeoutMs * cpuSlowdown());
     const { members = [] } = await this.request<{ members?: readonly WireMember[] }>('list', {});
     return members.map(memberOf);
   }
@@ -79,6 +80,10 @@ export class EtcdMembers {
   }
 
   private request<Answer>(action: string, body: object): Promise<Answer> {
-    return this.client.request<Answer>(`/v3/cluster/member/${action}`, body, Date.now() + requestTimeoutMs);
+    return this.client.request<Answer>(
+      `/v3/cluster/member/${action}`,
+      body,
+      Date.now() + requestTimeoutMs * cpuSlowdown(),
+    );
   }
 }

@@ -2,9 +2,11 @@
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { prefix } from '../../config-store/etcd-connection.ts';
 import { generationKey } from '../../config-store/generation.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
 import type { EtcdReconcilerOptions } from './reconciler.ts';
 
+/** A timeout closes the connection, so this must also cover the TLS handshake of the next request. */
 const responseTimeoutMs = 1500;
 
 export class QuorumProbe {
@@ -21,7 +23,7 @@ export class QuorumProbe {
     }
     const key = { key: generationKey(prefix), keys_only: true };
     try {
-      await this.current.client.request('/v3/kv/range', key, Date.now() + responseTimeoutMs);
+      await this.current.client.request('/v3/kv/range', key, Date.now() + responseTimeoutMs * cpuSlowdown());
       return true;
     } catch {
       return false;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { openConfigStore } from '../config-store.ts';
 import { generationKey } from '../generation.ts';
 import { generationText } from '../sqlite/replica.ts';
@@ -104,4 +104,20 @@ test('accepts commits again when the daemon starts after an interrupted upload',
   onTestFinished(() => store.close());
   await store.commit([], [{ path: 'a', text: '1' }]);
   expect(store.get('a')?.text).toBe('1');
+});
+
+test('sends no further ping while a slow member has not responded to the last one', async () => {
+  const { copy, load } = openReplica();
+  const value = encode(await load('same', 0, { a: 'text' }));
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const request = async () => ({ header: { revision: '3' }, kvs: [{ value }] });
+  const ping = vi.fn(() => new Promise(() => {}));
+  const watch = (_request: unknown, _onMessage: unknown, signal: AbortSignal) =>
+    new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
+  const follower = new EtcdFollower(partial({ request, ping, watch }), '/r', copy, 1000);
+  follower.begin();
+  await vi.advanceTimersByTimeAsync(2500);
+  await follower.close();
+  expect(ping).toHaveBeenCalledTimes(1);
 });

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../host/every.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { generationKey, raiseRevisions } from '../generation.ts';
 import { baseOf, idOf, type RemoteTransaction } from '../sqlite/replica.ts';
 import type { SqliteStore } from '../sqlite/store.ts';
@@ -87,7 +88,8 @@ export class EtcdFollower {
    * changes.
    */
   renew(): void {
-    if (!this.#isTaking && performance.now() - this.#heard > maxSilenceMs) this.#lost?.abort();
+    if (!this.#isTaking && performance.now() - this.#heard > maxSilenceMs * cpuSlowdown())
+      this.#lost?.abort();
   }
 
   async close(): Promise<void> {
@@ -199,8 +201,9 @@ export class EtcdFollower {
     this.#heard = performance.now();
     const timer = every('the ping of etcd', ping.interval, () => {
       const request: RangeRequest = { key: generationKey(this.#prefix), serializable: true };
-      this.#client
-        .ping<RangeResponse>('/v3/kv/range', request, ping.timeoutMs)
+      // Pings must not overlap: each would open another TLS connection to a member that is already slow.
+      return this.#client
+        .ping<RangeResponse>('/v3/kv/range', request, ping.timeoutMs * cpuSlowdown())
         .then(({ kvs }) => {
           // A quiet watch would not reveal that another process has reloaded the replica from elsewhere.
           if (generationOf(kvs) !== this.#copy.replica.state()?.generation) lost.abort();

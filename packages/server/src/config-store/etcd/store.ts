@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { generationKey } from '../generation.ts';
 import type { ReplicaState } from '../sqlite/replica.ts';
 import type { SqliteStore } from '../sqlite/store.ts';
@@ -42,7 +43,7 @@ export interface EtcdOptions {
   /** Common prefix of all keys, for example `/ryokan`. */
   readonly prefix: string;
   readonly tls?: EtcdTls | undefined;
-  /** Timeout in ms after which a commit rejects with 'unavailable'. Defaults to 5000. */
+  /** Timeout in ms after which a commit rejects with 'unavailable'. Defaults to 5000, or more on a slow CPU. */
   readonly timeout?: number | undefined;
   /** The limits that etcd was started with, if they differ from the defaults. */
   readonly limits?: EtcdLimits | undefined;
@@ -71,7 +72,7 @@ export class EtcdStore {
   #closing: Promise<void> | undefined;
 
   constructor(copy: SqliteStore, options: EtcdOptions) {
-    const { endpoints, prefix, tls, timeout = 5000, limits = defaultLimits } = options;
+    const { endpoints, prefix, tls, timeout = 5000 * cpuSlowdown(), limits = defaultLimits } = options;
     this.#copy = copy;
     this.#client = new EtcdClient(endpoints, tls);
     this.#timeout = timeout;
@@ -293,7 +294,7 @@ export class EtcdStore {
       if (now - startTime > 15) wait = Math.min(wait * 1.5, 20);
       if (this.#closing || now >= deadline) return false;
       if (now - startTime >= selfFollowDelayMs) this.follower.begin();
-      if (now - startTime >= stuckWatchTimeoutMs) this.follower.renew();
+      if (now - startTime >= stuckWatchTimeoutMs * cpuSlowdown()) this.follower.renew();
       await sleep(wait);
     }
     // Notify watchers before the commit resolves.
