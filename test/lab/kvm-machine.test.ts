@@ -172,13 +172,21 @@ test('a second node starts in a network namespace', async () => {
       ryokan up --detach --node second --listen 0.0.0.0 ${onSecond} >/dev/null'`);
 });
 
+test('the nodes form a cluster that keeps its quorum on the slow CPU', async () => {
+  await machine.run(`pvecm create lab --link0 192.0.2.2
+    join=$(pvecm token --output-format json)
+    field() { grep -oP '"'$1'": ?"\\K[^"]+' <<<$join; }
+    field token | pvecm add 192.0.2.2 --link0 192.0.2.3 --fingerprint $(field fingerprint) --join-token ${onSecond}`);
+  expect(await machine.run('journalctl --boot --unit ryokan')).not.toContain('the cluster has no quorum');
+});
+
 test('a writing VM migrates live with its memory and disk intact', async () => {
-  await machine.run('qm start 100');
-  await expectBootUnderKvm(100);
+  await machine.run(`qm create 106 ${hardware} ${bootDisk('local')} ${network(106)} --start 1`);
+  await expectBootUnderKvm(106);
   // The guest runs from memory, so it can overwrite its boot disk.
-  await machine.runInVm(100, 'echo 0 >/tmp/rounds; writer /dev/sda >>/tmp/rounds 2>&1 &');
+  await machine.runInVm(106, 'echo 0 >/tmp/rounds; writer /dev/sda >>/tmp/rounds 2>&1 &');
   const finishedRounds = async () => {
-    const line = await machine.runInVm(100, 'tail -n 1 /tmp/rounds');
+    const line = await machine.runInVm(106, 'tail -n 1 /tmp/rounds');
     expect(line).toMatch(/^\d+$/);
     return Number(line);
   };
@@ -189,15 +197,9 @@ test('a writing VM migrates live with its memory and disk intact', async () => {
       what: `round ${round}`,
     });
   await waitForRound(1);
-  // The nodes form no cluster, because a node keeps losing its quorum on an emulated CPU that both share.
-  const log =
-    await machine.run(`secret=$(pveum user token add root@pam move --privsep 0 --output-format json ${onSecond} |
-      grep -oP '"value":"\\K[^"]+')
-    fingerprint=$(openssl s_client -connect 192.0.2.3:8006 2>/dev/null | openssl x509 -noout -fingerprint -sha256)
-    qm remote-migrate 100 100 "host=192.0.2.3,apitoken=PVEAPIToken=root@pam!move=$secret,fingerprint=\${fingerprint#*=}" \
-      --online 1 --target-storage local --target-bridge vmbr0`);
+  const log = await machine.run('qm migrate 106 second --online 1 --with-local-disks 1');
   expect(log).toMatch(/the guest was paused for \d+ ms/);
   // The second round from now starts on the target, so it checks every page there.
   await waitForRound((await finishedRounds()) + 2);
-  await machine.run(`qm stop 100 ${onSecond}`);
+  await machine.run(`qm stop 106 ${onSecond}`);
 });

@@ -10,7 +10,8 @@ apt-get download zfs-dkms "linux-headers-$1" "linux-headers-${1%-amd64}-common" 
 for package in *.deb; do dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C /; done
 cd /usr/src/zfs-*
 # Debug information would take a large part of the time.
-export KCFLAGS=-g0 MAKEFLAGS=CONFIG_DEBUG_INFO_BTF_MODULES=
+export KCFLAGS=-g0
+sed -i /CONFIG_DEBUG_INFO_BTF_MODULES/d "/usr/src/linux-headers-$1/include/config/auto.conf"
 ./configure --disable-dependency-tracking --with-config=kernel \
   --with-linux="/usr/src/linux-headers-${1%-amd64}-common" --with-linux-obj="/usr/src/linux-headers-$1"
 make -j "$(nproc)"

@@ -43,6 +43,9 @@ const onRootPort = (port: number, device: string) => [
 
 const emulatorArguments = [
   ...['-nodefaults', '-display', 'none', '-machine', 'q35', '-accel', 'tcg,tb-size=1024', '-m', '6144'],
+  // The machine's clock counts instructions, 2 ns each, and follows real time only while the CPU is idle. Otherwise, timers
+  // and periodic work would take most of the emulated CPU, and timeouts would depend on the load of the test host.
+  ...['-icount', 'shift=1'],
   // The omitted features are slow to emulate, and so is a second CPU.
   ...['-smp', '1', '-cpu', 'max,-la57,-erms,-fsrm,-smap,-mpx,-pku'],
   ...['-device', 'intel-iommu,intremap=on,caching-mode=on'],
