@@ -1,4 +1,5 @@
 /** Mock server routes for storages and volumes. */
+import { Text, withTexts } from '@ryokan/api/text.ts';
 import { testTime } from './mock-backups.ts';
 import { fail, GiB, ok, type Route, rrd, storageRow } from './mock-reply.ts';
 
@@ -148,6 +149,21 @@ export const storageRoutes: readonly Route[] = [
           },
         ],
       });
+    },
+  ],
+  [
+    'GET /nodes/([^/]+)/disks/members',
+    () =>
+      ok([
+        { member: 'zfs/tank/11', array: 'zfs tank', system: 0, state: 'ok', disk: '/dev/sdf' },
+        { member: 'zfs/tank/12', array: 'zfs tank', system: 0, state: 'failed', label: '/dev/sdg' },
+      ]),
+  ],
+  [
+    'GET /nodes/([^/]+)/disks/replace',
+    () => {
+      const text = 'Wait until /dev/sda has all data. Guests keep running.';
+      return ok(withTexts({ steps: [new Text('disk.stepRebuild', text, ['/dev/sda'])], warnings: [] }));
     },
   ],
   [

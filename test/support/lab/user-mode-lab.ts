@@ -82,10 +82,10 @@ export interface UserModeOptions {
 export async function runInUserMode(
   cacheDir: string,
   script: string,
-  options: UserModeOptions,
+  options: UserModeOptions & { readonly imageFolder?: string },
 ): Promise<string> {
   const kernel = await userModeKernel(cacheDir);
-  const image = await labImage(cacheDir);
+  const image = options.imageFolder ?? (await labImage(cacheDir));
   return runKernel(kernel, options, async (folder) => {
     const steps = init(kernel, script);
     // The shell reads the init script from a block device, so pad the script to whole sectors.

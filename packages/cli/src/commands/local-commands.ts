@@ -19,6 +19,7 @@ import { logCommands } from './log-commands.ts';
 import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
 import { cephCommands } from './operations/ceph-commands.ts';
+import { diskReplaceCommand } from './operations/disk-replace.ts';
 import { doctorCommand } from './operations/doctor.ts';
 import { selftestCommand } from './operations/selftest.ts';
 import { pruneCommand } from './prune-command.ts';
@@ -221,6 +222,7 @@ export const localCommands: readonly LocalCommand[] = [
   ...logCommands,
   taskFollow,
   versionCommand,
+  diskReplaceCommand,
   doctorCommand,
   selftestCommand,
   eventsCommand,

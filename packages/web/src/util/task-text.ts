@@ -113,6 +113,7 @@ const texts: Readonly<Record<string, Key>> = {
   srvreload: 'task.srvreload',
   netpin: 'task.netpin',
   diskinit: 'task.diskinit',
+  diskreplace: 'task.diskreplace',
   wipedisk: 'task.wipedisk',
   dircreate: 'task.dircreate',
   dirremove: 'task.dirremove',

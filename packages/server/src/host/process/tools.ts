@@ -22,6 +22,7 @@ const packages = {
   'libiscsi-bin': ['iscsi-ls'],
   smartmontools: ['smartctl'],
   gdisk: ['sgdisk'],
+  mdadm: ['mdadm'],
 } as const;
 
 export type Tool = (typeof packages)[keyof typeof packages][number];

@@ -131,6 +131,7 @@ export const frame = {
   'task.acmeupdate': '{{id}} – Update ACME account',
   'task.acmerefresh': '{{id}} – Refresh ACME account',
   'task.acmedeactivate': '{{id}} – Deactivate ACME account',
+  'task.diskreplace': '{{id}} – Replace disk',
   'task.wipedisk': '{{id}} – Wipe disk',
   'task.zfscreate': '{{id}} – Create ZFS pool',
   'task.zfsremove': '{{id}} – Destroy ZFS pool',

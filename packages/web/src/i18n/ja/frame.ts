@@ -131,6 +131,7 @@ export const frame = {
   'task.acmeupdate': '{{id}} – ACME アカウントの変更',
   'task.acmerefresh': '{{id}} – ACME アカウントの再取得',
   'task.acmedeactivate': '{{id}} – ACME アカウントの無効化',
+  'task.diskreplace': '{{id}} – ディスクの交換',
   'task.wipedisk': '{{id}} – ディスクの消去',
   'task.zfscreate': '{{id}} – ZFS プールの作成',
   'task.zfsremove': '{{id}} – ZFS プールの削除',

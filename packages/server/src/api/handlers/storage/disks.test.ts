@@ -12,6 +12,7 @@ const [device, name] = ['/dev/ryokanabsent', 'ryokan-absent'];
 
 test.each([
   ['PUT', 'wipedisk', { disk: device }],
+  ['POST', 'replace', { member: `zfs/${name}/1`, disk: device }],
   ['POST', 'initgpt', { disk: device }],
   ['POST', 'directory', { device, name }],
   ['POST', 'lvm', { device, name }],

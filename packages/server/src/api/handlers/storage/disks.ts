@@ -1,6 +1,11 @@
 /** Handlers for the node's physical disks and for the storages created on them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
+  disksMembers,
+  disksReplace,
+  disksReplacePlan,
+} from '@ryokan/api/methods/storage/disk-replacement.ts';
+import {
   disksDirectoryCreate,
   disksDirectoryList,
   disksDirectoryRemove,
@@ -21,7 +26,7 @@ import {
   disksZfsRemove,
 } from '@ryokan/api/methods/storage/disks.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import { isLabNode } from '../../../host/node-settings.ts';
@@ -53,6 +58,9 @@ import {
   removeThinPool,
   removeVolumeGroup,
 } from '../../../storage/disks/remove.ts';
+import { listMembers } from '../../../storage/disks/replace/inventory.ts';
+import { planReplacement, type ReplaceRequest } from '../../../storage/disks/replace/plan.ts';
+import { replaceDisk } from '../../../storage/disks/replace/replace.ts';
 import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/disks/reports.ts';
 import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
 import type { StorageConfig } from '../../../storage/driver.ts';
@@ -65,6 +73,7 @@ export function diskHandlers(table: HandlerTable, services: Services): void {
   listHandlers(table, services);
   createHandlers(table, services);
   removeHandlers(table, services);
+  replaceHandlers(table, services);
 }
 
 function listHandlers(table: HandlerTable, { settings }: Services): void {
@@ -319,6 +328,29 @@ function removeHandlers(table: HandlerTable, services: Services): void {
       const uses = ({ type, properties: { pool = '' } }: StorageConfig) =>
         type === 'zfspool' && (pool === name || pool.startsWith(`${name}/`));
       await finish(params, disks, uses, task);
+    },
+  });
+}
+
+function replaceHandlers(table: HandlerTable, services: Services): void {
+  const { locks } = services;
+  const checkedPlan = async (request: ReplaceRequest) => {
+    assertOwnsDisks(services);
+    await assertDeviceNotAttached(services, request.disk);
+    return planReplacement(request);
+  };
+  table.on(disksMembers, () => listMembers());
+  table.on(disksReplacePlan, async (request) => {
+    const { steps, warnings } = await checkedPlan(request);
+    return withTexts({ steps, warnings });
+  });
+  table.onTask(disksReplace, {
+    check: async (request) => void (await checkedPlan(request)),
+    run(request, task) {
+      const waiting = { timeout: 30 * 60_000, signal: task.signal };
+      return locks.with(`disk-${request.disk}`, () =>
+        replaceDisk(request, task, (work) => locks.with('disk-replacement', work, waiting)),
+      );
     },
   });
 }

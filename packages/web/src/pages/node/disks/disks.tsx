@@ -15,6 +15,7 @@ import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { NodeTabProps } from '../node-page.tsx';
 import { ClearDisk, CreateOnDisk } from './disk-dialogs.tsx';
+import { ReplaceDialog } from './replace-dialog.tsx';
 import { SmartDialog } from './smart-dialog.tsx';
 
 export type Disk = ResultOf<typeof disksList>[number];
@@ -32,6 +33,7 @@ export default function NodeDisks({ node }: NodeTabProps) {
   const format = useFormat();
   const [partitions, setPartitions] = useState(false);
   const [open, setOpen] = useState<Open>();
+  const [isReplacing, setReplacing] = useState(false);
   const { data, error, refetch } = useCall(disksList, { node, 'include-partitions': partitions });
   useEffect(
     () => onTaskEnd((task) => void (task.node === node && diskTaskPattern.test(task.type) && refetch())),
@@ -114,14 +116,21 @@ export default function NodeDisks({ node }: NodeTabProps) {
         empty={<Empty title={t('disks.none')} />}
         columns={columns}
         actions={
-          <Button
-            variant="secondary"
-            size="sm"
-            aria-pressed={partitions}
-            onClick={() => setPartitions(!partitions)}
-          >
-            {t('disks.partitions')}
-          </Button>
+          <>
+            {mayChange ? (
+              <Button variant="secondary" size="sm" onClick={() => setReplacing(true)}>
+                {t('disks.replace')}
+              </Button>
+            ) : null}
+            <Button
+              variant="secondary"
+              size="sm"
+              aria-pressed={partitions}
+              onClick={() => setPartitions(!partitions)}
+            >
+              {t('disks.partitions')}
+            </Button>
+          </>
         }
         menu={{
           nameOf: (disk) => disk.devpath,
@@ -139,6 +148,7 @@ export default function NodeDisks({ node }: NodeTabProps) {
       {open?.what === 'wipe' || open?.what === 'gpt' ? (
         <ClearDisk node={node} disk={open.disk} what={open.what} onClose={() => setOpen(undefined)} />
       ) : null}
+      {isReplacing ? <ReplaceDialog node={node} onClose={() => setReplacing(false)} /> : null}
       {open?.what === 'smart' ? (
         <SmartDialog node={node} disk={open.disk} onClose={() => setOpen(undefined)} />
       ) : null}

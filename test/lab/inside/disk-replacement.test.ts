@@ -1,0 +1,159 @@
+/** The steps of test/lab/disk-replacement.test.ts that run inside its machines, on their empty disk images. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { configureGrub, installBootLoaders } from '../../../packages/installer/src/install/boot.ts';
+import { configureSystem } from '../../../packages/installer/src/install/configure.ts';
+import { markInstalled, partitionDisks } from '../../../packages/installer/src/install/disks.ts';
+import {
+  createFileSystems,
+  mountFileSystems,
+  mountKernelFileSystems,
+} from '../../../packages/installer/src/install/file-systems.ts';
+import type { Machine } from '../../../packages/installer/src/install/machine.ts';
+import {
+  accepted,
+  sampleAnswer,
+  sampleDisk,
+  sampleInventory,
+} from '../../../packages/installer/src/machines.fixture.ts';
+import { makePlan } from '../../../packages/installer/src/plan/make-plan.ts';
+import type { Plan } from '../../../packages/installer/src/plan/plan.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { bootLoadersCheck } from '../../../packages/server/src/storage/disks/replace/health.ts';
+import {
+  listMembers,
+  readBootPartitions,
+} from '../../../packages/server/src/storage/disks/replace/inventory.ts';
+import { planReplacement } from '../../../packages/server/src/storage/disks/replace/plan.ts';
+import { replaceDisk } from '../../../packages/server/src/storage/disks/replace/replace.ts';
+import { waitUntil } from '../../../packages/server/src/util/wait-until.ts';
+
+const MiB = 1024 ** 2;
+const shell = async (script: string) => (await run('sh', ['-ec', script])).stdout.trim();
+const states = async () => (await listMembers()).map(({ disk = '-', state }) => `${disk} ${state}`).sort();
+const memberOn = async (disk?: string) =>
+  (await listMembers()).find((row) => row.disk === disk)?.member ?? '';
+
+/** Fails on a warning. With `stopsAt`, it is interrupted at the first line of its log that contains the text. */
+function replace(member: string, disk: string, stopsAt?: string): Promise<void> {
+  const fail = (line: unknown) => {
+    throw new Error(String(line));
+  };
+  const log = (line: unknown) => void (stopsAt && String(line).includes(stopsAt) && fail('interrupted'));
+  const task = { log, warn: fail, progress() {}, signal: new AbortController().signal };
+  return replaceDisk({ member, disk }, task, (work) => work());
+}
+
+/** Returns the installer's plan with smaller volumes, because md copies all of a partition. */
+function smallPlan(kind: 'md' | 'btrfs'): Plan {
+  const names = ['ubdb', 'ubdc'];
+  const setup =
+    kind === 'md'
+      ? ({ md: { raid: 'raid1' } } as const)
+      : ({ filesystem: 'btrfs', btrfs: { raid: 'raid1' } } as const);
+  const inventory = sampleInventory({ bootMode: 'bios', disks: names.map((name) => sampleDisk(name, 8)) });
+  const plan = accepted(makePlan(sampleAnswer({ 'disk-list': names, ...setup }), inventory));
+  const sizeBytes = (kind === 'md' ? 700 : 3000) * MiB;
+  return {
+    ...plan,
+    boot: { ...plan.boot, kernelArguments: [...plan.boot.kernelArguments, 'console=ttyS0', 'init=/report'] },
+    disks: plan.disks.map((disk) => ({
+      ...disk,
+      partitions: disk.partitions.map((part) => (part.purpose === 'system' ? { ...part, sizeBytes } : part)),
+    })),
+    volumeGroup: plan.volumeGroup && {
+      ...plan.volumeGroup,
+      volumes: plan.volumeGroup.volumes.map((volume) => ({
+        ...volume,
+        sizeBytes: (volume.name === 'root' ? 660 : 8) * MiB,
+      })),
+    },
+  };
+}
+
+const report = `#!/bin/sh
+echo "booted: $(cat /written), ESP $(findmnt --fstab --evaluate --noheadings --output SOURCE /boot/efi)"
+sleep 1
+busybox poweroff -f
+`;
+
+it.each(['md', 'btrfs'] as const)('installs on %s', async (kind) => {
+  const plan = smallPlan(kind);
+  const machine: Machine = {
+    run,
+    probe: async () => sampleInventory(),
+    target: '/target',
+    medium: '',
+    image: '',
+    pool: '/srv',
+  };
+  await partitionDisks(machine, plan.disks);
+  const fileSystems = await createFileSystems(machine, plan);
+  await mountFileSystems(machine, fileSystems.slice(0, 1));
+  await shell('mount -t tmpfs none /usr/lib/modules; cp -ax /. /target; umount /usr/lib/modules');
+  await mountFileSystems(machine, fileSystems.slice(1));
+  await mountKernelFileSystems(machine);
+  await configureSystem(machine, plan, { rootPassword: { hashed: '*' } }, fileSystems);
+  await configureGrub(machine, plan);
+  await installBootLoaders(machine, plan, fileSystems);
+  writeFileSync('/target/report', report, { mode: 0o755 });
+  await run('umount', ['--recursive', '/target']);
+  await markInstalled(machine, plan.disks);
+  if (plan.mirror) await run('mdadm', ['--wait', plan.mirror.path], { okCodes: [0, 1] });
+});
+
+const [survivor, second, third, small] = ['/dev/ubdb', '/dev/ubdc', '/dev/ubdd', '/dev/ubde'];
+
+async function expectBootsFrom(...disks: string[]): Promise<void> {
+  expect(await states()).toEqual(disks.map((disk) => `${disk} ok`));
+  const uuids = await shell(`blkid -p -s UUID -o value ${disks.map((disk) => `${disk}2`).join(' ')}`);
+  expect(readBootPartitions()).toEqual(uuids.split('\n'));
+  expect(await shell('findmnt -no SOURCE /boot/efi')).toBe(`${disks[1]}2`);
+  const answer = await shell('echo get grub-pc/install_devices | debconf-communicate');
+  expect(answer.match(/\/dev\/\w+/g)?.sort()).toEqual(disks);
+}
+
+it('mirror: refuses a disk that is in use, too small or not empty', async () => {
+  expect(await states()).toEqual(['- missing', `${survivor} ok`]);
+  const member = await memberOn(undefined);
+  await expect(replace(member, survivor)).rejects.toThrow('is in use');
+  await expect(replace(member, small)).rejects.toThrow('cannot hold the system');
+  await run('mkswap', [small]);
+  await expect(replace(member, small)).rejects.toThrow('is not empty');
+  await expect(planReplacement({ member: `${member}9`, disk: second })).rejects.toThrow('no array member');
+});
+
+it('mirror: reports and completes the interrupted replacement of a missing disk', async () => {
+  await shell('echo written while degraded >/written; sync');
+  await expect(replace(await memberOn(undefined), second, 'rebuild continues')).rejects.toThrow(
+    'interrupted',
+  );
+  await waitUntil(async () => (await states()).includes(`${second} unbootable`), {
+    intervalMs: 3000,
+    timeoutMs: 200_000,
+  });
+  const check = bootLoadersCheck(() => false);
+  expect(await check.run()).toMatchObject([{ id: 'boot-loader-missing', evidence: second }]);
+  await replace(await memberOn(second), second);
+  await expectBootsFrom(survivor, second);
+  expect(await check.run()).toEqual([]);
+  expect(await shell('ls /sys/fs/btrfs/*/allocation/* || true')).not.toMatch(/single|dup/);
+});
+
+it('mirror: replaces a disk that still works', async () => {
+  await replace(await memberOn(second), third);
+  await expectBootsFrom(survivor, third);
+  expect(await shell(`wipefs --no-act ${second}3`)).toBe('');
+});
+
+it('pool: replaces a faulted and then a working disk', async () => {
+  await shell(
+    'zpool create -m /run/tank tank mirror vdc vdd; echo kept >/run/tank/file; zpool offline -f tank vdc',
+  );
+  expect(await states()).toEqual(['- failed', '/dev/vdd ok']);
+  await replace(await memberOn(undefined), '/dev/vde');
+  await replace(await memberOn('/dev/vdd'), '/dev/vdf');
+  expect(await states()).toEqual(['/dev/vde ok', '/dev/vdf ok']);
+  await shell('zpool export tank; zpool import -d /dev/vdf1 tank');
+  expect(readFileSync('/run/tank/file', 'utf8')).toBe('kept\n');
+});
