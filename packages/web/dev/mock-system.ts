@@ -29,5 +29,27 @@ export const systemRoutes: readonly Route[] = [
   ['GET /nodes/[^/]+/dns', () => ok({ search: 'example.com', dns1: '192.0.2.53' })],
   ['GET /nodes/[^/]+/hosts', () => ok({ data: '127.0.0.1 localhost\n192.0.2.11 pve1\n', digest: '0' })],
   ['GET /nodes/[^/]+/config', () => ok({ wakeonlan: 'BC:24:11:00:00:01', digest: '0' })],
+  [
+    'GET /nodes/[^/]+/ups',
+    () =>
+      ok([
+        {
+          source: 'ups@localhost',
+          state: 'online',
+          model: 'Acme 1500',
+          charge: 100,
+          runtime: 1560,
+          load: 34,
+        },
+      ]),
+  ],
+  [
+    'GET /nodes/[^/]+/temperatures',
+    () =>
+      ok([
+        { chip: 'coretemp.0', sensor: 'Package id 0', celsius: 48, high: 80, critical: 100 },
+        { chip: 'nvme0', sensor: 'Composite', celsius: 82.9, high: 81.9 },
+      ]),
+  ],
   ['GET /nodes/[^/]+/watchdog', () => ok({ identity: 'iTCO_wdt', tested: 1 })],
 ];

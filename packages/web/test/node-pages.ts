@@ -60,6 +60,25 @@ export const nodePages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  {
+    name: 'node-disks-replace',
+    path: '/node/pve1/disks',
+    mockOnly: true,
+    act: async (page) => {
+      await page.getByRole('button', { name: /^(?:Replace disk|ディスクを交換)$/ }).click();
+      await page.locator('[role=dialog] ol li').waitFor();
+      await settle(page);
+    },
+  },
+  {
+    name: 'node-system-ups',
+    path: '/node/pve1/system',
+    mockOnly: true,
+    act: async (page) => {
+      await page.getByRole('button', { name: /UPS/ }).click();
+      await settle(page);
+    },
+  },
   { name: 'node-system', path: '/node/pve1/system' },
   {
     name: 'node-system-reboot',

@@ -212,7 +212,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'administrators of high availability, who hold a right on the whole datacenter': 'sid resources rule',
   'administrators of the node': [
     'address bond-primary bridge_ports bridge_vids comments confirmation-code data dns gateway netmask nf_conntrack_helpers ovs_bonds ovs_bridge ovs_options',
-    'ovs_ports search slaves vlan-raw-device vrf ntp-servers wakeonlan',
+    'ovs_ports search slaves vlan-raw-device vrf ntp-servers wakeonlan ups',
   ].join(' '),
   'administrators of storages; folders are judged in node-folders.test.ts':
     'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +
@@ -220,7 +220,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'a Ceph pool or file system, for those who may change the whole datacenter':
     'crush_rule erasure-coding target_size fs-name',
   'administrators of the node: its disks, and never one in use':
-    'uuid device devices volume-group draid-config',
+    'uuid device devices volume-group draid-config member',
   'certificates of a node that the caller administers, and ACME settings of the datacenter':
     'certificates acme acmedomain api contact directory tos_url eab-kid eab-hmac-key',
   'health checks of Ceph, which belong to the datacenter': 'ttl',

@@ -53,6 +53,8 @@ export async function cluster(args: string[]): Promise<number> {
   const paths = pathsOf(values.data);
   if (!runningDaemon(paths))
     throw new Problem(`no node runs at ${paths.root}; run this command on another node`);
+  // A log on a full disk must not end the shutdown.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const client = daemonClient(paths, { pollMs: 500, retrySeconds: 10 });
   const members = (await client.getOnce('localhost', clusterStatus, {})).filter(
     ({ type }) => type === 'node',

@@ -16,6 +16,7 @@ import type { Sampler } from '../metrics/sampler.ts';
 import type { HealthMonitor } from '../node/health/monitor.ts';
 import type { AccessLog } from '../node/logs/access-log.ts';
 import type { Services } from '../node/services.ts';
+import type { UpsWatch } from '../node/ups/watch.ts';
 import type { EventHub } from '../status/events.ts';
 import type { MetricExport } from '../status/metric-export.ts';
 import type { Peers } from '../status/peers.ts';
@@ -39,6 +40,7 @@ export interface DaemonServices extends Services {
   readonly peers: Peers;
   readonly quorum: QuorumWatch;
   readonly ha: HighAvailability;
+  readonly ups: UpsWatch;
   readonly sampler: Sampler;
   /** Resolves after a measurement of all storages that began after this call. */
   readonly measureStorages: () => Promise<void>;

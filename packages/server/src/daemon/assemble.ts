@@ -25,6 +25,7 @@ import { FirewallWatch } from '../network/firewall/watch.ts';
 import { NodeAccelerator } from '../node/accelerator.ts';
 import { WebCertificateService } from '../node/certificates/service.ts';
 import { AccessLog } from '../node/logs/access-log.ts';
+import { createUpsWatch } from '../node/ups/service.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
@@ -99,10 +100,17 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     hasQuorum: () => quorum.hadQuorum,
   });
   const health = createHealthMonitor(core.services, () => services);
+  // The next regular health round may come after the power is gone.
+  const announceNow = () =>
+    void health
+      .refresh()
+      .catch((error: unknown) => log.warn({ err: error }, 'the UPS state was not announced'));
+  const ups = createUpsWatch(core.services, (node) => peers.isOnline(node), announceNow);
   const services: QemuDaemonServices & LxcDaemonServices = {
     ...core.services,
     quorum,
     ha,
+    ups,
     guests: live.guests,
     monitor: live.monitor,
     containers: live.containers,

@@ -24,6 +24,7 @@ import { notify } from '../notifications/outbox.ts';
 import { replicasCheck } from '../replication/health.ts';
 import { snapshotsCheck } from '../snapshot-jobs/health.ts';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
+import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
 import { smartCheck } from '../storage/disks/smart-health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
 
@@ -86,6 +87,10 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     btrfsCheck(),
     mdArraysCheck(),
     lvmRaidCheck(),
+    bootLoadersCheck(() =>
+      services.tasks.list({ source: 'active', limit: 1000 }).rows.some(({ type }) => type === 'diskreplace'),
+    ),
+    { id: 'ups', run: () => services.ups.findings() },
     bondsCheck(),
   ];
 }

@@ -25,6 +25,7 @@ import { isMaintenanceRequested } from '../ha/documents.ts';
 import { isShuttingDown } from '../ha/kept-running.ts';
 import { keepHaArmed } from '../ha/pause.ts';
 import { secureVmLogs } from '../host/data-folder.ts';
+import { every } from '../host/every.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import { installedPath } from '../host/install-layout.ts';
 import { createLogger } from '../host/log.ts';
@@ -47,6 +48,7 @@ import { superviseSelftests } from '../node/selftest/supervisor.ts';
 import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
 import { superviseClusterUpdate } from '../node/updates/rolling/supervisor.ts';
+import { upsPollMs } from '../node/ups/watch.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
@@ -188,6 +190,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     ),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
     fromComponent('health', services.health),
+    fromStarter('UPS', () => every('the UPS check', upsPollMs, () => services.ups.round(), { log }).stop),
     fromStarter('package lists', () => startDailyRefresh(services)),
     fromStarter('Ceph holds', () => superviseCephHolds(services)),
     fromStarter('cluster update', () => superviseClusterUpdate(services)),

@@ -3,6 +3,7 @@ import { defineMethod } from '../../method.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { Digest, Enum, Format, Node, Null, Type } from '../../schema/types.ts';
 import { acmeDomainKeys, acmeNodeOptions } from './acme-options.ts';
+import { upsFields } from './sensors.ts';
 
 const Optional = Type.Optional;
 
@@ -31,6 +32,12 @@ const fields = {
     Enum(['off', 'auto', 'on'], {
       description:
         'Merge identical memory pages of VMs (KSM); auto does so from 75% memory usage. Default: leave the setting of the host unchanged (extension).',
+    }),
+  ),
+  ups: Optional(
+    PropertyString(upsFields, {
+      description:
+        'The UPS that supplies the node, and when to shut down. Requires Sys.PowerMgmt on /nodes (extension).',
     }),
   ),
   description: Optional(
@@ -63,6 +70,7 @@ export const nodeConfigGet = defineMethod({
           'description',
           'ksm',
           'startall-onboot-delay',
+          'ups',
           'wakeonlan',
         ],
         {

@@ -47,6 +47,7 @@ import { nodeShellHandlers } from './node/node-shell.ts';
 import { nodeHandlers } from './node/nodes.ts';
 import { packageHandlers } from './node/packages.ts';
 import { placeholderHandlers } from './node/placeholders.ts';
+import { sensorHandlers } from './node/sensors.ts';
 import { taskHandlers } from './node/tasks.ts';
 import { agentHandlers } from './qemu/agent.ts';
 import { capabilityHandlers } from './qemu/capabilities.ts';
@@ -83,6 +84,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   trialHandlers(table, services);
   nodeOptionHandlers(table, services);
   powerHandlers(table, services);
+  sensorHandlers(table, services);
   taskHandlers(table, services);
   logHandlers(table, services);
   cephStatusHandlers(table, services);

@@ -50,6 +50,7 @@ import { task } from './messages/task.ts';
 import { templates } from './messages/templates.ts';
 import { updates } from './messages/updates.ts';
 import { upload } from './messages/upload.ts';
+import { ups } from './messages/ups.ts';
 
 export const messages: Readonly<Record<string, string>> = {
   ...access,
@@ -67,6 +68,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...cluster,
   ...config,
   ...disk,
+  ...ups,
   ...firewall,
   ...form,
   ...format,

@@ -19,6 +19,8 @@ export function nodeOptionHandlers(table: HandlerTable, { settings, store }: Dae
     return { ...Object.fromEntries(wanted), digest };
   });
   table.on(nodeConfigSet, async ({ node: _, delete: removed, digest, ...set }, call) => {
+    // A NUT server can shut down every node.
+    if (set.ups !== undefined) call.authorize('/nodes', ['Sys.PowerMgmt']);
     assertValidAcmeChange(store, settings.node, { set, delete: removed });
     await changeOptions(store, path, { set, delete: removed, digest }, call.user);
     return null;

@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { nodeDns, nodeHosts } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
 import { nodeStatus, nodeTime } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeTemperatures, nodeUps } from '@ryokan/api/methods/node/sensors.ts';
 import { nodeServices, nodeTimeSync, nodeWatchdog } from '@ryokan/api/methods/node/system.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { type ReactNode, useState } from 'react';
@@ -25,6 +26,8 @@ import {
   WakeOnLanDialog,
 } from './dialogs.tsx';
 import { ServicesPanel } from './services.tsx';
+import { TemperaturesPanel } from './temperatures.tsx';
+import { UpsDialog, UpsFacts } from './ups.tsx';
 import './system.css';
 
 export default function SystemPage({ node }: NodeTabProps) {
@@ -38,6 +41,8 @@ export default function SystemPage({ node }: NodeTabProps) {
     useCall(nodeDns, { node }),
     useCall(nodeWatchdog, { node }),
     useCall(nodeServices, { node }),
+    useCall(nodeUps, { node }),
+    useCall(nodeTemperatures, { node }),
   ];
   const restricted = [
     useCall(nodeHosts, { node }, { enabled: auditsAll }),
@@ -51,6 +56,8 @@ export default function SystemPage({ node }: NodeTabProps) {
       <TimeSyncPanel {...props} />
       <DnsPanel {...props} />
       {auditsAll ? <PowerPanel node={node} mayEdit={can('/', 'Sys.Modify')} /> : null}
+      <UpsPanel node={node} mayEdit={auditsAll && can('/', 'Sys.Modify') && can('/nodes', 'Sys.PowerMgmt')} />
+      <TemperaturesPanel node={node} />
       {auditsAll ? <KsmPanel node={node} mayEdit={can('/', 'Sys.Modify')} /> : null}
       {auditsAll ? <HostsPanel {...props} /> : null}
       <ServicesPanel {...props} />
@@ -214,6 +221,28 @@ function PowerPanel({ node, mayEdit }: SystemPanelProps) {
             ]}
           />
         )}
+      </Loaded>
+    </EditablePanel>
+  );
+}
+
+function UpsPanel({ node, mayEdit }: SystemPanelProps) {
+  const t = useT();
+  const query = useCall(nodeUps, { node }, { everyMs: 5000 });
+  const { data } = useCall(nodeConfigGet, { node }, { enabled: mayEdit });
+  return (
+    <EditablePanel
+      title={t('system.ups')}
+      dialog={mayEdit && data && ((close) => <UpsDialog node={node} present={data} onClose={close} />)}
+    >
+      <Loaded answer={query}>
+        {(units) =>
+          units.length === 0 ? (
+            <p>{t('system.notSet')}</p>
+          ) : (
+            units.map((unit) => <UpsFacts key={unit.source} unit={unit} />)
+          )
+        }
       </Loaded>
     </EditablePanel>
   );

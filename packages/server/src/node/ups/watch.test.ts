@@ -1,0 +1,95 @@
+import { expect, it } from 'vitest';
+import { parseUpsSettings } from './service.ts';
+import { type UpsParts, UpsWatch } from './watch.ts';
+
+/** Returns the flags and the runtime of a UPS at a time, or nothing if it cannot be read. */
+type Script = (now: number, source: string) => [string, number?] | undefined;
+
+/** Polls until the first shutdown, for up to 20 minutes. */
+async function simulate(option: string, script: Script, parts: Partial<UpsParts> = {}) {
+  let now = 0;
+  let shutdown = '';
+  const watch = new UpsWatch({
+    settings: () => parseUpsSettings(option),
+    async read(source) {
+      const values = script(now, source);
+      if (!values) throw new Error('unreachable');
+      return { flags: values[0].split(' '), runtimeSeconds: values[1], chargePercent: 100 };
+    },
+    nowSeconds: () => now,
+    rank: () => 0,
+    isShuttingDown: () => false,
+    shutDown(scope, seconds) {
+      shutdown = `${scope} at ${now} within ${seconds}`;
+    },
+    onFindingsChanged() {},
+    ...parts,
+  });
+  for (; now < 1200 && !shutdown; now += 5) await watch.round();
+  const findings = (await watch.findings()).map(({ id, severity }) => `${id.split('-')[1]} ${severity}`);
+  return { shutdown, findings };
+}
+
+const draining: Script = (now) => ['OB', 900 - now];
+
+it.each<[string, string, Script, string]>([
+  ['the runtime falls to timeout plus reserve', 'a@h', draining, 'cluster at 605 within 120'],
+  ['the battery is already weak', 'a@h', () => ['OB', 100], 'cluster at 5 within 40'],
+  ['a UPS without an estimate runs low', 'a@h', () => ['OB LB'], 'cluster at 5 within 60'],
+  ['the time on battery is over', 'a@h,after=60,shutdown=node', draining, 'node at 65 within 120'],
+  [
+    'contact is lost on battery',
+    'a@h',
+    (now) => (now ? undefined : ['OB', 900]),
+    'cluster at 605 within 120',
+  ],
+  [
+    'contact is lost without an estimate',
+    'a@h',
+    (now) => (now ? undefined : ['OB']),
+    'cluster at 70 within 120',
+  ],
+  ['the server forces it', 'a@h', () => ['FSD OL', 900], 'cluster at 5 within 60'],
+  [
+    'the redundant UPS is off',
+    'a@h;b@h',
+    (_, source) => [source === 'a@h' ? 'OB LB' : 'OFF'],
+    'cluster at 5 within 60',
+  ],
+])('shuts down when %s', async (_title, option, script, expected) => {
+  expect((await simulate(option, script)).shutdown).toBe(expected);
+});
+
+it.each<[string, string, Script, string[]]>([
+  ['power returns in time', 'a@h', (now) => (now < 590 ? ['OB', 900 - now] : ['OL', 900]), []],
+  ['a single reading is low', 'a@h', (now) => [now % 100 ? 'OL' : 'OB LB'], []],
+  ['an empty battery charges', 'a@h', () => ['OL LB CHRG'], []],
+  ['the UPS calibrates', 'a@h', () => ['OB LB CAL'], []],
+  ['contact is lost on mains power', 'a@h', (now) => (now ? undefined : ['OL', 900]), ['contact warning']],
+  [
+    'the redundant UPS has power',
+    'a@h;b@h',
+    (_, source) => [source === 'a@h' ? 'OB LB' : 'OL'],
+    ['power danger'],
+  ],
+  ['the shutdown is off', 'a@h,shutdown=none', () => ['OB LB'], ['power danger']],
+  [
+    'the UPS is worn out',
+    'a@h',
+    () => ['OL RB OVER', 200],
+    ['battery warning', 'output warning', 'runtime info'],
+  ],
+])('keeps running when %s', async (_title, option, script, findings) => {
+  expect(await simulate(option, script)).toEqual({ shutdown: '', findings });
+});
+
+it('lets a preceding node start the shutdown, and takes over if that does not end', async () => {
+  expect((await simulate('a@h', draining, { rank: () => 1 })).shutdown).toBe('cluster at 620 within 120');
+  expect((await simulate('a@h', draining, { isShuttingDown: () => true })).shutdown).toBe(
+    'cluster at 765 within 75',
+  );
+});
+
+it.each(['ups', 'a b@h', 'a@h\nFSD a', 'a@h;', 'a@h,timeout=0'])('rejects the option %j', (option) => {
+  expect(() => parseUpsSettings(option)).toThrow();
+});
