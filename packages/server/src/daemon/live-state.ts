@@ -3,13 +3,17 @@
 import { availableParallelism } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
+import { taskOutcome } from '@ryokan/api/schema/upid.ts';
+import { msg, textIn } from '@ryokan/api/text.ts';
 import { readUserConfig, userCfg } from '../access/access-documents.ts';
 import { nodeOption } from '../config-store/documents/datacenter-options.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { Outages } from '../guests/core/outages.ts';
 import { AllGuests } from '../guests/core/running-guests.ts';
 import { GuestAddresses, type InterfaceAddresses } from '../guests/guest-addresses.ts';
 import { GuestIndex } from '../guests/guest-index.ts';
 import { containerInterfaces } from '../guests/lxc/interfaces.ts';
+import { containerRuntime } from '../guests/lxc/lifecycle/runtime.ts';
 import { LxcMonitor } from '../guests/lxc/monitor.ts';
 import { withGuestAgent } from '../guests/qemu/agent/agent.ts';
 import { Balancer } from '../guests/qemu/balloon/balancer.ts';
@@ -68,17 +72,18 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     sampler.measureNew(vmid);
     resources.updateGuest(vmid);
   };
-  const monitor = new QemuMonitor(services, changed);
-  const containers = new LxcMonitor(services, changed, (vmid) =>
-    services.tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'),
+  const outages = new Outages(services);
+  const monitor = new QemuMonitor(services, changed, outages);
+  const containers = new LxcMonitor(
+    services,
+    changed,
+    (vmid) => startAfterReboot(services, outages, vmid),
+    outages,
   );
   const all = new AllGuests([monitor, containers]);
   const guests = new GuestIndex(store, (vmid, summary, path) => {
-    if (summary?.node !== settings.node) {
-      // A crash must not be attributed to a new guest with this VMID, or to one that has run elsewhere since.
-      for (const own of [monitor, containers]) own.forgetCrash(vmid);
-      void dropBitmaps(services, vmid);
-    }
+    outages.reconcile(vmid);
+    if (summary?.node !== settings.node) void dropBitmaps(services, vmid);
     resources.updateGuest(vmid);
     // A guest that has only moved keeps the history that this node has recorded.
     if (!summary && !guestOwner(store, vmid)) sampler.forget(vmid);
@@ -144,6 +149,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       await refreshStorages();
     },
     async open() {
+      outages.open((vmid) => resources.updateGuest(vmid));
       await monitor.open();
       await containers.open();
       resources.updateNode();
@@ -172,8 +178,25 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       await monitor.releaseExits();
       monitor.close();
       containers.close();
+      outages.close();
     },
   };
+}
+
+/** No user waits for this task, so its failure is an outage. */
+async function startAfterReboot(
+  { tasks, settings, paths }: Services,
+  outages: Outages,
+  vmid: number,
+): Promise<void> {
+  const task = await tasks.wait(await tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'));
+  if (taskOutcome(task.status) !== 'failed' || containerRuntime.isRunning(paths, vmid)) return;
+  outages.begin(
+    vmid,
+    msg(
+      'health.rebootFailed',
+    )`The container did not start after its reboot: ${textIn(task, 'status') ?? ''}. Remove the cause and start it`,
+  );
 }
 
 /**

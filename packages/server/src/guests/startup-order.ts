@@ -10,6 +10,7 @@ import { parseConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner, guestPrefix, parseGuestPath, salvageGuest } from './core/guest-store.ts';
 import { haGuests, isFrozenByDisarm } from './core/ha-start.ts';
+import { recordOutage } from './core/outages.ts';
 import { guestDrivers } from './drivers.ts';
 import { withLockedGuest } from './guest.ts';
 
@@ -133,6 +134,12 @@ export async function startInOrder(
     } catch (error) {
       task.warn(msg('guest.notStartedInBulk')`${label} ${guest.vmid} failed to start: ${textOf(error)}`);
       await task.rollBack();
+      if (!options.force && !task.signal.aborted && !lifecycle.isRunning(services.paths, guest.vmid)) {
+        const reason = msg(
+          'health.bootStartFailed',
+        )`The start at boot failed: ${textOf(error)}. Remove the cause and start the guest, or turn off 'Start at boot'`;
+        recordOutage(services, guest.vmid, reason, { isOnboot: true });
+      }
     }
   }
 }

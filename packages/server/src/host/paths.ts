@@ -21,6 +21,7 @@
  *     bitmaps/                dirty bitmaps of stopped VMs; see guests/qemu/saved-bitmaps/
  *     drivers/                external storage drivers
  *     health/                 open findings of the health checks, and their history
+ *     outages/                guests that should run but do not; see guests/core/outages.ts
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node
  *     selftest/               report of the last self-test, and what a running one has created

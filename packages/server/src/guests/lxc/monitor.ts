@@ -14,10 +14,12 @@ import { isAlive } from '../../host/process/procfs.ts';
 import { waitForExit } from '../../host/process/terminate.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { handleExitOutsideTask } from '../core/on-exit.ts';
+import { isSameBoot, type Outages } from '../core/outages.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 import {
   containersWithPidFile,
+  initFailure,
   initProcess,
   isRunning,
   lastExitReason,
@@ -38,7 +40,6 @@ const lockTimeoutMs = 24 * 3600_000;
 
 export class LxcMonitor {
   private readonly guests = new Map<number, RunningGuest>();
-  private readonly crashes = new Map<number, AnyText>();
   /** VMIDs of the containers that were frozen at the last poll. */
   private readonly frozen = new Set<number>();
   private watcher: FSWatcher | undefined;
@@ -50,6 +51,7 @@ export class LxcMonitor {
     private readonly onChange: (vmid: number) => void,
     /** Called when a container has exited for a reboot and must be started again. */
     private readonly onReboot: (vmid: number) => Promise<unknown>,
+    private readonly outages: Outages,
   ) {}
 
   /**
@@ -91,11 +93,7 @@ export class LxcMonitor {
 
   /** Returns a description and remedy if the container exited unexpectedly. */
   warning(vmid: number): AnyText | undefined {
-    return this.crashes.get(vmid);
-  }
-
-  forgetCrash(vmid: number): void {
-    this.crashes.delete(vmid);
+    return this.outages.reason(vmid);
   }
 
   close(): void {
@@ -109,7 +107,7 @@ export class LxcMonitor {
     const monitor = monitorProcess(paths, vmid);
     if (!monitor || this.closed || this.guests.get(vmid)?.monitorPid === monitor.pid) return;
     const init = initProcess(paths, vmid);
-    this.crashes.delete(vmid);
+    this.outages.end(vmid);
     const reading = containerReading(vmid, settings.controlGroup);
     const { frozen } = containerCgroup(vmid, settings.controlGroup);
     const process = init ?? monitor;
@@ -140,7 +138,9 @@ export class LxcMonitor {
     }
     this.onChange(vmid);
     try {
-      await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs);
+      await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
+        if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid);
+      });
       if (exitReason === 'reboot' && guest) await this.onReboot(vmid);
     } catch (error) {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');
@@ -157,7 +157,23 @@ export class LxcMonitor {
     const text = msg(
       'lxc.monitorKilled',
     )`The LXC monitor process of the container was killed at ${new Date().toISOString()}, which also stopped the container. Start it again`;
-    this.crashes.set(vmid, text);
-    this.services.log.warn({ vmid, reason: String(text) }, 'a container has crashed');
+    this.outages.begin(vmid, text);
+  }
+
+  /** Runs under the guest lock. A task that has stopped the container has removed its pid file by then. */
+  private noteUnplannedExit(vmid: number): void {
+    const { paths } = this.services;
+    if (isRunning(paths, vmid) || !containersWithPidFile(paths).includes(vmid) || this.outages.reason(vmid))
+      return;
+    if (lastExitReason(paths, vmid) === undefined) return this.noteCrash(vmid);
+    const failure = initFailure(paths, vmid);
+    if (failure === undefined) return;
+    this.outages.begin(
+      vmid,
+      msg(
+        'health.initFailed',
+      )`The init process of the container ended unexpectedly (${failure}). Check the kernel log of the node for a lack of memory, then start the container again`,
+    );
+    this.onChange(vmid);
   }
 }

@@ -10,6 +10,7 @@ import type { ShutdownOptions } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
+import { endOutage } from '../../core/outages.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { initProcess, isRunning, monitorProcess } from './process.ts';
 import { containerRuntime } from './runtime.ts';
@@ -36,6 +37,7 @@ export function requireRunningContainer(services: GuestServices, vmid: number): 
 /** Kills all processes of the container. Succeeds if it is not running. The caller must hold the guest lock. */
 export async function stopContainer(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   if (!isRunning(services.paths, vmid)) {
+    endOutage(services, vmid);
     task.log(msg('lxc.isNotRunning')`CT ${vmid} is not running`);
     return;
   }

@@ -59,6 +59,20 @@ export function lastExitReason(paths: DataPaths, vmid: number): 'stop' | 'reboot
 }
 
 /**
+ * Returns the signal or exit code with which init has failed, or undefined after an orderly exit. LXC tells this only
+ * to its log, just before the post-stop hook. The kernel ends init with signal 2 for a halt and 1 for a reboot.
+ */
+export function initFailure(paths: DataPaths, vmid: number): string | undefined {
+  const lastRun =
+    readTail(lxcRunPaths(paths, vmid).log, 0)
+      .split(/ - Started "/)
+      .at(-1) ?? '';
+  const [, kind, number] = / - Child <\d+> ended on (signal|error) [^(\n]*\((\d+)\)/.exec(lastRun) ?? [];
+  if (kind === 'error') return `exit code ${number}`;
+  return Number(number) > 2 ? `signal ${number}` : undefined;
+}
+
+/**
  * Returns whether an earlier run left anything behind. Cleanup removes the run files last, so their absence
  * means that it completed.
  */

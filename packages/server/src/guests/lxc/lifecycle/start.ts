@@ -185,7 +185,8 @@ function lxcCommand(services: GuestServices, vmid: number, config: LxcConfig): s
   return [
     ...['lxc-start', '--name', String(vmid), '--lxcpath', services.paths.lxcRun, '--rcfile', run.config],
     ...['--daemon', '--pidfile', run.monitorPid],
-    ...['--logfile', run.log, '--logpriority', config.debug ? 'TRACE' : 'WARN'],
+    // `initFailure` needs the level INFO.
+    ...['--logfile', run.log, '--logpriority', config.debug ? 'TRACE' : 'INFO'],
   ];
 }
 

@@ -14,6 +14,7 @@ import { salvageGuest } from '../../core/guest-store.ts';
 import { isFrozenByHa } from '../../core/ha-start.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
+import { endOutage } from '../../core/outages.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { connectQmp, type ExecuteOptions, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
@@ -84,6 +85,7 @@ export function withQmpIfRunning<T>(
 export async function stopVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   const process = vmProcess(services.paths, vmid);
   if (!process) {
+    endOutage(services, vmid);
     task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
     return;
   }

@@ -5,10 +5,10 @@
  */
 
 import { EventEmitter, once } from 'node:events';
-import { type FSWatcher, watch } from 'node:fs';
+import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { AnyText } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../../../config-store/dry-run.ts';
 import { every, type Periodic } from '../../../host/every.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
@@ -17,6 +17,7 @@ import { waitUntil } from '../../../util/wait-until.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { guestOwner } from '../../core/guest-store.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
+import { isSameBoot, Outages } from '../../core/outages.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
   isRunning,
@@ -65,8 +66,6 @@ const connectTimeoutMs = 10_000;
 export class QemuMonitor {
   private readonly guests = new Map<number, RunningGuest>();
   private readonly connecting = new Set<number>();
-  /** Crash messages by VMID. An entry is kept until the VM runs again. */
-  private readonly crashes = new Map<number, AnyText>();
   private watcher: FSWatcher | undefined;
   private healthCheckTimer: Periodic | undefined;
   private closed = false;
@@ -75,6 +74,7 @@ export class QemuMonitor {
   constructor(
     private readonly services: GuestServices,
     private readonly onChange: (vmid: number) => void,
+    private readonly outages = new Outages(services),
   ) {}
 
   /** Attaches to the VMs that are already running and starts watching for new ones. */
@@ -102,7 +102,20 @@ export class QemuMonitor {
   /** Cleans up after VMs that exited while the daemon was not running. */
   private async cleanUpEnded(running: readonly number[]): Promise<void> {
     const ended = vmidsWithPidFile(this.services.paths).filter((vmid) => !running.includes(vmid));
-    await Promise.all(ended.map((vmid) => this.cleanUp(vmid)));
+    await Promise.all(ended.map((vmid) => this.cleanUp(vmid, async () => this.noteUnseenCrash(vmid))));
+  }
+
+  /** QEMU removes its sockets in an orderly exit, and so does a task that kills it. */
+  private noteUnseenCrash(vmid: number): void {
+    const { paths } = this.services;
+    if (isRunning(paths, vmid) || !existsSync(qemuRunPaths(paths, vmid).event) || !isSameBoot(paths)) return;
+    if (this.isElsewhere(vmid) || this.outages.reason(vmid)) return;
+    this.outages.begin(
+      vmid,
+      msg(
+        'health.crashedUnseen',
+      )`QEMU was killed or crashed while Ryokan was not running. Check the kernel log of the node, then start the guest again`,
+    );
   }
 
   get(vmid: number): RunningGuest | undefined {
@@ -127,12 +140,8 @@ export class QemuMonitor {
   /** Returns an actionable message about a problem with a running VM, or about the crash of a stopped one. */
   warning(vmid: number): AnyText | undefined {
     const guest = this.guests.get(vmid);
-    if (!guest) return this.crashes.get(vmid);
+    if (!guest) return this.outages.reason(vmid);
     return guest.watch ? guest.watch.warning : unresponsiveQemuText(guest.process);
-  }
-
-  forgetCrash(vmid: number): void {
-    this.crashes.delete(vmid);
   }
 
   /**
@@ -246,7 +255,7 @@ export class QemuMonitor {
       this.guests.set(vmid, guest);
       // A closed connection is handled below.
       watch.adoptExit().catch(() => {});
-      this.crashes.delete(vmid);
+      this.outages.end(vmid);
       this.events.emit('connected');
       const unwatch = watchHelpers(paths, vmid, (problem) => void this.helperEnded(watch, problem));
       void qmp.closed.then(() => {
@@ -292,8 +301,7 @@ export class QemuMonitor {
 
   private noteCrash(vmid: number, logStart: number): void {
     const text = crashText(new Date(), qemuLogTail(this.services.paths, vmid, logStart));
-    this.crashes.set(vmid, text);
-    this.services.log.warn({ vmid, reason: String(text) }, 'a guest has crashed');
+    this.outages.begin(vmid, text);
   }
 
   private detach(guest: RunningGuest): void {
@@ -307,9 +315,9 @@ export class QemuMonitor {
    * Removes the tap devices and sockets of a VM that exited on its own. A task that stops a VM holds the
    * guest lock and does its own cleanup.
    */
-  private async cleanUp(vmid: number): Promise<void> {
+  private async cleanUp(vmid: number, before?: () => Promise<void>): Promise<void> {
     try {
-      await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000);
+      await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000, before);
       this.onChange(vmid);
       // Reattach in case only the connection was lost or the VM has been restarted since.
       await this.attach(vmid);
