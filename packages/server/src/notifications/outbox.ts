@@ -3,13 +3,16 @@
  * failure is retried at growing intervals for up to two days. Every outcome goes into the history (history.ts).
  */
 import { randomUUID } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { userCfg } from '../access/access-documents.ts';
+import { catalog } from '../config-store/catalog/catalog.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
+import { withLastKnown } from '../config-store/last-known.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { every } from '../host/every.ts';
 import type { Logger } from '../host/log.ts';
+import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
 import {
   isEnabled,
   notificationSecrets,
@@ -22,16 +25,20 @@ import { remainingRecipients, skippedUsers } from './email.ts';
 import { recordDelivery, requeueFailed } from './history.ts';
 import { type NotificationEvent, targetsOf } from './match.ts';
 import {
+  changeQueued,
   type Queue,
   type QueuedNotification,
   queuePath,
   readQueue,
+  repeatRemovals,
   targetName,
   writeQueued,
 } from './queue.ts';
 import { sendEvent, testEvent } from './send.ts';
 
 const pollIntervalMs = 20_000;
+/** The other documents that a delivery reads, for the addresses of users and the HTTP proxy. */
+const otherSettings = [userCfg, catalog.datacenterOptions.path()];
 const maxDelayMs = 15 * 60_000;
 const maxRetryAgeMs = 48 * 3600_000;
 
@@ -46,9 +53,10 @@ const openOutboxes = new Map<string, Outbox>();
 
 /** Queues the event for every target selected by a matcher. */
 export async function notify({ store, paths }: Sender, event: NotificationEvent): Promise<void> {
+  const outbox = openOutboxes.get(paths.root);
+  if (outbox) return outbox.add(event);
   for (const target of targetsOf(notificationSections(store), event))
     await writeQueued(paths.root, { target, event });
-  void openOutboxes.get(paths.root)?.flush();
 }
 
 /** Queues the event for delivery to the given addresses through the local sendmail program. */
@@ -95,13 +103,16 @@ export class Outbox {
   /** IDs of the notifications that have been tried since the start or the last change of the configuration. */
   private readonly tried = new Set<string>();
   private readonly reportedUnreadable = new Set<string>();
+  private readonly store: ConfigStore;
 
   constructor(
-    private readonly store: ConfigStore,
+    store: ConfigStore,
     private readonly root: string,
     private readonly log: Logger,
     private readonly send: typeof sendEvent = sendEvent,
-  ) {}
+  ) {
+    this.store = withLastKnown(store);
+  }
 
   open(): void {
     // The round does not wait for the deliveries, because a slow target would delay the others.
@@ -109,9 +120,12 @@ export class Outbox {
     const retryAll = () => {
       this.pausedUntil.clear();
       this.tried.clear();
+      void this.preload();
       void this.flush();
     };
     const watches = [notificationsCfg, notificationSecrets].map((path) => this.store.watch(path, retryAll));
+    watches.push(...otherSettings.map((path) => this.store.watch(path, () => void this.preload())));
+    void this.preload();
     this.stops = [timer.stop, () => openOutboxes.delete(this.root), ...watches];
     openOutboxes.set(this.root, this);
     void this.flush();
@@ -121,9 +135,28 @@ export class Outbox {
     for (const stop of this.stops.splice(0)) stop();
   }
 
+  async add(event: NotificationEvent): Promise<void> {
+    for (const target of targetsOf(notificationSections(this.store), event))
+      await changeQueued(this.root, randomUUID(), { target, event });
+    void this.flush();
+  }
+
+  /** Loads what a delivery needs while the system disk is readable. On Linux 6.12, a failed ext4 also refuses reads. */
+  private async preload(): Promise<void> {
+    try {
+      for (const path of [notificationSecrets, ...otherSettings]) this.store.get(path);
+      const types = notificationSections(this.store).map(({ type }) => type);
+      if (types.some((type) => type !== 'matcher' && type !== 'sendmail')) trustedAuthorities();
+      if (types.includes('smtp')) await import('nodemailer');
+    } catch (err) {
+      this.log.warn({ err }, 'the notification settings cannot be loaded');
+    }
+  }
+
   /** Tries to deliver each queued message that is due. Never rejects. */
   async flush(now = Date.now()): Promise<void> {
     try {
+      await repeatRemovals(this.root);
       const { entries, unreadable } = await readQueue(this.root);
       for (const { id, reason } of unreadable.filter(({ id }) => !this.reportedUnreadable.has(id))) {
         this.reportedUnreadable.add(id);
@@ -215,7 +248,7 @@ export class Outbox {
     }
     if (attempts === 1) this.log.warn(logFields, 'a notification waits for its target');
     const delayMs = Math.min(Math.max(pollIntervalMs * 2 ** (attempts - 1), retryAfterMs), maxDelayMs);
-    await writeQueued(this.root, { ...failedFor(deferred), nextAttempt: now + delayMs }, id);
+    await changeQueued(this.root, id, { ...failedFor(deferred), nextAttempt: now + delayMs });
     if (refused.length > 0) await this.record(randomUUID(), failedFor(refused), 'failed', now);
     // A server that defers single recipients still accepts the other messages.
     if (deferred.length > 0) return true;
@@ -230,8 +263,9 @@ export class Outbox {
     status: Outcome,
     now: number,
   ): Promise<void> {
-    if (!(await this.record(id, notification, status, now)) && status === 'failed') return;
-    await rm(queuePath(this.root, id), { force: true });
+    if (!(await this.record(id, notification, status, now)) && status === 'failed')
+      return changeQueued(this.root, id, { ...notification, nextAttempt: now + maxDelayMs });
+    await changeQueued(this.root, id, undefined);
     this.tried.delete(id);
   }
 

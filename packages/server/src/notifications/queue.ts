@@ -1,6 +1,6 @@
 /** The files in `outbox/`, one per notification and target. Any process on the node can add one. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { TextsByProperty } from '@ryokan/api/text.ts';
@@ -45,6 +45,39 @@ export async function writePrivateJson(path: string, value: unknown): Promise<vo
 export const writeQueued = (root: string, notification: QueuedNotification, id: string = randomUUID()) =>
   writePrivateJson(queuePath(root, id), notification);
 
+/**
+ * Changes that the disk has refused, by data folder and ID. They override the files, so that the daemon delivers
+ * each notification once although the disk is full or has failed. Undefined stands for a removal.
+ */
+const unsaved = new Map<string, Map<string, QueuedNotification | undefined>>();
+const maxUnsaved = 1000;
+
+/** For the daemon. Replaces or, with undefined, removes an entry. Keeps the change in memory if the disk refuses it. */
+export async function changeQueued(
+  root: string,
+  id: string,
+  notification: QueuedNotification | undefined,
+): Promise<void> {
+  const changes = unsaved.get(root) ?? new Map<string, QueuedNotification | undefined>();
+  unsaved.set(root, changes);
+  try {
+    await (notification ? writeQueued(root, notification, id) : rm(queuePath(root, id), { force: true }));
+    changes.delete(id);
+  } catch (error) {
+    if (notification && !changes.has(id) && unsavedNotifications(root).length >= maxUnsaved) throw error;
+    changes.set(id, notification);
+  }
+}
+
+export const unsavedNotifications = (root: string): QueuedNotification[] =>
+  [...(unsaved.get(root)?.values() ?? [])].flatMap((notification) => notification ?? []);
+
+/** Removes the files of delivered notifications that the disk has kept, so that a restart does not repeat them. */
+export async function repeatRemovals(root: string): Promise<void> {
+  for (const [id, notification] of unsaved.get(root) ?? [])
+    if (!notification) await changeQueued(root, id, undefined);
+}
+
 /** Returns the IDs of the notification files in a folder. Throws unless the folder is readable or absent. */
 export async function idsIn(folder: string): Promise<string[]> {
   const names = await readdir(folder).catch((error: unknown) => {
@@ -57,7 +90,13 @@ export async function idsIn(folder: string): Promise<string[]> {
 export async function readQueue(root: string): Promise<Queue> {
   const entries: Queue['entries'][number][] = [];
   const unreadable: Queue['unreadable'][number][] = [];
-  for (const id of await idsIn(join(root, 'outbox'))) {
+  const changes = new Map(unsaved.get(root));
+  for (const [id, notification] of changes) if (notification) entries.push({ id, notification });
+  const ids = await idsIn(join(root, 'outbox')).catch((error: unknown) => {
+    if (changes.size === 0) throw error;
+    return [];
+  });
+  for (const id of ids.filter((stored) => !changes.has(stored))) {
     try {
       entries.push({ id, notification: await readNotification(queuePath(root, id)) });
     } catch (error) {
