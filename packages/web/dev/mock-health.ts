@@ -133,6 +133,7 @@ export const healthRoutes: readonly Route[] = [
         })),
       ),
   ],
+  ['GET /cluster/health/heartbeat', () => ok({})],
   ['GET /cluster/health/summary', () => ok({ schedule: 'mon 08:00' })],
-  ['(?:POST|PUT|DELETE) /cluster/health/(?:mutes|summary)', () => ok(null)],
+  ['(?:POST|PUT|DELETE) /cluster/health/(?:mutes|summary|heartbeat)', () => ok(null)],
 ];

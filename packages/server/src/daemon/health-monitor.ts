@@ -4,19 +4,26 @@ import { join } from 'node:path';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { backupsCheck } from '../backup/health/backups.ts';
 import { bootTestsCheck } from '../backup/health/boot-tests.ts';
+import { jobsCheck } from '../backup/job-runs/health.ts';
 import { BackupInventory } from '../backup/retention/backup-inventory.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
 import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
 import { type Members, votersOf } from '../cluster/members-document.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
+import { withLastKnown } from '../config-store/last-known.ts';
 import { guestName } from '../guests/guest-name.ts';
-import { guestStatesCheck } from '../guests/health.ts';
+import { guestStatesCheck, guestsByBridge } from '../guests/health.ts';
+import { containerVolumesCheck } from '../guests/lxc/health.ts';
 import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
 import { currentHaState } from '../ha/cluster-state.ts';
 import { capacityCheck, failedGuestsCheck, failoverCheck } from '../ha/health.ts';
+import { recoveriesCheck } from '../ha/runtime/recoveries.ts';
+import { dataFolderCheck } from '../host/health.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import { runningVersion } from '../host/version.ts';
 import { bondsCheck } from '../network/bond-health.ts';
+import { uplinksCheck } from '../network/uplink-health.ts';
+import { heartbeatCheck } from '../node/health/heartbeat.ts';
 import { HealthMonitor } from '../node/health/monitor.ts';
 import type { Services } from '../node/services.ts';
 import { haStateForFailure, witnessOf } from '../node/witness-status.ts';
@@ -33,7 +40,7 @@ export function createHealthMonitor(services: Services, daemon: () => DaemonServ
   const { store, paths, settings, log } = services;
   return new HealthMonitor({
     node: settings.node,
-    store,
+    store: withLastKnown(store),
     folder: join(paths.root, 'health'),
     log,
     checks: () => [...daemon().healthChecks, ...backgroundChecks(daemon())],
@@ -53,6 +60,11 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
   const { store, paths, settings, storage, resources, membership, peers } = services;
   const nameOf = (vmid: number) => guestName(store, vmid);
   const guests = () => services.guests.all();
+  const isOnline = (node: string) => node === settings.node || peers.isOnline(node);
+  const runningOn = (vmid: number) => {
+    const row = resources.get(`${services.guests.get(vmid)?.type}/${vmid}`);
+    return row?.status === 'running' ? row.node : undefined;
+  };
   const recentTasks = () => [...services.tasks.list({ source: 'all', limit: 100 }).rows, ...peers.tasks()];
   const recoveryState = () => ({
     ...currentHaState(services),
@@ -69,7 +81,14 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     backupsCheck(store, guests, new BackupInventory(services), Date.now, recentTasks),
     bootTestsCheck(store, guests),
     replicasCheck(services, (node) => peers.isOnline(node)),
-    snapshotsCheck(services, (node) => peers.isOnline(node)),
+    jobsCheck(store, isOnline),
+    snapshotsCheck(services),
+    containerVolumesCheck(services, guests),
+    recoveriesCheck(
+      store,
+      (node) => membership.members?.nodes[node] !== undefined && !isOnline(node),
+      runningOn,
+    ),
     guestStatesCheck(() => resources.own(), nameOf),
     failedGuestsCheck(recoveryState, nameOf),
     failoverCheck(() => haStateForFailure(services), nameOf),
@@ -92,6 +111,9 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     ),
     { id: 'ups', run: () => services.ups.findings() },
     bondsCheck(),
+    uplinksCheck(() => guestsByBridge(store, resources.own())),
+    dataFolderCheck(paths.root),
+    heartbeatCheck(store, settings.node, paths.root),
   ];
 }
 

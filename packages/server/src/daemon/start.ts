@@ -8,6 +8,7 @@ import { watchLogins } from '../access/auth/login-watch.ts';
 import { realmSyncJobType } from '../access/realms/sync-job.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { replicationParts } from '../api/handlers/migration/replication.ts';
+import { withRunRecords } from '../backup/job-runs/records.ts';
 import { backupJobType } from '../backup/jobs.ts';
 import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
 import { startUnpackedDiskCleanup } from '../backup/vm/unpacked-disk.ts';
@@ -184,7 +185,11 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'job scheduler',
       new JobScheduler(
         store,
-        [realmSyncJobType(services.tasks), backupJobType(services), snapshotJobType(services)],
+        [
+          withRunRecords(services, realmSyncJobType(services.tasks)),
+          backupJobType(services),
+          snapshotJobType(services),
+        ],
         log,
       ),
     ),

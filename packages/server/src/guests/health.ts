@@ -4,6 +4,7 @@ import type { Static } from '@ryokan/api/schema/types.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import type { GuestServices } from './core/guest-services.ts';
+import { guestOwner, salvageGuest } from './core/guest-store.ts';
 import type { GuestIndex } from './guest-index.ts';
 import type { GuestNameOf } from './guest-name.ts';
 import { type UseToReview, usesToReview } from './legacy-approvals.ts';
@@ -21,7 +22,7 @@ export const guestConfigCheck = (guests: Pick<GuestIndex, 'all'>): HealthCheck =
     }),
 });
 
-/** Reports the warnings of this node's guests: a crash, an I/O error, or a QEMU that does not respond. */
+/** Reports the warnings of this node's guests: an outage (core/outages.ts), an I/O error, or a QEMU that does not respond. */
 export const guestStatesCheck = (
   ownResources: () => readonly Static<typeof Resource>[],
   nameOf: GuestNameOf,
@@ -43,6 +44,23 @@ export const guestStatesCheck = (
       });
     }),
 });
+
+/** Returns the VMIDs of the running guests by the bridges to which they are connected. */
+export function guestsByBridge(
+  store: GuestServices['store'],
+  ownResources: readonly Static<typeof Resource>[],
+): Map<string, number[]> {
+  const guests = new Map<string, number[]>();
+  for (const { vmid = 0, status } of ownResources) {
+    const owner = status === 'running' && guestOwner(store, vmid);
+    if (!owner) continue;
+    const bridges = Object.entries(salvageGuest(store, owner.type, owner.node, vmid).file.properties)
+      .filter(([key, value]) => /^net\d+$/.test(key) && !value.includes('link_down=1'))
+      .flatMap(([, value]) => /(?:^|,)bridge=([^,]+)/.exec(value)?.[1] ?? []);
+    for (const bridge of new Set(bridges)) guests.set(bridge, [...(guests.get(bridge) ?? []), vmid]);
+  }
+  return guests;
+}
 
 export const pendingReviewsCheck = (services: GuestServices): HealthCheck => ({
   id: 'pending-reviews',

@@ -46,6 +46,12 @@ export interface SeenDevice {
   readonly hasState: boolean;
 }
 
+/** Identifies an open finding to its check. The ID has no node prefix. */
+export interface FindingKey {
+  readonly id: string;
+  readonly subject?: Subject | undefined;
+}
+
 export interface HealthCheck {
   readonly id: string;
   /**
@@ -70,6 +76,8 @@ export interface HealthCheck {
    * restarts, until its device reports a state without it. See node/health/device-faults.ts.
    */
   devices?(): readonly SeenDevice[];
+  /** Returns false for an object that the check skips for now, such as a stopped guest. Its findings are not resolved. */
+  canCheck?(open: FindingKey): boolean;
   /** Returns no findings only if everything is healthy. Throws if the state cannot be determined. */
   run(): readonly Finding[] | Promise<readonly Finding[]>;
 }
@@ -108,6 +116,9 @@ export const finding = (
 /** Returns a number for the ID of a finding that only its text identifies. */
 export const textNumber = (text: AnyText): number =>
   createHash('sha256').update(String(text)).digest().readUInt32BE(0);
+
+/** A reported ID has no spaces, so that it is one word on the command line. */
+export const normalId = (id: string): string => id.replace(/\s/g, '_');
 
 export const maxListed = 30;
 

@@ -11,6 +11,8 @@ export interface ReportedFinding extends Finding {
   readonly check: string;
   /** The node that reports it. Absent for a finding of the cluster. */
   readonly node?: string;
+  /** The affected nodes of a finding with a common cause. */
+  readonly nodes?: string[];
   /** When it was first seen, in seconds since the epoch. */
   readonly since: number;
   /** When its mute expires, in seconds since the epoch. Absent if it is not muted. */

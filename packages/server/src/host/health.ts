@@ -1,6 +1,7 @@
 /** Health checks for the data folder and the current process. */
 import { msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../util/readable-size.ts';
+import { refusesWrites } from './hardware/refuses-writes.ts';
 import { type Finding, finding, type HealthCheck } from './health-check.ts';
 import { lowSpaceBytes, type NodeSpace } from './space-reserve.ts';
 import { unexpectedErrors } from './unexpected-errors.ts';
@@ -8,6 +9,21 @@ import { unexpectedErrors } from './unexpected-errors.ts';
 export const diskSpaceCheck = (space: () => NodeSpace, folder: string): HealthCheck => ({
   id: 'disk-space',
   run: () => spaceWarnings(space(), folder),
+});
+
+export const dataFolderCheck = (folder: string): HealthCheck => ({
+  id: 'data-folder',
+  intervalMs: 60_000,
+  async run() {
+    if (!(await refusesWrites(folder))) return [];
+    const text = msg(
+      'health.dataFolderReadOnly',
+    )`The file system of ${folder} is read-only, so the node cannot run tasks or save changes.`;
+    const remedy = msg(
+      'health.storageReadOnlyRemedy',
+    )`Look for disk errors with 'journalctl -k'. Repair the file system, then mount it read-write.`;
+    return [finding('data-folder-read-only', 'danger', text, { remedy })];
+  },
 });
 
 export const unexpectedErrorsCheck: HealthCheck = { id: 'unexpected-errors', run: unexpectedWarnings };

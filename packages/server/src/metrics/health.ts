@@ -11,6 +11,11 @@ const toleratedSeconds = 300;
 
 export const metricServersCheck = (sender: Pick<MetricSender, 'deliveries'>): HealthCheck => ({
   id: 'metric-servers',
+  // After a restart, the first attempt may still be pending.
+  canCheck: (open) =>
+    !sender
+      .deliveries()
+      .some(([id, { lastSuccess }]) => open.id === `metric-server-${id}` && lastSuccess === undefined),
   run: () =>
     sender.deliveries().flatMap(([id, { failure, lastSuccess }]) =>
       failure && (lastSuccess === undefined || Date.now() / 1000 - failure.since >= toleratedSeconds)
@@ -20,6 +25,7 @@ export const metricServersCheck = (sender: Pick<MetricSender, 'deliveries'>): He
             msg('metrics.undelivered')`Metrics do not reach the metric server '${id}'.`,
             {
               evidence: failure.reason,
+              isCommon: true,
               remedy: msg(
                 'metrics.undeliveredRemedy',
               )`Check the server, or correct or disable it under Datacenter, Metrics.`,

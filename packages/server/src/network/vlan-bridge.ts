@@ -160,6 +160,6 @@ function vlanError(bridge: string, tag: number, cause: unknown): RyokanError {
 }
 
 /** Returns true if the port connects to the outside network rather than to a guest. */
-function isUplink(port: string): boolean {
+export function isUplink(port: string): boolean {
   return !/^(tap|veth|fwpr|fwln|ifb)\d/.test(port);
 }

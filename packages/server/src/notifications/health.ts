@@ -57,14 +57,18 @@ function targetFindings(store: ConfigStore): Finding[] {
     const isCovered = routes.every((names) => !names.includes(name) || names.some(works));
     const text = msg('notification.targetUnusable')`Notifications cannot be sent to the target '${name}'.`;
     return [
-      finding(`notification-target-${name}`, isCovered ? 'info' : 'warning', text, { evidence, remedy }),
+      finding(`notification-target-${name}`, isCovered ? 'info' : 'warning', text, {
+        evidence,
+        remedy,
+        isCommon: true,
+      }),
     ];
   });
   if (findings.length > 0 || routes.flat().some(works)) return findings;
   const text = msg(
     'notification.noTarget',
   )`No notifications are sent, because no matcher has an enabled target.`;
-  return [finding('notification-no-target', 'info', text, { remedy })];
+  return [finding('notification-no-target', 'info', text, { remedy, isCommon: true })];
 }
 
 function matcherFindings(matcher: Section): Finding[] {
@@ -78,7 +82,9 @@ function matcherFindings(matcher: Section): Finding[] {
       : msg('notification.matcherNeverMatches')`The matcher '${matcher.id}' never sends a notification.`;
   const remedy = msg('notification.matcherRemedy')`Correct the matcher under Datacenter → Notifications.`;
   const evidence = joinTexts(problems, '\n');
-  return [finding(`notification-matcher-${matcher.id}`, 'warning', text, { evidence, remedy })];
+  return [
+    finding(`notification-matcher-${matcher.id}`, 'warning', text, { evidence, remedy, isCommon: true }),
+  ];
 }
 
 function skippedUserFindings(store: ConfigStore, target: Section): Finding[] {
@@ -90,7 +96,7 @@ function skippedUserFindings(store: ConfigStore, target: Section): Finding[] {
   const remedy = msg(
     'notification.usersRemedy',
   )`Enter an email address for each of these users, or remove them from the target.`;
-  return [finding(`notification-users-${target.id}`, 'warning', text, { evidence, remedy })];
+  return [finding(`notification-users-${target.id}`, 'warning', text, { evidence, remedy, isCommon: true })];
 }
 
 function deliveryFindings(store: ConfigStore, deliveries: readonly Delivery[], now: number): Finding[] {
@@ -112,6 +118,7 @@ function deliveryFindings(store: ConfigStore, deliveries: readonly Delivery[], n
     return [
       finding(`notification-undelivered-${name}`, 'warning', text, {
         evidence: textIn(undelivered[0], 'error'),
+        isCommon: true,
         remedy,
       }),
     ];

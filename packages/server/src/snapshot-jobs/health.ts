@@ -1,7 +1,6 @@
-/** Reports snapshot jobs that do not work, and snapshots that nothing will remove. */
+/** Reports guests that snapshot jobs skip, and snapshots that nothing will remove. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { jobRuns } from '../backup/job-runs/records.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
@@ -16,24 +15,8 @@ import { lackOfSpace } from './space.ts';
 /** An expired snapshot may outlast a long backup without being reported. */
 const overdueMs = 3 * 3600_000;
 
-export function snapshotsCheck(services: GuestServices, isOnline: (node: string) => boolean): HealthCheck {
-  const { store, settings } = services;
-  const runFindings = (job: Section): Finding[] => {
-    const runs = jobRuns(store, job, (node) => node === settings.node || isOnline(node), Date.now() / 1000);
-    const last = runs.find(({ status }) => status !== 'running');
-    if (!last || last.status === 'ok') return [];
-    const text =
-      last.status === 'warning'
-        ? msg('snapshot.jobWarned')`The last run of snapshot job '${job.id}' ended with warnings.`
-        : msg(
-            'snapshot.jobFailed',
-          )`The last run of snapshot job '${job.id}' did not cover all of its guests.`;
-    const nodes = listOf(last.nodes.filter(({ status }) => status !== 'ok').map(({ node }) => node));
-    const remedy = msg(
-      'snapshot.jobRemedy',
-    )`Read the job's task log on ${nodes}. A node without a task was offline or needs an update.`;
-    return [finding(`snapshot-job-${job.id}`, 'warning', text, { remedy, isShared: true })];
-  };
+export function snapshotsCheck(services: GuestServices): HealthCheck {
+  const { store } = services;
   return {
     id: 'snapshots',
     intervalMs: 60_000,
@@ -45,7 +28,6 @@ export function snapshotsCheck(services: GuestServices, isOnline: (node: string)
       const all = jobs(store, snapshotJobSection);
       const enabled = all.filter(isEnabled);
       return [
-        ...enabled.flatMap(runFindings),
         ...(await spaceFindings(services, enabled)),
         ...markedGuests(services).flatMap((guest) => [
           ...overdueFindings(guest),

@@ -91,7 +91,7 @@ export interface StorageStatus {
   readonly metadata?: number;
   /** Fraction of the inodes that is in use, if the file system has a limit. */
   readonly inodes?: number;
-  /** True if the file system is mounted read-only, as the kernel does after a disk error. */
+  /** True if the file system refuses writes, as it does after a disk error. */
   readonly readOnly?: boolean;
 }
 

@@ -67,15 +67,16 @@ const isReadOnlyLibrary = ({ readOnly, content }: Pick<StorageSummary, 'readOnly
 
 /** A library of ISO images is often read-only on purpose, and so is a share with the mount option `ro`. */
 function readOnlyWarnings(
-  { storage: name, properties }: StorageConfig,
+  config: StorageConfig,
   { readOnly, content }: Pick<StorageSummary, 'readOnly' | 'content'>,
 ): Finding[] {
+  const { storage: name, properties } = config;
   const hasDisks = content.includes('images') || content.includes('rootdir');
   if (!readOnly || !(hasDisks || content.includes('backup')) || properties.options?.split(',').includes('ro'))
     return [];
   const text = msg(
     'health.storageReadOnly',
-  )`Storage '${name}' is mounted read-only, so nothing can be written to it.`;
+  )`Storage '${name}' is read-only, so nothing can be written to it.`;
   const remedy = msg(
     'health.storageReadOnlyRemedy',
   )`Look for disk errors with 'journalctl -k'. Repair the file system, then mount it read-write.`;
@@ -83,6 +84,7 @@ function readOnlyWarnings(
     finding(`storage-${name}-read-only`, hasDisks ? 'danger' : 'warning', text, {
       subject: `storage/${name}`,
       remedy,
+      isCommon: isShared(config),
     }),
   ];
 }
@@ -171,6 +173,10 @@ export const storageAvailabilityCheck = (
       const remedy = msg(
         'health.storageUnavailableRemedy',
       )`'pvesm list ${name}' on the node shows the error. Repair the storage, or disable it.`;
-      return finding(`storage-${name}-unavailable`, 'warning', text, { subject: `storage/${name}`, remedy });
+      return finding(`storage-${name}-unavailable`, 'warning', text, {
+        subject: `storage/${name}`,
+        remedy,
+        isCommon: isShared(config),
+      });
     }),
 });

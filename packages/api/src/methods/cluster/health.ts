@@ -48,7 +48,15 @@ const Report = () =>
   Type.Object({
     status: Status(),
     findings: Type.Array(
-      Type.Object({ ...described, ...origin, ...details, 'muted-until': Optional(Time('End of the mute')) }),
+      Type.Object({
+        ...described,
+        ...origin,
+        ...details,
+        nodes: Optional(
+          Type.Array(Type.String(), { description: 'The affected nodes, if the cause is common to them.' }),
+        ),
+        'muted-until': Optional(Time('End of the mute')),
+      }),
       { description: 'The most severe findings come first.' },
     ),
     checks: Type.Array(
@@ -223,6 +231,52 @@ export const healthSummaryDelete = defineMethod({
   cli: { command: 'ryokan health summary disable' },
 });
 
+export const healthHeartbeat = defineMethod({
+  id: 'cluster.health.heartbeat',
+  verb: 'GET',
+  path: '/cluster/health/heartbeat',
+  description: 'Server that receives the heartbeat. Empty if the heartbeat is turned off.',
+  params: Type.Object({}),
+  returns: Type.Object({
+    server: Optional(Type.String({ description: 'The URL without its path and credentials.' })),
+  }),
+  permission: audits,
+  extension: true,
+  cli: { command: 'ryokan health heartbeat status' },
+});
+
+export const healthHeartbeatSet = defineMethod({
+  id: 'cluster.health.heartbeatEnable',
+  verb: 'PUT',
+  dryRun: 'documents',
+  path: '/cluster/health/heartbeat',
+  description: 'Makes each node request a URL every minute, so that an outside monitor notices its failure.',
+  params: Type.Object({
+    url: Type.String({
+      confidential: true,
+      maxLength: 2048,
+      description: 'URL for a GET request. Each node replaces {node} with its name.',
+    }),
+  }),
+  returns: Null(),
+  permission: modifies,
+  extension: true,
+  cli: { command: 'ryokan health heartbeat enable' },
+});
+
+export const healthHeartbeatDelete = defineMethod({
+  id: 'cluster.health.heartbeatDisable',
+  verb: 'DELETE',
+  dryRun: 'documents',
+  path: '/cluster/health/heartbeat',
+  description: 'Turns off the heartbeat.',
+  params: Type.Object({}),
+  returns: Null(),
+  permission: modifies,
+  extension: true,
+  cli: { command: 'ryokan health heartbeat disable' },
+});
+
 export const nodeHealth = defineMethod({
   id: 'nodes.health',
   verb: 'GET',
@@ -264,6 +318,8 @@ export const nodeHealth = defineMethod({
             ...described,
             ...details,
             shared: Optional(Bit()),
+            common: Optional(Bit()),
+            magnitude: Optional(Type.Number()),
             guests: Optional(Type.Array(Type.Integer())),
           }),
         ),

@@ -1,4 +1,6 @@
 /** `ryokan doctor` prints the findings of the health checks, and exits like a plugin of Nagios or Icinga. */
+
+import { recoveriesFirst } from '@ryokan/api/health-order.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { healthReport } from '@ryokan/api/methods/cluster/health.ts';
 import { errorText } from '../../errors.ts';
@@ -87,17 +89,27 @@ function textOf({ status, findings, checks }: Report, isVerbose: boolean): strin
   const omitted = isVerbose ? 0 : active.length - shown.length;
   const paragraphs = [
     `${labels[status]}: ${counts.join(', ') || 'no findings'} (${checks.length} checks)`,
-    ...shown.map(describe),
+    ...recoveriesFirst(shown).map(describe),
     ...(omitted > 0 ? [`${omitted} similar findings are not shown. Add --verbose to list them.`] : []),
   ];
   return `${paragraphs.join('\n\n')}\n`;
 }
 
-function describe({ id, severity, text, evidence, remedy, since, 'muted-until': until }: Finding): string {
+function describe({
+  id,
+  severity,
+  text,
+  nodes,
+  evidence,
+  remedy,
+  since,
+  'muted-until': until,
+}: Finding): string {
   const muted = until === undefined ? '' : `, muted until ${timestamp(until)}`;
   const lines = [
     `${labels[severity]} ${id} (since ${timestamp(since)}${muted})`,
     text,
+    ...(nodes === undefined ? [] : [`Nodes: ${nodes.join(', ')}`]),
     ...(evidence === undefined ? [] : [`Evidence: ${evidence}`]),
     ...(remedy === undefined ? [] : [`Remedy: ${remedy}`]),
   ];

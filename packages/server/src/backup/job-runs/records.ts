@@ -3,6 +3,7 @@
  * Each node writes only its own document. A run is identified by the time at which it was due or requested.
  */
 
+import { textOf } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { backupJobRuns } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { taskOutcome } from '@ryokan/api/schema/upid.ts';
@@ -11,7 +12,8 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { Section } from '../../config-store/documents/section-document.ts';
 import { type ConfigStore, update } from '../../config-store/store.ts';
 import { hostTimeZone } from '../../host/time-zone.ts';
-import { runsFolder } from '../../tasks/jobs.ts';
+import type { JobType } from '../../tasks/job-scheduler.ts';
+import { jobs as jobsOfType, runsFolder } from '../../tasks/jobs.ts';
 import type { TaskRow } from '../../tasks/tasks.ts';
 import { isInFuture } from '../../util/future-time.ts';
 import type { BackupServices } from '../services.ts';
@@ -187,3 +189,19 @@ export async function completeRecords(services: BackupServices, jobs: readonly S
     ),
   );
 }
+
+/** Adds run records to a job type whose `start` resolves to the UPID of its only task. */
+export const withRunRecords = (services: BackupServices, type: JobType): JobType => ({
+  ...type,
+  recover: () => completeRecords(services, jobsOfType(services.store, type.type)),
+  async start(job, timeMs = Date.now()) {
+    const run = { time: Math.floor(timeMs / 1000), guests: {} };
+    const started = await type.start(job, timeMs).catch(async (error: unknown) => {
+      await recordRun(services, job, { ...run, status: 'failed', ...withTexts({ problem: textOf(error) }) });
+      throw error;
+    });
+    const upid = String(started);
+    await recordRun(services, job, { ...run, upid, status: 'running' });
+    await recordRun(services, job, { ...run, upid, ...resultOfTask(await services.tasks.wait(upid)) });
+  },
+});

@@ -56,6 +56,22 @@ export const datacenterDocuments = {
     schema: Type.Object({ schedule: Type.String(), last: Type.Optional(Type.Number()) }),
     onDamage: 'reset',
   }),
+  healthHeartbeat: defineDocument({
+    path: 'priv/health-heartbeat.json',
+    ...secret,
+    onJoin: 'replace',
+    schema: Type.Object({ url: Type.String(), reach: Type.String() }),
+    onDamage: 'refuse',
+  }),
+  lastFailovers: defineDocument({
+    path: 'health/failovers.json',
+    ...workingState,
+    schema: Type.Record(
+      Type.String(),
+      Type.Object({ time: Type.Number(), guests: Type.Array(Type.Number()) }),
+    ),
+    onDamage: 'reset',
+  }),
   healthLedger: defineDocument({
     path: 'health/open.json',
     ...workingState,

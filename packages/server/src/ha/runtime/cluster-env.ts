@@ -41,6 +41,7 @@ import { LocalGuardHost } from './guard-host.ts';
 import { GuestActions } from './guest-actions.ts';
 import { Protection } from './protection.ts';
 import { ReadinessProbe } from './readiness.ts';
+import { recordFailover } from './recoveries.ts';
 import type { HaRuntimeServices } from './services.ts';
 import { StatusReader } from './status-reader.ts';
 
@@ -265,6 +266,9 @@ export class ClusterEnv implements Env {
   reportFailure(failure: NodeFailure): void {
     // Do not report a node that fenced itself, because that means it shut down cleanly.
     if (this.liveness.fences.get(failure.node)?.by === failure.node) return;
+    recordFailover(this.services.store, failure).catch((error: unknown) =>
+      this.log('warning', `the failover of node '${failure.node}' was not recorded: ${messageOf(error)}`),
+    );
     notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
       this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
     );

@@ -20,9 +20,9 @@ export function failureEvent({ node, services }: NodeFailure, time: number): Not
     fields: { type: 'fencing', hostname: node },
     subject: `FENCE: Node '${node}' failed`,
     text: [
-      `Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
-      '',
       ...lines,
+      '',
+      `Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
       '',
       "'ha-manager status' shows the current state.",
       '',

@@ -1,6 +1,7 @@
 /** Some problems keep a check from reporting another one. The absence of the hidden finding then proves nothing. */
 import type { ReportedFinding } from '../../host/health-reader.ts';
 import type { OpenFinding } from './ledger.ts';
+import { idsOnNodes } from './merge.ts';
 
 /** Each rule has the ID of the hidden finding, and replacement patterns for the IDs that hide it. */
 const rules: readonly (readonly [hidden: RegExp, ...hiding: string[]])[] = [
@@ -12,6 +13,7 @@ const rules: readonly (readonly [hidden: RegExp, ...hiding: string[]])[] = [
   ],
   [/^(.+):certificate-(?:expiry|chain-expiry|not-yet-valid|renewal)$/, '$1:certificate-damaged'],
   [/^(.+):security-(?:updates|repository)$/, '$1:security-repository', '$1:package-lists'],
+  [/^(.+)$/, '$1-missing'],
   [/^(.+):disk-nearly-full$/, '$1:disk-full'],
   [/^(.+):notification-(?:undelivered|users)-(.+)$/, '$1:notification-target-$2'],
   // The usage check remembers the last measurement of an unavailable storage only until a restart.
@@ -25,7 +27,7 @@ const uncheckedBackups = /^backups-(?:no-job|no-job-on-node|untracked|unlisted-.
 export function isHidden(
   id: string,
   { node, seenBy }: Pick<OpenFinding, 'node' | 'seenBy'>,
-  present: readonly Pick<ReportedFinding, 'id' | 'check' | 'guests'>[],
+  present: readonly Pick<ReportedFinding, 'id' | 'check' | 'guests' | 'nodes'>[],
 ): boolean {
   // The capacity check omits an offline node and its guests.
   if (id === 'capacity') return present.some(({ check }) => check === 'nodes');
@@ -40,5 +42,10 @@ export function isHidden(
   const hidingIds = rules.flatMap(([hidden, ...hiding]) =>
     hidden.test(qualifiedId) ? hiding.map((pattern) => qualifiedId.replace(hidden, pattern)) : [],
   );
-  return hidingIds.length > 0 && present.some((found) => hidingIds.includes(found.id));
+  // A finding of this node continues under the ID of the cluster after a join or an upgrade.
+  const ids = [qualifiedId, ...hidingIds];
+  return present.some(
+    (found) =>
+      hidingIds.includes(found.id) || (found.id !== id && idsOnNodes(found).some((own) => ids.includes(own))),
+  );
 }

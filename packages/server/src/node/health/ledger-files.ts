@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { readMembers } from '../../cluster/members-document.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
-import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { Ledger } from './ledger.ts';
+import { MemoryBackedFile } from './memory-backed-file.ts';
 
 export interface StoredLedger {
   readonly ledger: Ledger;
@@ -21,20 +21,11 @@ const ledgerPath = catalog.healthLedger.path();
 const parse = (text: string | undefined) => catalog.healthLedger.as<Ledger>().parse(text) ?? {};
 
 export function localLedger(folder: string, name: string): LedgerSource {
-  const path = join(folder, name);
-  return () => {
-    const text = readTextIfPresent(path) ?? '{}';
-    return {
-      ledger: parse(text),
-      async save(next) {
-        const nextText = JSON.stringify(next);
-        if (nextText === text) return true;
-        await ensureDir(folder, { mode: 0o700 });
-        await writeFileAtomic(path, nextText, { mode: 0o600 });
-        return true;
-      },
-    };
-  };
+  const file = new MemoryBackedFile(join(folder, name));
+  return () => ({
+    ledger: parse(file.read()),
+    save: (next) => file.write(JSON.stringify(next)).then(() => true),
+  });
 }
 
 /** A standalone node uses a file, which a restore of the configuration does not roll back. A new cluster adopts it. */

@@ -11,6 +11,8 @@ export interface OpenFinding {
   readonly since: number;
   /** The highest severity that a notification has reported. Absent if the finding has always been muted. */
   readonly notified?: Severity | undefined;
+  /** The magnitude when the finding was last recorded as new or worse. */
+  readonly magnitude?: number | undefined;
   readonly node?: string | undefined;
   readonly seenBy?: string | undefined;
   readonly subject?: Subject | undefined;
@@ -40,6 +42,10 @@ export interface Changes {
 
 /** Delay in seconds before a state is recorded, so that a reboot or a borderline value stays quiet. */
 const delays = { danger: 0, warning: 100, unknown: 280, resolved: 280, lowered: 3600 } as const;
+
+/** The factor keeps a steadily growing count from notifying more than a few times. */
+const hasGrown = (before: number | undefined, now = 0): boolean =>
+  before !== undefined && now >= Math.max(4 * before, before + 10);
 
 export function compareWithLedger(
   before: Ledger,
@@ -73,15 +79,17 @@ export function compareWithLedger(
     const open = lowered(ledger.get(id), found);
     if (!open && !hasLasted(since, delays[severity] ?? 0)) continue;
     const isWorse = rankOf(severity) > rankOf(open?.severity ?? 'info');
-    const notifies =
-      found['muted-until'] === undefined && rankOf(severity) > rankOf(open?.notified ?? 'info');
-    if (isWorse) opened.push(open ? { ...found, since: now } : found);
-    if (notifies) toNotify.push(found);
+    const isMuted = found['muted-until'] !== undefined;
+    const isMuchWorse = !isMuted && hasGrown(open?.magnitude, found.magnitude);
+    const notifies = !isMuted && rankOf(severity) > rankOf(open?.notified ?? 'info');
+    if (isWorse || isMuchWorse) opened.push(open ? { ...found, since: now } : found);
+    if (notifies || isMuchWorse) toNotify.push(found);
     ledger.set(id, {
       check,
       severity: open && !isWorse ? open.severity : severity,
       since: open?.since ?? since,
       notified: notifies ? severity : open?.notified,
+      magnitude: notifies || isMuchWorse ? found.magnitude : (open?.magnitude ?? found.magnitude),
       node,
       seenBy,
       subject,

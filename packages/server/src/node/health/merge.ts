@@ -25,16 +25,28 @@ export function mergeFindings(results: readonly NodeResult[]): MergedFinding[] {
     for (const found of findings) {
       const next = scope === 'cluster' ? { check, ...found } : withOrigin(found, check, node);
       const other = merged.get(next.id);
-      if (!other || rankOf(next.severity) > rankOf(other.severity)) merged.set(next.id, next);
+      const worst = !other || rankOf(next.severity) > rankOf(other.severity) ? next : other;
+      merged.set(
+        next.id,
+        found.shared && found.common ? { ...worst, nodes: [...(other?.nodes ?? []), node] } : worst,
+      );
     }
   return [...merged.values()].sort((a, b) => rankOf(b.severity) - rankOf(a.severity));
 }
 
-const withOrigin = ({ shared, ...found }: SeenFinding, check: string, node: string): MergedFinding => ({
+const withOrigin = (
+  { shared, common: _common, ...found }: SeenFinding,
+  check: string,
+  node: string,
+): MergedFinding => ({
   ...found,
   check,
   ...(shared ? { seenBy: node } : { node, id: `${node}:${found.id}` }),
 });
+
+/** Returns the IDs that a finding with a common cause has on a standalone node, and had in earlier releases. */
+export const idsOnNodes = ({ id, nodes = [] }: Pick<ReportedFinding, 'id' | 'nodes'>): string[] =>
+  nodes.map((node) => `${node}:${id}`);
 
 export type Status = 'ok' | Exclude<Severity, 'info'>;
 
@@ -59,7 +71,11 @@ export function reportOf(
   { findings, results }: ClusterHealth,
   isVisible: (origin: Pick<ReportedFinding, 'node' | 'subject'>) => boolean,
 ) {
-  const visible = findings.filter(isVisible);
+  const visible = findings.filter(isVisible).flatMap((found): MergedFinding[] => {
+    const nodes = found.nodes?.filter((node) => isVisible({ node }));
+    if (!nodes) return [found];
+    return nodes.length === 0 ? [] : [{ ...found, nodes }];
+  });
   const checks = results.map(({ check, scope, node, time, complete, findings: own }) => {
     const shared = new Set(own.filter((found) => found.shared).map(({ id }) => id));
     const isOwn = (found: MergedFinding) =>
@@ -77,7 +93,7 @@ export function reportOf(
   });
   return {
     status: statusOf(visible),
-    findings: visible.map(({ seenBy: _seenBy, guests = [], ...found }) =>
+    findings: visible.map(({ seenBy: _seenBy, magnitude: _magnitude, guests = [], ...found }) =>
       guests.slice(0, maxListed).every((vmid) => isVisible({ subject: `guest/${vmid}` }))
         ? found
         : withoutEvidence(found),

@@ -1,4 +1,6 @@
 /** Writes the notifications about findings. All changes of one round share a message. */
+
+import { recoveriesFirst } from '@ryokan/api/health-order.ts';
 import type { FindingEvent, ReportedFinding } from '../../host/health-reader.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { readableTime } from '../../util/readable-time.ts';
@@ -45,7 +47,8 @@ export function summaryMessage(findings: readonly ReportedFinding[]): Message {
     type: 'health-summary',
     severity: severities[statusOf(findings)],
     subject: `Health summary: ${open.length === 0 ? withoutOpen : `${open.length} to look at`}`,
-    text: findings.length === 0 ? 'All checks have passed.\n' : listOf(findings.map(describe)),
+    text:
+      findings.length === 0 ? 'All checks have passed.\n' : listOf(recoveriesFirst(findings).map(describe)),
   };
 }
 
@@ -56,10 +59,19 @@ function headline(items: readonly Pick<ReportedFinding, 'node' | 'text'>[], plur
   return line.length > maxSubjectLength ? `${line.slice(0, maxSubjectLength)}...` : line;
 }
 
-function describe({ id, severity, text, evidence, remedy, 'muted-until': until }: ReportedFinding): string {
+function describe({
+  id,
+  severity,
+  text,
+  nodes,
+  evidence,
+  remedy,
+  'muted-until': until,
+}: ReportedFinding): string {
   return [
     `${severity.toUpperCase()} ${id}${until === undefined ? '' : ` (muted until ${readableTime(until)})`}`,
     text,
+    ...(nodes === undefined ? [] : [`Nodes: ${nodes.join(', ')}`]),
     ...(evidence === undefined ? [] : [`Evidence: ${evidence}`]),
     ...(remedy === undefined ? [] : [`Remedy: ${remedy}`]),
   ].join('\n');

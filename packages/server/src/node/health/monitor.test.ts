@@ -382,6 +382,7 @@ test.each([
   ['a', 'security-updates', 'security-repository'],
   ['a', 'security-updates', 'package-lists'],
   ['a', 'security-repository', 'package-lists'],
+  ['a', 'smart-S1', 'smart-S1-missing'],
   ['a', 'disk-nearly-full', 'disk-full'],
   ['a', 'storage-tank', 'storage-tank-unavailable'],
   ['a', 'storage-tank-read-only', 'storage-tank-unavailable'],
@@ -456,4 +457,39 @@ test.each([
   store.commit = () => Promise.reject(new Error('etcd refuses changes'));
   await on('a').round(true);
   expect(sent).toEqual([expect.stringContaining(text)]);
+});
+
+const nasDown = finding('nas', 'warning', 'nas', { isCommon: true });
+
+test('announces a common cause once, and resolves it when the last node has recovered', async () => {
+  const { state, minutes, on } = await cluster();
+  state.found = { a: [nasDown], b: [nasDown], c: [nasDown] };
+  expect(await minutes(5)).toEqual(['Health: nas']);
+  const { findings } = reportOf(await on('b').collect('quick'), ({ node }) => node !== 'c');
+  expect(findings).toMatchObject([{ id: 'nas', nodes: ['a', 'b'] }]);
+  state.found = { c: [nasDown] };
+  expect(await minutes(8)).toEqual([]);
+  state.found = {};
+  expect(await minutes(8)).toEqual(['Resolved: nas']);
+});
+
+test('keeps the mute and the open state that a common finding had under the ID of its node', async () => {
+  const { state, store, minutes } = await cluster(['a', 'b']);
+  state.found = { b: [warning('nas')] };
+  await minutes(3);
+  await addMute(store, 'b:nas', { until: nowSeconds() + 600, severity: 'warning', user: 'root@pam' });
+  state.found = { b: [nasDown] };
+  expect(await minutes(3)).toEqual([]);
+  expect(await minutes(10)).toEqual(['Health: nas']);
+});
+
+test('announces a finding again only when its magnitude is much higher', async () => {
+  const { state, minutes, restart } = await cluster(['a']);
+  const sent: string[] = [];
+  for (const magnitude of [1, 8, 400, 900]) {
+    state.found = { a: [finding('disk', 'warning', `${magnitude}`, { magnitude })] };
+    restart();
+    sent.push(...(await minutes(3)));
+  }
+  expect(sent).toEqual(['Health: a: 1', 'Health: a: 400']);
 });

@@ -2,6 +2,8 @@
  * Keeps the findings of the whole cluster current. Every minute, each node runs its own checks, announces its own
  * findings and fetches the results of the others. One node, the coordinator, does the same for the cluster's checks.
  */
+
+import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
@@ -13,10 +15,12 @@ import type { NotificationEvent } from '../../notifications/match.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
 import { Announcer } from './announcer.ts';
 import { compareNodes, type NodeAnswer } from './compare-nodes.ts';
+import { withDeviceFaults } from './device-faults.ts';
 import { isHidden } from './hidden-findings.ts';
 import { FindingHistory, newestFirst } from './history.ts';
 import type { Ledger, OpenFinding } from './ledger.ts';
 import { clusterLedger, type LedgerSource, localLedger } from './ledger-files.ts';
+import { MemoryBackedFile } from './memory-backed-file.ts';
 import { type ClusterHealth, type MergedFinding, mergeFindings, type NodeResult } from './merge.ts';
 import { eventOf, type Message, summaryMessage } from './messages.ts';
 import { activeMutes, covers, withMutes } from './mutes.ts';
@@ -168,15 +172,30 @@ export class HealthMonitor implements HealthReader {
 
   private async ownReport(mode: RunMode, withCluster: boolean): Promise<NodeReport> {
     const { node, checks, log, versions } = this.parts;
-    this.runner ??= new CheckRunner(checks(), log);
+    this.runner ??= new CheckRunner(
+      checks().map((check) => this.remembering(check)),
+      log,
+    );
     const results = await this.runner.results(mode, withCluster, limitsMs[mode].checks);
     // The ledger remembers since when a finding exists across restarts.
     const recorded = this.recorded('node');
+    const isCluster = this.peers.nodes().length > 1;
     const dated = results.map((result) => ({
       ...result,
-      findings: result.findings.map((found) => withSince(found, recorded[`${node}:${found.id}`]?.since)),
+      findings: result.findings.map((found) =>
+        found.common && isCluster
+          ? { ...found, shared: 1 as const }
+          : withSince(found, recorded[`${node}:${found.id}`]?.since),
+      ),
     }));
     return { versions: await versions(), results: dated, clock: Date.now() };
+  }
+
+  private remembering(check: HealthCheck): HealthCheck {
+    if (!check.devices) return check;
+    const { node, store, folder } = this.parts;
+    const file = new MemoryBackedFile(join(folder, `devices-${check.id}.json`));
+    return withDeviceFaults(check, file, (id) => activeMutes(store).has(`${node}:${id}`));
   }
 
   /** An unreadable ledger must not hide the findings. The next announcement logs the error. */
@@ -195,7 +214,9 @@ export class HealthMonitor implements HealthReader {
         (found) => found.node === node && !found.id.endsWith(unfinishedId(found.check)),
       ),
       isChecked: (open: OpenFinding, id: string) =>
-        isChecked(open, health.results, this.peers.nodes()) && !isHidden(id, open, health.findings),
+        isChecked(open, health.results, this.peers.nodes()) &&
+        this.runner?.canCheck(open.check, { ...open, id: node ? id.slice(node.length + 1) : id }) !== false &&
+        !isHidden(id, open, health.findings),
       now: nowSeconds(),
       isImmediate,
     };

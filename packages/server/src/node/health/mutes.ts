@@ -5,6 +5,7 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import { mutesPath } from '../../config-store/documents/health-mutes.ts';
 import { type ConfigStore, update } from '../../config-store/store.ts';
 import type { ReportedFinding } from '../../host/health-reader.ts';
+import { idsOnNodes } from './merge.ts';
 import { nowSeconds, rankOf, type Severity } from './results.ts';
 
 /** `node` and `subject` are those of the finding, and determine who may see the mute. */
@@ -34,7 +35,8 @@ export function withMutes<Found extends ReportedFinding>(
   mutes: ReadonlyMap<string, Mute>,
 ): Found[] {
   return findings.map((found) => {
-    const mute = mutes.get(found.id);
+    const ofNodes = idsOnNodes(found).map((id) => mutes.get(id));
+    const mute = mutes.get(found.id) ?? (ofNodes.every(Boolean) ? ofNodes[0] : undefined);
     return mute && covers(mute, found.severity) ? { ...found, 'muted-until': mute.until } : found;
   });
 }

@@ -18,7 +18,7 @@ export async function runHealthChecks(checks: readonly HealthCheck[], log: Logge
       throw error;
     }
   }
-  return findings.map(({ severity, shared: _shared, ...rest }) => ({
+  return findings.map(({ severity, shared: _shared, common: _common, magnitude: _magnitude, ...rest }) => ({
     ...rest,
     severity: severity === 'unknown' ? 'warning' : severity,
   }));

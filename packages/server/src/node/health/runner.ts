@@ -4,7 +4,13 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import {
+  type Finding,
+  type FindingKey,
+  finding,
+  type HealthCheck,
+  normalId,
+} from '../../host/health-check.ts';
 import type { Logger } from '../../host/log.ts';
 import { cpuSlowdown } from '../../util/slowdown.ts';
 import { type CheckResult, nowSeconds, type RunMode } from './results.ts';
@@ -65,6 +71,14 @@ export class CheckRunner {
       const isStale = mode === 'all' && result.complete && pending.has(check);
       return isStale ? unfinishedResult(check, result) : result;
     });
+  }
+
+  canCheck(check: string, open: FindingKey): boolean {
+    try {
+      return this.checks.find(({ id }) => id === check)?.canCheck?.(open) ?? true;
+    } catch {
+      return false;
+    }
   }
 
   /** Returns the run to wait for. */
@@ -171,7 +185,7 @@ function resultWith(
   const time = nowSeconds();
   const firstSeen = new Map(previous?.findings.map(({ id, since }) => [id, since]));
   const seen = findings.map((found) => {
-    const id = found.id.replace(/\s/g, '_');
+    const id = normalId(found.id);
     return { ...found, id, since: firstSeen.get(id) ?? time };
   });
   if (previous && isDeepStrictEqual(seen, previous.findings)) return { ...previous, time, complete };

@@ -28,6 +28,7 @@ export const timeSyncCheck = (
           'system.notSynchronized',
         )`The clock is not synchronized. Schedules, one-time codes and the cluster depend on it.`,
         {
+          isCommon: true,
           evidence: msg(
             'system.noClockUpdate',
           )`The kernel reports that no time service has corrected the clock recently.`,

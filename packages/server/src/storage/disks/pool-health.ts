@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
-import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
+import { type Finding, finding, type HealthCheck, listOf, type SeenDevice } from '../../host/health-check.ts';
 import { lvmReport } from '../tools/lvm.ts';
 import { zfs } from '../tools/zfs.ts';
 import { type PoolDevice, readPoolStatus } from './pool-status.ts';
@@ -15,54 +15,85 @@ const intervalMs = 5 * 60_000;
 
 const attribute = (...path: string[]): string => readTextIfPresent(join(...path))?.trim() ?? '';
 
+const poolDevice = (kind: string, name: string): SeenDevice => ({
+  id: `pool-${kind.toLowerCase()}-${name}`,
+  subject: `pool/${name}`,
+  hasState: true,
+});
+
+const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
+
+const errorCount = ({ read = 0, write = 0, cksum = 0, children = [] }: PoolDevice): number =>
+  sum([read, write, cksum, ...children.map(errorCount)]);
+
 function poolFinding(
   kind: string,
   name: string,
   isDegraded: boolean,
   evidence: string,
   command: string,
+  magnitude?: number,
 ): Finding {
   const text: AnyText = isDegraded
     ? msg('health.poolDegraded')`The ${kind} pool '${name}' is degraded.`
     : msg('health.poolErrors')`The ${kind} pool '${name}' reports errors.`;
-  return finding(`pool-${kind.toLowerCase()}-${name}`, isDegraded ? 'danger' : 'warning', text, {
+  return finding(poolDevice(kind, name).id, isDegraded ? 'danger' : 'warning', text, {
     subject: `pool/${name}`,
     evidence,
+    magnitude,
     remedy: msg(
       'health.poolRemedy',
     )`Check the backups, then find the faulty disk with '${command}' and replace it.`,
   });
 }
 
-export const zfsPoolsCheck = (
+type Pool = ReturnType<typeof readPoolStatus>;
+
+export function zfsPoolsCheck(
   sys = '/sys',
   status = () => zfs('zpool', ['status', '-p'], 60_000),
-): HealthCheck => ({
-  id: 'zfs-pools',
-  intervalMs,
-  run: async () => (existsSync(join(sys, 'module/zfs')) ? zfsFindings(await status()) : []),
-});
+): HealthCheck {
+  let pools: Pool[] = [];
+  return {
+    id: 'zfs-pools',
+    intervalMs,
+    devices: () => pools.map(({ name }) => poolDevice('ZFS', name)),
+    async run() {
+      pools = existsSync(join(sys, 'module/zfs'))
+        ? (await status()).split(/^(?= *pool: )/m).map(readPoolStatus)
+        : [];
+      return zfsFindings(pools);
+    },
+  };
+}
 
-function zfsFindings(output: string): Finding[] {
+function zfsFindings(pools: readonly Pool[]): Finding[] {
   const faults = ({ name, state = 'ONLINE', read, write, cksum, children }: PoolDevice): string[] => {
     const counts = read || write || cksum ? ` (read ${read}, write ${write}, checksum ${cksum})` : '';
     // ZFS counts an error on the group if it cannot tell which of the disks has caused it.
     if (children) return [...(counts ? [`${name} ${state}${counts}`] : []), ...children.flatMap(faults)];
     return ['ONLINE', 'AVAIL', 'INUSE'].includes(state) && !counts ? [] : [`${name} ${state}${counts}`];
   };
-  const pools = output.split(/^(?= *pool: )/m).map(readPoolStatus);
   return pools.flatMap(({ name, state, errors, children }) => {
     const hasLostData = errors !== '' && errors !== 'No known data errors';
     const symptoms = [...children.flatMap(faults), ...(hasLostData ? [errors] : [])];
     if (name === '' || (state === 'ONLINE' && symptoms.length === 0)) return [];
     const evidence = [state, ...symptoms].join(', ');
-    const found = poolFinding('ZFS', name, state !== 'ONLINE', evidence, `zpool status -v ${name}`);
+    const found = poolFinding(
+      'ZFS',
+      name,
+      state !== 'ONLINE',
+      evidence,
+      `zpool status -v ${name}`,
+      sum(children.map(errorCount)),
+    );
     return hasLostData ? { ...found, severity: 'danger' as const } : found;
   });
 }
 
 export const btrfsCheck = (sys = '/sys'): HealthCheck => ({
   id: 'btrfs-pools',
+  devices: () => readDirOrEmpty(join(sys, 'fs/btrfs')).map((uuid) => poolDevice('btrfs', uuid)),
   intervalMs: 60_000,
   run: () =>
     readDirOrEmpty(join(sys, 'fs/btrfs')).flatMap((uuid) => {
@@ -83,12 +114,17 @@ export const btrfsCheck = (sys = '/sys'): HealthCheck => ({
         missing.length > 0,
         symptoms.join(', '),
         `btrfs filesystem show ${uuid}`,
+        sum(errors.map((line) => Number(line.split(' ').at(-1)))),
       );
     }),
 });
 
 export const mdArraysCheck = (sys = '/sys'): HealthCheck => ({
   id: 'md-arrays',
+  devices: () =>
+    readDirOrEmpty(join(sys, 'block'))
+      .filter((name) => name.startsWith('md'))
+      .map((name) => poolDevice('md', name)),
   intervalMs: 60_000,
   run: () =>
     readDirOrEmpty(join(sys, 'block')).flatMap((name) => {
@@ -106,39 +142,47 @@ export const mdArraysCheck = (sys = '/sys'): HealthCheck => ({
 });
 
 /** Also reports thin pools that have stopped accepting writes, because their usage can look normal. */
-export const lvmRaidCheck = (
+export function lvmRaidCheck(
   sys = '/sys',
   volumes = (...options: string[]) =>
     lvmReport('lvs', ['vg_name', 'lv_name', 'lv_health_status'], ...options),
-): HealthCheck => ({
-  id: 'lvm-raid',
-  intervalMs,
-  async run() {
-    if (!['dm_raid', 'dm_thin_pool'].some((name) => existsSync(join(sys, 'module', name)))) return [];
-    // The RAID below a thin pool is a hidden volume, and the pool does not inherit its status.
-    const rows = await volumes('--all');
-    const symptomsByGroup = (status: RegExp) => {
-      const faulty = rows.filter((row) => status.test(row.lv_health_status));
-      return [...new Set(faulty.map((row) => row.vg_name))].map((group) => ({
-        group,
-        evidence: listOf(
-          faulty
-            .filter((row) => row.vg_name === group)
-            .map((row) => `${row.lv_name} ${row.lv_health_status}`),
+): HealthCheck {
+  let groups: string[] = [];
+  return {
+    id: 'lvm-raid',
+    intervalMs,
+    devices: () =>
+      groups
+        .map((group) => poolDevice('LVM', group))
+        .flatMap((pool) => [pool, { ...pool, id: `${pool.id}-writes` }]),
+    async run() {
+      if (!['dm_raid', 'dm_thin_pool'].some((name) => existsSync(join(sys, 'module', name)))) return [];
+      // The RAID below a thin pool is a hidden volume, and the pool does not inherit its status.
+      const rows = await volumes('--all');
+      groups = [...new Set(rows.map((row) => row.vg_name))];
+      const symptomsByGroup = (status: RegExp) => {
+        const faulty = rows.filter((row) => status.test(row.lv_health_status));
+        return [...new Set(faulty.map((row) => row.vg_name))].map((group) => ({
+          group,
+          evidence: listOf(
+            faulty
+              .filter((row) => row.vg_name === group)
+              .map((row) => `${row.lv_name} ${row.lv_health_status}`),
+          ),
+        }));
+      };
+      return [
+        // RAID 1 counts harmless mismatches, and `writemostly` is a setting.
+        ...symptomsByGroup(/partial|refresh/).map(({ group, evidence }) =>
+          poolFinding('LVM', group, true, evidence, `lvs -a -o +devices ${group}`),
         ),
-      }));
-    };
-    return [
-      // RAID 1 counts harmless mismatches, and `writemostly` is a setting.
-      ...symptomsByGroup(/partial|refresh/).map(({ group, evidence }) =>
-        poolFinding('LVM', group, true, evidence, `lvs -a -o +devices ${group}`),
-      ),
-      ...symptomsByGroup(/failed|metadata_read_only|out_of_data/).map(({ group, evidence }) =>
-        unwritableFinding(group, evidence),
-      ),
-    ];
-  },
-});
+        ...symptomsByGroup(/failed|metadata_read_only|out_of_data/).map(({ group, evidence }) =>
+          unwritableFinding(group, evidence),
+        ),
+      ];
+    },
+  };
+}
 
 function unwritableFinding(group: string, evidence: string): Finding {
   const text = msg('health.lvmUnwritable')`Writes to volumes in the LVM volume group '${group}' fail.`;

@@ -16,6 +16,12 @@ export const health = {
   'findings.for.month': '30 days',
   'findings.for.week': '1 week',
   'findings.for.year': '1 year',
+  'findings.heartbeat': 'Heartbeat',
+  'findings.heartbeatAbout':
+    'Each node requests the URL every minute, so that an outside monitor notices when the requests stop.',
+  'findings.heartbeatOn': 'Send a heartbeat',
+  'findings.heartbeatSaved': 'Leave empty to keep the saved URL at {{server}}.',
+  'findings.heartbeatUrl': 'URL',
   'findings.history': 'History',
   'findings.lastRun': 'Last run',
   'findings.level.danger': 'Critical',

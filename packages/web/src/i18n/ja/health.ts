@@ -16,6 +16,12 @@ export const health = {
   'findings.for.month': '30 日',
   'findings.for.week': '1 週間',
   'findings.for.year': '1 年',
+  'findings.heartbeat': 'ハートビート',
+  'findings.heartbeatAbout':
+    '各ノードが 1 分ごとに URL へリクエストを送ります。リクエストが途絶えると、外部の監視サービスで障害を検知できます。',
+  'findings.heartbeatOn': 'ハートビートを送信',
+  'findings.heartbeatSaved': '空欄のままにすると、保存済みの URL ({{server}}) を使用します。',
+  'findings.heartbeatUrl': 'URL',
   'findings.history': '履歴',
   'findings.lastRun': '最終実行',
   'findings.level.danger': '重大',

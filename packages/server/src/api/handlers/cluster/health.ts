@@ -1,6 +1,9 @@
 /** Handlers for the findings of the health checks. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
+  healthHeartbeat,
+  healthHeartbeatDelete,
+  healthHeartbeatSet,
   healthHistory,
   healthMute,
   healthMutes,
@@ -17,11 +20,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Subject } from '../../../host/health-check.ts';
 import type { ReportedFinding } from '../../../host/health-reader.ts';
+import { heartbeatStatus, setHeartbeat } from '../../../node/health/heartbeat.ts';
 import { reportOf } from '../../../node/health/merge.ts';
 import { activeMutes, addMute, removeMute } from '../../../node/health/mutes.ts';
 import { setSummarySchedule, summarySchedule } from '../../../node/health/summary.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { urlReach } from '../../policy/url-policy.ts';
 
 /** Returns a filter for the findings that the caller may see. */
 export const visibleTo =
@@ -30,7 +35,8 @@ export const visibleTo =
     (node === undefined || call.can(`/nodes/${node}`, ['Sys.Audit'])) &&
     (!subject?.startsWith('guest/') || call.can(`/vms/${subject.slice('guest/'.length)}`, ['VM.Audit']));
 
-export function healthHandlers(table: HandlerTable, { health, store }: DaemonServices): void {
+export function healthHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { health, store } = services;
   table.on(healthReport, async (_params, call) => reportOf(await health.collect('quick'), visibleTo(call)));
   table.on(healthRefresh, async (_params, call) => reportOf(await health.refresh(), visibleTo(call)), {
     plan: () => void skipInDryRun('runs all health checks and notifies of new and resolved findings'),
@@ -69,6 +75,15 @@ export function healthHandlers(table: HandlerTable, { health, store }: DaemonSer
   });
   table.on(healthUnmute, async ({ id }, call) => {
     await removeMute(store, id, call.user, visibleTo(call));
+    return null;
+  });
+  table.on(healthHeartbeat, () => heartbeatStatus(store));
+  table.on(healthHeartbeatSet, async ({ url }, { user }) => {
+    await setHeartbeat(store, { url, reach: urlReach(services, user) }, user);
+    return null;
+  });
+  table.on(healthHeartbeatDelete, async (_params, { user }) => {
+    await setHeartbeat(store, undefined, user);
     return null;
   });
   table.on(healthSummary, () => summarySchedule(store));

@@ -3,8 +3,8 @@
  * VE, so both can use the same directory. Images are qcow2 (with snapshots and linked clones), raw or vmdk.
  */
 
-import { constants, type Stats } from 'node:fs';
-import { access, lstat, rm, rmdir, statfs, unlink } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { lstat, rm, rmdir, statfs, unlink } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -17,6 +17,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../host/files.ts';
+import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { backupLogOf } from '../../backup-log.ts';
@@ -154,15 +155,24 @@ class DirDriver implements StorageDriver {
   async status(): Promise<StorageStatus> {
     await this.assertRootMounted();
     const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(this.layout.root);
-    const writeError = await access(this.layout.root, constants.W_OK).catch(errorCode);
     return {
       total: blocks * bsize,
       used: (blocks - bfree) * bsize,
       available: bavail * bsize,
       active: true,
       ...(files > 0 && ffree <= files ? { inodes: 1 - ffree / files } : {}),
-      ...(writeError === 'EROFS' ? { readOnly: true } : {}),
+      ...((await this.isReadOnly()) ? { readOnly: true } : {}),
     };
+  }
+
+  /** A file server may allow writes only in the folders of the content, so one writable folder is enough. */
+  private async isReadOnly(): Promise<boolean> {
+    if (!(await refusesWrites(this.layout.root))) return false;
+    for (const content of ['images', 'backup'] as const) {
+      const folder = this.layout.folder(content);
+      if ((await lstat(folder).catch(() => undefined)) && !(await refusesWrites(folder))) return false;
+    }
+    return true;
   }
 
   async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {

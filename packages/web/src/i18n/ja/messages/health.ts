@@ -2,6 +2,46 @@
 export const health = {
   'health.noSuchFinding': '検出項目「{0}」はありません。現在の検出項目は ryokan doctor で確認できます。',
   'health.downgraded': '警告は解除されましたが、次の推奨事項が残っています: {0}',
+  'health.deviceMissing': '障害のあるデバイスが認識されなくなりました。直前の状態: {0}',
+  'health.deviceMissingRemedy':
+    '完全に故障した可能性があります。意図して取り外した場合は、この検出項目をミュートすると解消されます。',
+  'health.dataFolderReadOnly':
+    '{0} のファイルシステムが読み取り専用のため、ノードはタスクの実行や変更の保存ができません。',
+  'health.heartbeatUrl': 'http:// または https:// で始まる URL を指定してください。',
+  'health.heartbeatWithheld': '配信も保存もできない通知があるため、送信を止めています。',
+  'health.heartbeatFails': 'ハートビートが {0} に届いていません。',
+  'health.heartbeatRemedy':
+    '監視サービスを確認するか、ryokan health heartbeat enable で URL を修正してください。',
+  'health.recovered':
+    '{3} に障害が発生したノード「{2}」の HA ゲスト {1} 台のうち、{0} 台を復旧しました。ほかのノードで実行中です。',
+  'health.recoveredRemedy':
+    'ノードを修理して起動してください。それまで、HA の対象外のゲストは停止したままです。',
+  'health.crashedUnseen':
+    'Ryokan の停止中に、QEMU が強制終了されたかクラッシュしました。ノードのカーネルログを確認してから、ゲストを起動してください。',
+  'health.initFailed':
+    'コンテナの init プロセスが予期せず終了しました ({0})。ノードのカーネルログでメモリ不足の有無を確認してから、コンテナを起動してください。',
+  'health.bootStartFailed':
+    '自動起動に失敗しました ({0})。原因を取り除いてゲストを起動するか、「自動起動」を無効にしてください。',
+  'health.rebootFailed':
+    '再起動したコンテナが起動しませんでした ({0})。原因を取り除いてから起動してください。',
+  'health.volumeReadOnly': 'CT {1} のボリューム {0} に書き込めません。',
+  'health.volumeReadOnlyRemedy':
+    'ストレージを確認してください。その後、コンテナを停止して pct fsck {0} --device {1} を実行してください。',
+  'health.volumeFull': 'CT {1} のボリューム {0} の使用率が {2} % です。',
+  'health.volumeUsage': '容量: {0} %、inode: {1} %',
+  'health.volumeFullRemedy':
+    'コンテナ内のファイルを削除するか、ボリュームを拡張してください: pct resize {0} {1} +2G',
+  'health.noUplink':
+    'ブリッジ「{0}」に使用できるアップリンクがないため ({1})、ゲストがネットワークに接続できません。',
+  'health.noUplinkRemedy':
+    'リンクとスイッチのポートを確認してください。ifup {0} を実行すると、設定されたポートが再接続されます。',
+  'health.jobSchedule': '{0} ジョブ「{1}」は実行されません: {2}',
+  'health.jobScheduleRemedy': 'ジョブのスケジュールを修正してください。',
+  'health.jobWarned': '{0} ジョブ「{1}」の前回の実行で警告が発生しました。',
+  'health.jobFailed': '{0} ジョブ「{1}」の前回の実行は、失敗したか一部が完了しませんでした。',
+  'health.jobOverdue': '{0} ジョブ「{1}」で、{2} に予定されていた実行の結果がありません。',
+  'health.jobOverdueRemedy':
+    'タスクが応答しない場合は停止してください。それ以外の場合は、ノードが稼働している時刻を指定してください。',
   'health.notMuted': '検出項目「{0}」はミュートされていません。',
   'health.summaryNoRun':
     'このスケジュールには次回の実行日時がありません。「mon 08:00」のように指定してください。',
@@ -179,7 +219,7 @@ export const health = {
   'health.clusterCertificateRemedy': 'ノードで pvecm updatecerts --force を実行してください。',
   'health.storageUsed': '{1} のうち {0} を使用しています。',
   'health.storageRemedy': '容量を使用しているボリュームは、pvesm list {0} で確認できます。',
-  'health.storageReadOnly': 'ストレージ「{0}」は読み取り専用でマウントされているため、書き込めません。',
+  'health.storageReadOnly': 'ストレージ「{0}」は読み取り専用のため、書き込めません。',
   'health.storageReadOnlyRemedy':
     'journalctl -k でディスクのエラーを確認してください。ファイルシステムを修復してから、書き込み可能な状態でマウントし直してください。',
   'health.storageInodes':

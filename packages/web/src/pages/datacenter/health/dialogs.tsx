@@ -1,4 +1,7 @@
 import {
+  healthHeartbeat,
+  healthHeartbeatDelete,
+  healthHeartbeatSet,
   healthMute,
   healthReport,
   healthSummary,
@@ -148,6 +151,50 @@ function SummaryForm({ saved, onClose }: { saved: string | undefined; onClose: (
           value={schedule}
           onChange={setSchedule}
           suggestions={['mon 08:00', '08:00']}
+        />
+      ) : null}
+    </FormDialog>
+  );
+}
+
+export function HeartbeatDialog({ onClose }: { onClose: () => void }) {
+  const answer = useCall(healthHeartbeat, {});
+  if (answer.isPending) return null;
+  return (
+    <Loaded answer={answer}>{({ server }) => <HeartbeatForm server={server} onClose={onClose} />}</Loaded>
+  );
+}
+
+function HeartbeatForm({ server, onClose }: { server: string | undefined; onClose: () => void }) {
+  const t = useT();
+  const [isOn, setOn] = useState(server !== undefined);
+  const [url, setUrl] = useShownState<string>(isOn, '');
+  return (
+    <FormDialog
+      title={t('findings.heartbeat')}
+      submit={t('action.save')}
+      ready={!isOn || server !== undefined || url.trim() !== ''}
+      onClose={onClose}
+      onSubmit={async () => {
+        if (!isOn) await api.call(healthHeartbeatDelete, {});
+        else if (url.trim()) await api.call(healthHeartbeatSet, { url: url.trim() });
+        await invalidate(healthHeartbeat, healthReport);
+      }}
+    >
+      <CheckField
+        id="heartbeat"
+        label={t('findings.heartbeatOn')}
+        help={t('findings.heartbeatAbout')}
+        value={isOn}
+        onChange={setOn}
+      />
+      {isOn ? (
+        <TextField
+          id="url"
+          label={t('findings.heartbeatUrl')}
+          help={server && t('findings.heartbeatSaved', { server })}
+          value={url}
+          onChange={setUrl}
         />
       ) : null}
     </FormDialog>

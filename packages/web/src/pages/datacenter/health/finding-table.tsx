@@ -204,7 +204,7 @@ function Context({ group: { first, findings } }: { group: FindingGroup }) {
   const t = useT();
   const { rows } = useResources();
   const vmids = guestsOf(findings);
-  const [node, ...others] = new Set(findings.flatMap((found) => found.node ?? []));
+  const [node, ...others] = new Set(findings.flatMap((found) => found.node ?? found.nodes ?? []));
   const isCluster = rows.filter((row) => row.type === 'node').length > 1;
   const isSame = (key: 'text' | 'evidence') => findings.every((found) => found[key] === first[key]);
   const evidence = isSame('evidence') ? textIn(first, 'evidence') : undefined;

@@ -11,7 +11,7 @@ import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ShowChecklist } from '../checklist/checklist.tsx';
-import { SummaryDialog } from './dialogs.tsx';
+import { HeartbeatDialog, SummaryDialog } from './dialogs.tsx';
 import { FindingTable } from './finding-table.tsx';
 import { groupFindings } from './groups.ts';
 import { useReport } from './severity.tsx';
@@ -22,7 +22,7 @@ export function Findings() {
   const answer = useReport();
   const offlineNodes = useOfflineNodeNames();
   const mayModify = useCan()('/', 'Sys.Modify');
-  const [isScheduling, setScheduling] = useState(false);
+  const [dialog, setDialog] = useState<'summary' | 'heartbeat'>();
   const [isChecking, setChecking] = useState(false);
   const check = async () => {
     setChecking(true);
@@ -35,7 +35,10 @@ export function Findings() {
   const actions = (
     <>
       <ShowChecklist />
-      <Button variant="secondary" onClick={() => setScheduling(true)}>
+      <Button variant="secondary" onClick={() => setDialog('heartbeat')}>
+        {t('findings.heartbeat')}
+      </Button>
+      <Button variant="secondary" onClick={() => setDialog('summary')}>
         {t('findings.summary')}
       </Button>
       <Button isLoading={isChecking} isDisabled={isChecking} onClick={() => void check()}>
@@ -59,7 +62,8 @@ export function Findings() {
               <Empty title={t('findings.none')}>{t('findings.noneBody', { checks: checks.length })}</Empty>
             }
           />
-          {isScheduling ? <SummaryDialog onClose={() => setScheduling(false)} /> : null}
+          {dialog === 'summary' ? <SummaryDialog onClose={() => setDialog(undefined)} /> : null}
+          {dialog === 'heartbeat' ? <HeartbeatDialog onClose={() => setDialog(undefined)} /> : null}
         </>
       )}
     </Loaded>

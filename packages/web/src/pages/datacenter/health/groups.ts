@@ -34,9 +34,19 @@ export function guestHeading({ texts }: Finding) {
 /** Order within a severity: outages, then threats to data, then lost redundancy. The other checks follow. */
 const checksByImpact = [
   ...['quorum', 'nodes', 'ha-guests', 'guest-states', 'guest-configs', 'storage-availability', 'disk-space'],
-  'ceph',
+  ...['data-folder', 'uplinks', 'container-volumes', 'ceph'],
   ...['zfs-pools', 'btrfs-pools', 'md-arrays', 'lvm-raid', 'smart', 'storage-usage'],
-  ...['backups', 'boot-tests', 'replicas', 'votes', 'ha-failover', 'ha-protection', 'capacity', 'bonds'],
+  ...[
+    'backups',
+    'boot-tests',
+    'replicas',
+    'jobs',
+    'votes',
+    'ha-failover',
+    'ha-protection',
+    'capacity',
+    'bonds',
+  ],
   'cluster-links',
   ...['firewall', 'initial-password', 'notification-delivery', 'notification-targets', 'certificates'],
 ];
@@ -73,7 +83,9 @@ export function findingsOfNode(findings: readonly Finding[], node: string, rows:
       .filter((row) => row.node === node)
       .map((row) => (isGuest(row) ? `guest/${row.vmid}` : `${row.type}/${row.storage ?? node}`)),
   );
-  return findings.filter((found) => (found.node ? found.node === node : subjects.has(found.subject ?? '')));
+  return findings.filter((found) =>
+    found.node ? found.node === node : (found.nodes?.includes(node) ?? subjects.has(found.subject ?? '')),
+  );
 }
 
 function rankOf(found: Finding): number {

@@ -1,13 +1,17 @@
 import { ApiError } from '@ryokan/api/client.ts';
+import { isRecovery } from '@ryokan/api/health-order.ts';
 import { replicationList } from '@ryokan/api/methods/migration/replication.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import type { ReactNode } from 'react';
 import { Link } from 'react-router';
 import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge, Dot } from '../../../components/badge.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { FindingTable } from './finding-table.tsx';
 import { type FindingGroup, groupFindings, isMuted, isMutedProblem } from './groups.ts';
 import { type Report, useReport } from './severity.tsx';
@@ -53,6 +57,15 @@ export function HealthOverview({ health }: { health: Health }) {
       groups={urgent}
       hasMuted={groups?.some(isMutedProblem)}
     >
+      {report?.findings
+        .filter((found) => isRecovery(found) && !isMuted(found))
+        .map((found) => (
+          <div key={found.id} className="ry-panel-body">
+            <Alert isInline variant="success" title={localized(textIn(found, 'text') ?? '')}>
+              {localized(textIn(found, 'evidence') ?? '')}
+            </Alert>
+          </div>
+        ))}
       <ul className="ry-vitals">
         {vitals.map(({ name, tone, text, path }) => (
           <li key={name}>

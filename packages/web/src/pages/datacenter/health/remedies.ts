@@ -37,6 +37,9 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'md-arrays': ['remedy.disks', 'disks'],
   'lvm-raid': pools,
   bridge: ['remedy.network', 'network'],
+  uplinks: ['remedy.network', 'network'],
+  'data-folder': ['remedy.disks', 'disks'],
+  'ha-recovered': ha,
   bonds: ['remedy.network', 'network'],
   firewall: ['remedy.firewall', '/datacenter/firewall'],
   certificates: ['remedy.certificates', 'certificates'],
@@ -59,12 +62,14 @@ export function remedyPage(
 ): RemedyPage | undefined {
   const [found] = findings;
   if (!found || /^(unchecked|unfinished|not-checked)-/.test(localId(found))) return undefined;
-  const { check, node } = found;
+  const { check, nodes = [], node = nodes[0] } = found;
   if (check === 'initial-password' && username === 'admin@pve')
     return ['account.changePassword', '/account/password'];
   if (check === 'backups' && /^backups-(no-job|untracked|same-disk)/.test(found.id))
     return ['remedy.backupJobs', '/datacenter/backups'];
-  if (check === 'updates' && findings.length > 1) return updates;
+  if (found.id.startsWith('snapshot-job-')) return pages.snapshots;
+  if (found.id.startsWith('vzdump-job-')) return ['remedy.backupJobs', '/datacenter/backups'];
+  if (check === 'updates' && (findings.length > 1 || nodes.length > 1)) return updates;
   const page = subjectPage(findings, found, rows) ?? pages[check];
   if (!page || page[1].startsWith('/')) return page;
   return node === undefined ? undefined : [page[0], `/node/${node}/${page[1]}`];
