@@ -1,11 +1,13 @@
 /** Validates an edited ceph.conf. After one syntax error, no daemon or client of Ceph starts on any node. */
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { LineProblem } from '../../config-store/documents/file-text.ts';
-import { ExecError, run } from '../../host/process/exec.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import { runTool } from '../../host/process/tools.ts';
 import { unusualSpaceProblem } from '../../util/unusual-space.ts';
 import { CephConf } from './ceph-conf.ts';
 
@@ -46,7 +48,7 @@ async function parserError(text: string): Promise<string | undefined> {
     folder = await mkdtemp(join(tmpdir(), 'ryokan-ceph-conf-'));
     const path = join(folder, 'ceph.conf');
     await writeFile(path, new CephConf(text).toString());
-    await run('ceph-conf', ['--conf', path, '--list-all-sections'], { cwd: folder, timeout: 10_000 });
+    await runTool('ceph-conf', ['--conf', path, '--list-all-sections'], { cwd: folder, timeout: 10_000 });
     return undefined;
   } catch (error) {
     // Some versions abort at a character that is not ASCII.

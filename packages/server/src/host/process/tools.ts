@@ -11,7 +11,7 @@ const packages = {
   dmsetup: ['dmsetup'],
   'zfsutils-linux': ['zfs', 'zpool'],
   'ceph-volume': ['ceph-volume'],
-  'ceph-common': ['ceph', 'ceph-authtool', 'rbd', 'rados', 'mount.ceph'],
+  'ceph-common': ['ceph', 'ceph-authtool', 'ceph-conf', 'rbd', 'rados', 'mount.ceph'],
   'ceph-base': ['crushtool', 'monmaptool'],
   'ceph-osd': ['ceph-osd'],
   'ceph-fuse': ['ceph-fuse'],

@@ -1,9 +1,9 @@
 import { nodeAptCleanup, nodeAptCleanupPlan } from '@ryokan/api/methods/node/packages.ts';
-import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -13,15 +13,15 @@ export function CleanupDialog({ node, onClose }: { node: string; onClose: () => 
   const t = useT();
   const format = useFormat();
   const answer = useCall(nodeAptCleanupPlan, { node });
-  const [kernels, setKernels] = useState(true);
-  const [downloads, setDownloads] = useState(true);
   const old = answer.data?.kernels.filter(({ keep }) => !keep) ?? [];
   const hasDownloads = Boolean(answer.data?.downloads);
+  const [kernels, setKernels] = useShownState<boolean>(old.length > 0, true, false);
+  const [downloads, setDownloads] = useShownState<boolean>(hasDownloads, true, false);
   return (
     <ConfirmDialog
       title={t('updates.cleanupTitle', { node })}
       confirm={t('updates.cleanup')}
-      disabled={!(kernels && old.length > 0) && !(downloads && hasDownloads)}
+      disabled={!kernels && !downloads}
       onClose={onClose}
       run={() => api.call(nodeAptCleanup, { node, kernels, downloads, digest: answer.data?.digest ?? '' })}
     >
