@@ -2,14 +2,12 @@
  * Source side of container replication. It sends the file trees from temporary storage snapshots, so that
  * they are consistent. Data that the target already has is not sent again.
  */
+
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
-import {
-  forEachMountedTree,
-  type TreeBaseline,
-  updateMountedTree,
-} from '../../guests/lxc/copy/tree-transfer.ts';
+import type { TreeBaseline } from '../../guests/lxc/copy/tree-sender.ts';
+import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -30,7 +28,14 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
   let lastSync = Math.floor(Date.now() / 1000);
   try {
     const input = new ByteReader(control);
-    const greeting = await readLine(input);
+    // The target closes the connection when it fails, and only its task has the reason.
+    const readResponse = () =>
+      readLine(input).catch(async (error: unknown) => {
+        control.destroy();
+        await waitForTask();
+        throw error;
+      });
+    const greeting = await readResponse();
     if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNodeError(job.target);
     // Nodes on older releases do not accept snapshots. For such a target, treat all snapshots as already
     // present.
@@ -46,7 +51,7 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
       const sent = volumes.filter(({ volid }) => hasDisk(snapshot, volid));
       await send(sent, snapshot.name, snapshot);
       control.write(`${JSON.stringify(snapshot)}\n`);
-      await readLine(input);
+      await readResponse();
     }
     // Volumes that only snapshots refer to are never written, so they need no temporary snapshot.
     await send(volumes.filter((volume) => !writable.includes(volume)));

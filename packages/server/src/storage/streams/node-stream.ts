@@ -122,7 +122,9 @@ export async function openStream(
   });
   const giveUp = () => socket.destroy(new Error('no answer'));
   socket.once('timeout', giveUp);
-  signal.addEventListener('abort', () => socket.destroy());
+  const abort = () => socket.destroy();
+  signal.addEventListener('abort', abort);
+  socket.once('close', () => signal.removeEventListener('abort', abort));
   await once(socket, 'secureConnect', { signal });
   socket.off('timeout', giveUp);
   closeWhenPeerIsGone(socket);

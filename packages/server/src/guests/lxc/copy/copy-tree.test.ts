@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { copyTree } from './copy-tree.ts';
 import { findHiddenChanges } from './hidden-changes.ts';
-import { receiveTree, sendTree } from './rsync.ts';
+import { readCommand, receiveTree, sendTree } from './rsync.ts';
 
 const options = { signal: new AbortController().signal, onProgress: () => {} };
 const namespace = process.pid;
@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-async function copyWithRsync(only?: Buffer, comparesContent = false): Promise<void> {
+async function copyWithRsync(only?: Buffer, comparesContent = only !== undefined): Promise<void> {
   const path = join(folder, 'socket');
   const server = createServer().listen(path);
   const connection = connect(path);
@@ -46,12 +46,13 @@ async function copyWithRsync(only?: Buffer, comparesContent = false): Promise<vo
         folder: source,
         key: 'rootfs',
         isInUse: false,
-        comparesContent,
-        ...(only ? { only } : {}),
       },
+      { comparesContent, ...(only ? { only } : {}) },
       options,
     ),
-    receiveTree(accepted, () => ({ namespace, folder: copy }), options.signal),
+    readCommand(accepted).then((command) =>
+      receiveTree(accepted, { namespace, folder: copy }, command.slice(2), options.signal),
+    ),
   ]).finally(() => {
     for (const socket of [connection, accepted]) socket.destroy();
   });

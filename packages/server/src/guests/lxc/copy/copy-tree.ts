@@ -127,6 +127,9 @@ function throttledProgressStream(
   });
 }
 
+export const isNoSpaceOutput = (output: string): boolean =>
+  /No space left on device|Disk quota exceeded/.test(output);
+
 /**
  * Throws if any of the programs that copied volume `key` failed. The error is derived from the failed
  * program's stderr.
@@ -134,7 +137,7 @@ function throttledProgressStream(
 export function assertCopySucceeded(key: string, ends: readonly TarExit[], program = 'tar'): void {
   if (ends.every(({ code }) => code === 0)) return;
   const stderrText = ends.map(({ complaints }) => complaints).join('');
-  if (/No space left on device|Disk quota exceeded/.test(stderrText)) {
+  if (isNoSpaceOutput(stderrText)) {
     throw new RyokanError(
       'no-space',
       msg('lxc.copyNoSpace')`'${key}' could not be copied: the new volume or its storage is full.`,

@@ -3,8 +3,10 @@
  * Unchanged files are not sent again. Both rsync processes see only /usr and the tree, so a symlink in a
  * container's tree cannot redirect them.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { run } from '../../../host/process/exec.ts';
@@ -33,10 +35,20 @@ export interface SentTree extends TreePlace {
    * True if the container is running. Files that vanish or cannot be read are then left for the next pass.
    */
   readonly isInUse: boolean;
-  /** NUL-terminated paths. If given, only these files are compared, by content, and none is created on the target. */
+}
+
+/** One run of rsync. */
+export interface SyncPass {
+  /** NUL-terminated paths. If given, only these files are compared, and none is created on the target. */
   readonly only?: Buffer;
-  /** If true, all files are compared by content. */
+  /** Compares files by content instead of by size and mtime. */
   readonly comparesContent?: boolean;
+  /** Overwrites the changed blocks instead of building a new file. */
+  readonly isInPlace?: boolean;
+  /** Removes obsolete files before anything is written, for which rsync holds the whole file list in memory. */
+  readonly deletesFirst?: boolean;
+  /** If given, the pass changes nothing, and reports the Latin-1 path of each file that it would replace. */
+  readonly onOutdated?: (path: string) => void;
 }
 
 export interface SyncOptions {
@@ -54,7 +66,14 @@ export interface SyncOptions {
  */
 const relay = `sh -c 'printf "%s\\n" "$@" "" >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh`;
 
+/**
+ * Makes the receiving rsync forward its errors. The relay carries neither stderr nor an exit code, so the sender would
+ * otherwise succeed although files are missing.
+ */
+export const forwardErrorsOption = '--no-msgs2stderr';
+
 const rsyncSendArgs = [
+  forwardErrorsOption,
   ...['--archive', '--hard-links', '--sparse', '--numeric-ids', '--delete'],
   ...rsyncAttributeOptions,
   // Compare times with nanosecond precision, because a file can change twice within a second.
@@ -65,18 +84,37 @@ const rsyncSendArgs = [
 const partialTransferCodes = [23, 24];
 
 /** Syncs the tree to the other node. Rejects with 'no-space' if the target is full. */
-export async function sendTree(connection: Duplex, tree: SentTree, options: SyncOptions): Promise<void> {
+export async function sendTree(
+  connection: Duplex,
+  tree: SentTree,
+  pass: SyncPass,
+  options: SyncOptions,
+): Promise<void> {
   // `pipeBothWays` handles a connection that fails before rsync has started.
   connection.on('error', () => {});
   const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
-  const all = tree.comparesContent ? ['--checksum', ...skipped] : skipped;
-  const args = tree.only ? ['--checksum', '--existing', '--force', '--from0', '--files-from=-'] : all;
-  await withAdminFilter((filter) => runSender(connection, tree, options, { filter, args }));
+  const args = [
+    ...(pass.only ? ['--existing', '--force', '--from0', '--files-from=-'] : skipped),
+    ...(pass.comparesContent ? ['--checksum'] : []),
+    // With `--sparse`, rsync would punch out every run of zeros, and thus write to unchanged blocks.
+    ...(pass.isInPlace ? ['--inplace', '--no-sparse'] : []),
+    ...(pass.deletesFirst ? ['--delete-before'] : []),
+    ...(pass.onOutdated ? ['--dry-run', '--no-hard-links', '--info=progress0', '--out-format=%i %n'] : []),
+  ];
+  await withAdminFilter((filter) => runSender(connection, tree, pass, options, { filter, args }));
+}
+
+/** Parses a line of `--out-format=%i %n`. Returns undefined unless it is about the content of an existing file. */
+function outdatedPath(line: string): string | undefined {
+  const name = /^<f[^+]{9} (.*)$/.exec(line)?.[1];
+  const decode = (_escape: string, octal: string) => String.fromCharCode(Number.parseInt(octal, 8));
+  return name && `./${name.replace(/\\#([0-7]{3})/g, decode)}`;
 }
 
 async function runSender(
   connection: Duplex,
   tree: SentTree,
+  { only, isInPlace, onOutdated }: SyncPass,
   options: SyncOptions,
   { filter, args }: { readonly filter: number; readonly args: readonly string[] },
 ): Promise<void> {
@@ -89,13 +127,19 @@ async function runSender(
     'sender',
     filter,
   );
-  child.stdin?.on('error', () => {}).end(tree.only);
+  child.stdin?.on('error', () => {}).end(only);
   if (mustWait) pauseProcessWhile(child, mustWait);
+  if (onOutdated && child.stdout)
+    createInterface({ input: child.stdout.setEncoding('latin1') }).on('line', (line) => {
+      const path = outdatedPath(line);
+      if (path) onOutdated(path);
+    });
+  const showsProgress = !onOutdated && (!only || isInPlace);
   child.stdout?.on('data', (data) => {
     const text = String(data);
     // Use the last progress line in the chunk.
     const percent = Number.parseInt(text.slice(0, text.lastIndexOf('%')).slice(-3), 10);
-    if (percent >= 0) onProgress(percent / 100);
+    if (showsProgress && percent >= 0) onProgress(percent / 100);
   });
   const ended = waitForRsyncExit(child, signal);
   const relayed = child.stdio[3] as Duplex;
@@ -106,40 +150,41 @@ async function runSender(
   assertCopySucceeded(tree.key, [{ code: isTolerated ? 0 : code, complaints }], 'rsync');
 }
 
-/**
- * Serves one connection from `sendTree`. `placeOf` looks up a tree by key. The sending side reports any
- * errors.
- */
-export async function receiveTree(
+/** Serves one connection from `sendTree`, whose command had the arguments `args`. Returns stderr if rsync fails. */
+export function receiveTree(
   connection: Duplex,
-  placeOf: (key: string) => TreePlace,
+  place: TreePlace,
+  args: readonly string[],
   signal: AbortSignal,
-): Promise<void> {
-  const [key = '', program, ...args] = await readCommand(connection);
-  if (program !== 'rsync' || args[0] !== '--server') throw new Error('unexpected command of the other node');
-  await withAdminFilter(async (filter) => {
+): Promise<string> {
+  return withAdminFilter(async (filter) => {
     signal.throwIfAborted();
     // An older node sends neither `-XX` nor the filters that protect the attributes in which XFS stores ACLs.
     const hasFilters = /^-\w*XX/.test(args[1] ?? '');
-    const child = rsync(placeOf(key), args, 'receiver', hasFilters ? filter : undefined);
+    const child = rsync(place, args, 'receiver', hasFilters ? filter : undefined);
     const ended = waitForRsyncExit(child, signal);
     if (child.stdin && child.stdout) {
       pipeline(connection, child.stdin, { end: true }).catch(() => {});
       child.stdout.pipe(connection);
+      // rsync cannot exit while it is blocked on output for a sender that is gone.
+      connection.on('close', () => child.stdout?.resume());
     }
-    await ended;
+    const { code, complaints } = await ended;
+    return code === 0 ? '' : complaints;
   });
 }
 
 /** Reads lines up to the first empty line. The remaining data stays in the connection. */
-async function readCommand(connection: Duplex): Promise<string[]> {
+export async function readCommand(connection: Duplex): Promise<string[]> {
   let head = Buffer.alloc(0);
   for (;;) {
     const chunk = connection.read() as Buffer | null;
     if (chunk === null) {
       if (connection.readableEnded || connection.destroyed)
         throw new Error('the other node closed the connection');
-      await Promise.race([once(connection, 'readable'), once(connection, 'close')]);
+      const waiting = new AbortController();
+      const events = ['readable', 'close'].map((name) => once(connection, name, { signal: waiting.signal }));
+      await Promise.race(events).finally(() => waiting.abort());
       continue;
     }
     head = Buffer.concat([head, chunk]);

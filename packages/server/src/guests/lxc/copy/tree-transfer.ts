@@ -2,20 +2,14 @@
  * Transfers the file trees of a container between nodes, for migration and replication. Volumes are mounted in
  * a private namespace that only rsync uses.
  */
-import type { Server, TLSSocket } from 'node:tls';
+import type { Server } from 'node:tls';
 import { openStream, type StreamAddress } from '../../../storage/streams/node-stream.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { mountOf } from './fill-volume.ts';
-import { findHiddenChanges } from './hidden-changes.ts';
-import {
-  flushTree,
-  receiveTree,
-  type SentTree,
-  type SyncOptions,
-  sendTree,
-  type TreePlace,
-} from './rsync.ts';
+import { flushTree, type SentTree, type SyncOptions, type TreePlace } from './rsync.ts';
+import { TreeReceiver } from './tree-receiver.ts';
+import { type TreeBaseline, TreeSender } from './tree-sender.ts';
 
 export interface TreeVolume {
   /** Config key that identifies the tree on both nodes. */
@@ -25,37 +19,13 @@ export interface TreeVolume {
 }
 
 /** Syncs a mounted tree to the node that listens at `address`. */
-export async function sendMountedTree(
-  address: StreamAddress,
-  tree: SentTree,
-  options: SyncOptions,
-): Promise<void> {
-  const connection = await openStream(address, options.signal);
-  try {
-    await sendTree(connection, tree, options);
-  } finally {
-    connection.destroy();
-  }
-}
-
-/**
- * What the other node has of a tree: an earlier state from this time (seconds since the epoch) or later, 0 for no files,
- * or 'unrelated' for a state from which the tree may not descend, as after a rollback.
- */
-export type TreeBaseline = number | 'unrelated';
-
-/** Like `sendMountedTree`, for a tree that is not in use. Also sends changed files with an equal size and mtime. */
-export async function updateMountedTree(
+export function updateMountedTree(
   address: StreamAddress,
   tree: SentTree,
   since: TreeBaseline,
   options: SyncOptions,
 ): Promise<void> {
-  if (since === 'unrelated') return sendMountedTree(address, { ...tree, comparesContent: true }, options);
-  const only = since > 0 ? await findHiddenChanges(tree, since, options.signal) : undefined;
-  // This pass comes first, because the full pass restores the hard links and the times of directories.
-  if (only?.length) await sendMountedTree(address, { ...tree, only }, { ...options, onProgress: () => {} });
-  await sendMountedTree(address, tree, options);
+  return new TreeSender((signal) => openStream(address, signal), tree, options).update(since);
 }
 
 /**
@@ -105,21 +75,13 @@ export function withTreeReceiver<T>(
   work: (drain: () => Promise<void>) => Promise<T>,
 ): Promise<T> {
   return withMountedTrees(services, volumes, (placeOf) => {
-    const open = new Set<Promise<void>>();
-    const accept = (connection: TLSSocket) => {
-      connection.on('error', () => {});
-      const received = receiveTree(connection, placeOf, signal)
-        .catch((error: unknown) => services.log.warn({ volumes, error }, 'a tree was not received'))
-        .finally(() => {
-          connection.end();
-          open.delete(received);
-        });
-      open.add(received);
-    };
-    server.on('secureConnection', accept);
+    const receiver = new TreeReceiver(placeOf, signal, (error) =>
+      services.log.warn({ volumes, error }, 'a tree was not received'),
+    );
+    server.on('secureConnection', receiver.accept);
     return work(async () => {
-      server.off('secureConnection', accept);
-      await Promise.all(open);
+      server.off('secureConnection', receiver.accept);
+      await receiver.drain();
     });
   });
 }
@@ -151,6 +113,10 @@ async function withMountedTrees<T>(
       await namespace.unmount(place.folder);
     }
     return result;
+  } catch (error) {
+    // Closing the namespace unmounts in the background, and those writes could follow the rollback of a replica.
+    for (const { folder } of places.values()) await namespace.unmount(folder).catch(() => {});
+    throw error;
   } finally {
     namespace.close();
   }

@@ -9,6 +9,7 @@ export const lxc = {
   'lxc.cloneRunning':
     'スナップショットがないため、実行中のコンテナはフルクローンできません。先に CT {0} を停止してください ({1})。',
   'lxc.copyNoSpace': '「{0}」をコピーできません。新しいボリュームかストレージに空きがありません。',
+  'lxc.receiveFailed': 'ターゲットノードで「{0}」に書き込めませんでした: {1}',
   'lxc.copyFailed': '「{0}」をコピーできませんでした: {1}',
   'lxc.noVolume': 'CT {0} に「{1}」というボリュームはありません。',
   'lxc.moveNotVolume':

@@ -1,0 +1,50 @@
+/**
+ * Lists and removes files of a container's tree, in the same sandbox as rsync. Paths start with `./` and are Latin-1
+ * strings, because a file name can contain any bytes.
+ */
+import { Readable } from 'node:stream';
+import { run } from '../../../host/process/exec.ts';
+import { enterRoot } from '../template/root-sandbox.ts';
+import type { TreePlace } from './rsync.ts';
+
+export interface LargeFile {
+  readonly path: string;
+  readonly bytes: number;
+  readonly allocatedBytes: number;
+}
+
+export const nulTerminated = (paths: readonly string[]): Buffer =>
+  Buffer.from(paths.map((path) => `${path}\0`).join(''), 'latin1');
+
+const enter = ({ namespace, folder }: TreePlace): string[] => [
+  ...['--target', String(namespace), '--mount', '--'],
+  ...enterRoot(folder),
+];
+
+/** Returns the files above 8 MiB that have no other hard link. Omits files that vanish or cannot be read. */
+export async function findLargeFiles(place: TreePlace, signal: AbortSignal): Promise<LargeFile[]> {
+  const chunks: string[] = [];
+  const expression = ['-type', 'f', '-links', '1', '-size', '+8M', '-printf', '%s %b ./%P\\0'];
+  await run('nsenter', [...enter(place), '/usr/bin/find', '/rootfs', ...expression], {
+    onData: async (bytes: Buffer) => void chunks.push(bytes.toString('latin1')),
+    okCodes: [0, 1],
+    signal,
+  });
+  const lines = chunks.join('').split('\0').slice(0, -1);
+  return lines.map((line) => {
+    const [bytes, blocks, ...path] = line.split(' ');
+    return { path: path.join(' '), bytes: Number(bytes), allocatedBytes: Number(blocks) * 512 };
+  });
+}
+
+export async function removeFiles(
+  place: TreePlace,
+  paths: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  await run('nsenter', [...enter(place), '/usr/bin/xargs', '--null', 'rm', '--force', '--'], {
+    inputFrom: Readable.from([nulTerminated(paths.map((path) => `/rootfs/${path}`))]),
+    waitForExitOnAbort: true,
+    signal,
+  });
+}

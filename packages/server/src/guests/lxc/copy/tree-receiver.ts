@@ -1,0 +1,68 @@
+/**
+ * The receiving side of a tree transfer. Each connection carries one command: a run of rsync, or one of the requests in
+ * `ReceiverResponses`. Earlier releases know only rsync, and close the connection on a request.
+ */
+import type { Duplex } from 'node:stream';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { flushTree, forwardErrorsOption, readCommand, receiveTree, type TreePlace } from './rsync.ts';
+import { findLargeFiles, type LargeFile, removeFiles } from './tree-files.ts';
+
+export interface ReceiverResponses {
+  'large-files': LargeFile[];
+  /** The argument is a JSON array of paths. */
+  remove: true;
+  /** The error output of the previous command. */
+  'last-error': string;
+}
+
+export class TreeReceiver {
+  private queue: Promise<void> = Promise.resolve();
+  private lastError = '';
+
+  constructor(
+    private readonly placeOf: (key: string) => TreePlace,
+    private readonly signal: AbortSignal,
+    private readonly onError: (error: unknown) => void,
+  ) {}
+
+  /** Commands run in order, because the rsync of a failed pass can outlive its sender. */
+  readonly accept = (connection: Duplex): void => {
+    connection.on('error', () => {});
+    this.queue = this.queue
+      .then(() => this.serve(connection))
+      .catch((error: unknown) => {
+        this.lastError = messageOf(error);
+        this.onError(error);
+      })
+      .finally(() => connection.end().resume());
+  };
+
+  /** Resolves once all accepted commands have ended. */
+  drain(): Promise<void> {
+    return this.queue;
+  }
+
+  private async serve(connection: Duplex): Promise<void> {
+    const { signal } = this;
+    const [key = '', command, ...args] = await readCommand(connection);
+    const respond = (response: ReceiverResponses[keyof ReceiverResponses]) =>
+      void connection.write(JSON.stringify(response));
+    if (command === 'last-error') return respond(this.lastError);
+    const place = this.placeOf(key);
+    if (command === 'large-files') return respond(await findLargeFiles(place, signal));
+    if (command === 'remove') {
+      await removeFiles(place, JSON.parse(args[0] ?? '') as string[], signal);
+      // The quotas of btrfs and ZFS count a removed file until the next commit.
+      await flushTree(place);
+      return respond(true);
+    }
+    if (command !== 'rsync' || args[0] !== '--server')
+      throw new Error('unexpected command of the other node');
+    // A forwarded error can be lost when rsync exits, so errors stay here for a sender that asks for them. Such a sender
+    // sets the option, for receivers of earlier releases. A sender of an earlier release neither sets it nor asks.
+    const ownArgs = args.includes(forwardErrorsOption)
+      ? args.filter((arg) => arg !== forwardErrorsOption)
+      : [...args.slice(0, 2), forwardErrorsOption, ...args.slice(2)];
+    this.lastError = await receiveTree(connection, place, ownArgs, signal);
+  }
+}

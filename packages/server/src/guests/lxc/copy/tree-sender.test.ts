@@ -1,0 +1,128 @@
+/** @module-tag safety */
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { MountNamespace } from '../volumes/mount-namespace.ts';
+import { readCommand, receiveTree } from './rsync.ts';
+import { TreeReceiver } from './tree-receiver.ts';
+import { type TreeBaseline, TreeSender } from './tree-sender.ts';
+
+describe.skipIf(process.getuid?.() !== 0)('updating a tree in a small volume', { timeout: 60_000 }, () => {
+  const { signal } = new AbortController();
+  let folder: string;
+  let namespace: MountNamespace;
+  let volume: string;
+  const source = (name = '') => join(folder, 'source', name);
+  const copy = (name = '') => namespace.path(join(volume, name));
+  const write = (name: string, mib: number) => writeFileSync(source(name), randomBytes(mib * 1024 ** 2));
+  const change = (name: string) => writeFileSync(source(name), randomBytes(4096), { flag: 'r+' });
+  const remount = (option: string) => namespace.mount(['-o', `remount,${option}`, volume]);
+  const place = () => ({ namespace: namespace.pid, folder: volume });
+
+  beforeEach(async () => {
+    folder = mkdtempSync('/tmp/ryokan-tree-sender-');
+    mkdirSync(source());
+    namespace = await MountNamespace.open([], folder);
+    volume = namespace.folder('copy');
+    await namespace.mount(['-t', 'tmpfs', '-o', 'size=10m', 'tmpfs', volume]);
+  });
+  afterEach(() => {
+    namespace.close();
+    rmSync(folder, { recursive: true });
+  });
+
+  /** Fails unless both trees are equal afterward. */
+  async function sync(since: TreeBaseline = 0, accept?: (connection: Socket) => void): Promise<void> {
+    const receiver = new TreeReceiver(place, signal, () => {});
+    const path = join(folder, 'socket');
+    const server = createServer(accept ?? receiver.accept).listen(path);
+    const tree = { namespace: process.pid, folder: source(), key: 'rootfs', isInUse: false };
+    const sender = new TreeSender(async () => connect(path), tree, { signal, onProgress: () => {} });
+    await sender.update(since).finally(() => server.close());
+    await receiver.drain();
+    execFileSync('diff', ['--recursive', '--brief', source(), copy()]);
+  }
+
+  test('updates a file that is larger than the free space in place', async () => {
+    write('db', 9);
+    await sync();
+    const { ino } = statSync(copy('db'));
+    for (const since of [0, 2, 'unrelated'] as const) {
+      change('db');
+      await sync(since);
+      expect(statSync(copy('db')).ino).toBe(ino);
+    }
+  });
+
+  test('updates a file with hard links and unusual names', async () => {
+    write('db', 6);
+    linkSync(source('db'), source('台帳 \n\\#012'));
+    await sync();
+    change('db');
+    await sync(2);
+    expect(statSync(copy('db')).nlink).toBe(2);
+  });
+
+  test('frees the space of files that have shrunk or moved', async () => {
+    mkdirSync(source('z'));
+    write('z/log', 4);
+    write('z/moved', 5);
+    await sync();
+    write('z/log', 0);
+    write('a', 4);
+    renameSync(source('z/moved'), source('moved'));
+    await sync();
+  });
+
+  test('does not write through a hard link that only the target still has', async () => {
+    await remount('size=30m');
+    write('a', 9);
+    linkSync(source('a'), source('b'));
+    await sync();
+    rmSync(source('b'));
+    write('b', 9);
+    await sync();
+  });
+
+  test('keeps the hole by which a file has grown', async () => {
+    await remount('size=40m');
+    write('image', 9);
+    await sync();
+    truncateSync(source('image'), 30 * 1024 ** 2);
+    await sync();
+    expect(statSync(copy('image')).blocks * 512).toBeLessThan(13 * 1024 ** 2);
+  });
+
+  test('reports the error of the receiver', async () => {
+    write('db', 20);
+    await expect(sync()).rejects.toThrow(/target node.*"\/db".*No space left/);
+    await remount('ro');
+    await expect(sync()).rejects.toThrow(/target node.*Read-only file system/);
+  });
+
+  test('sends to an earlier release, which knows only rsync', async () => {
+    write('db', 9);
+    const accept = async (connection: Socket) => {
+      connection.on('error', () => {});
+      const [, command, ...args] = await readCommand(connection);
+      if (command === 'rsync') await receiveTree(connection, place(), args, signal);
+      connection.end();
+    };
+    await sync(0, accept);
+    await remount('ro');
+    change('db');
+    await expect(sync(0, accept)).rejects.toThrow('Read-only file system');
+  });
+});

@@ -1,0 +1,130 @@
+/**
+ * Updates a tree on another node without needing spare space in its volume. rsync normally builds each changed file
+ * next to the old one. Large files are therefore updated in place, and if the volume fills up anyway, the outdated files
+ * are removed before they are sent. The target must be a new volume or have a snapshot to roll back to.
+ */
+import { addAbortSignal, type Duplex } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { withTimeLimit } from '../../../util/timeout.ts';
+import { isNoSpaceOutput } from './copy-tree.ts';
+import { findHiddenChanges } from './hidden-changes.ts';
+import { type SentTree, type SyncOptions, type SyncPass, sendTree } from './rsync.ts';
+import { findLargeFiles, nulTerminated } from './tree-files.ts';
+import type { ReceiverResponses } from './tree-receiver.ts';
+
+/**
+ * What the other node has of a tree: an earlier state from this time (seconds since the epoch) or later, 0 for no files,
+ * or 'unrelated' for a state from which the tree may not descend, as after a rollback.
+ */
+export type TreeBaseline = number | 'unrelated';
+
+const errorRequestTimeoutMs = 30_000;
+const maxPathsPerRequest = 10_000;
+
+export class TreeSender {
+  constructor(
+    private readonly connect: (signal: AbortSignal) => Promise<Duplex>,
+    private readonly tree: SentTree,
+    private readonly options: SyncOptions,
+  ) {}
+
+  /** Unless `since` is 0, also sends changed files with an equal size and mtime. */
+  async update(since: TreeBaseline): Promise<void> {
+    const hasTime = since !== 'unrelated' && since > 0;
+    const found = hasTime ? await findHiddenChanges(this.tree, since, this.options.signal) : undefined;
+    const changed = new Set(found?.toString('latin1').split('\0').slice(0, -1));
+    const large = await this.filesToUpdateInPlace(hasTime ? changed : undefined);
+    for (const path of large) changed.delete(path);
+    // The full pass comes last, because it restores removed files, hard links and the times of directories.
+    if (large.length > 0)
+      await this.sendOrRemove({ only: nulTerminated(large), comparesContent: since !== 0, isInPlace: true });
+    if (changed.size > 0)
+      await this.sendOrRemove({ only: nulTerminated([...changed]), comparesContent: true });
+    if ((await this.sendOrRemove({ comparesContent: since === 'unrelated' })) === 'removed')
+      await this.send({ deletesFirst: true });
+  }
+
+  /** Only the target knows whether its file has other hard links, whose content a write in place would change too. */
+  private async filesToUpdateInPlace(changed: ReadonlySet<string> | undefined): Promise<string[]> {
+    if (changed?.size === 0) return [];
+    const large = await findLargeFiles(this.tree, this.options.signal);
+    const own = large.filter(({ path }) => changed?.has(path) ?? true);
+    if (own.length === 0) return [];
+    const sizes = new Map((await this.request('large-files'))?.map(({ path, bytes }) => [path, bytes]));
+    return own.flatMap(({ path, bytes, allocatedBytes }) => {
+      const before = sizes.get(path);
+      // A write in place would fill a hole by which the file has grown.
+      return before !== undefined && bytes - before <= allocatedBytes ? [path] : [];
+    });
+  }
+
+  /** Runs a pass. If the target fills up, removes the files there that the pass has yet to update. */
+  private async sendOrRemove(pass: SyncPass): Promise<'sent' | 'removed'> {
+    try {
+      await this.send(pass);
+      return 'sent';
+    } catch (error) {
+      if (!(error instanceof RyokanError) || error.code !== 'no-space') throw error;
+      const outdated: string[] = [];
+      await this.send({ ...pass, onOutdated: (path) => outdated.push(path) });
+      do {
+        const paths = JSON.stringify(outdated.splice(0, maxPathsPerRequest));
+        if (!(await this.request('remove', [paths]))) throw error;
+      } while (outdated.length > 0);
+      return 'removed';
+    }
+  }
+
+  private async send(pass: SyncPass): Promise<void> {
+    const { tree, options } = this;
+    const connection = await this.connect(options.signal);
+    try {
+      await sendTree(connection, tree, pass, options).finally(() => connection.destroy());
+    } catch (error) {
+      options.signal.throwIfAborted();
+      // When the receiving rsync exits, the sending one reports only a closed connection.
+      const signal = withTimeLimit(options.signal, errorRequestTimeoutMs);
+      throw (await this.receiverError(signal, error).catch(() => undefined)) ?? error;
+    }
+    // Another pass follows for a tree that is in use.
+    const failure = tree.isInUse ? undefined : await this.receiverError(options.signal);
+    if (failure) throw failure;
+  }
+
+  private async receiverError(signal: AbortSignal, cause?: unknown): Promise<RyokanError | undefined> {
+    const output = await this.request('last-error', [], signal);
+    // These lines also appear if the sender or the network has failed.
+    const consequence = /^rsync error:|connection unexpectedly closed|Broken pipe|Connection reset/;
+    const lines = (output ?? '').split('\n').filter((line) => line && !consequence.test(line));
+    const reason = lines.find(isNoSpaceOutput) ?? lines[0];
+    if (reason === undefined) return undefined;
+    return new RyokanError(
+      isNoSpaceOutput(reason) ? 'no-space' : 'failed',
+      msg(
+        'lxc.receiveFailed',
+      )`The target node could not write '${this.tree.key}': ${reason.replaceAll('"/rootfs/', '"/')}`,
+      { cause },
+    );
+  }
+
+  /** Returns undefined if the request has failed on the target, or if the target's release does not know it. */
+  private async request<Name extends keyof ReceiverResponses>(
+    name: Name,
+    args: readonly string[] = [],
+    signal = this.options.signal,
+  ): Promise<ReceiverResponses[Name] | undefined> {
+    const connection = addAbortSignal(signal, await this.connect(signal));
+    try {
+      connection.write(`${[this.tree.key, name, ...args].join('\n')}\n\n`);
+      const response = await text(connection);
+      return response === '' ? undefined : (JSON.parse(response) as ReceiverResponses[Name]);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error;
+    } finally {
+      connection.destroy();
+    }
+  }
+}
