@@ -102,3 +102,16 @@ it.each([
     expect(['vm:100', 'vm:102'].map((sid) => outageLimitSeconds(state, sid))).toEqual(limits);
   },
 );
+
+it('adds the wait for multiple-mount protection to the failover of the affected guest', async () => {
+  const seconds = async (recoveryDelays: Record<string, number>) => {
+    const readiness = { memory: 0, bridges: [], unavailable: [], recoveryDelays };
+    const state: HaClusterState = {
+      ...clusterState({ resources }),
+      agents: { n1: { state: 'active', mode: 'active', timestamp: 0, results: {}, readiness } },
+      beatOf: () => ({ deadline: 60, watchdog: 5 }),
+    };
+    return (await forecast(state, 'n1')).guests[0]?.seconds ?? 0;
+  };
+  expect((await seconds({ 100: 22 })) - (await seconds({ 102: 22 }))).toBe(22);
+});

@@ -73,10 +73,18 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   await simulation.runUntil(settleSeconds);
   const starts = new Map<string, { readonly target: string; readonly seconds: number }>();
   const failure = world.time;
+  const delays = agents[failing]?.readiness?.recoveryDelays ?? {};
+  world.startDelay = (sid) => delays[vmidOf(sid)] ?? 0;
+  // In the worst case, all delayed starts queue on one node.
+  const queueSeconds =
+    Object.values(delays).reduce((sum, delay) => sum + delay, 0) / timings.ryokan.agent.maxWorkers;
   world.onRun = (sid, target) =>
-    starts.set(sid, { target, seconds: Math.ceil(world.time - failure + world.timing.start) });
+    starts.set(sid, {
+      target,
+      seconds: Math.ceil(world.time - failure + world.timing.start + world.startDelay(sid)),
+    });
   simulation.power(failing, false);
-  await simulation.runUntil(settleSeconds + proof + reactionSeconds);
+  await simulation.runUntil(settleSeconds + proof + reactionSeconds + queueSeconds);
   const rest = present.nodes.filter(({ name, online }) => online && name !== failing).map(({ name }) => name);
   const quorate = present.isQuorum(rest);
   const outlook = new FailoverOutlook(present);

@@ -138,6 +138,8 @@ export interface Reassignment {
 export interface SnapshotOperations {
   /** True if a snapshot can include the memory of the running guest. */
   readonly supportsMemory: boolean;
+  /** Runs for each volume that the storage has rolled back. */
+  afterRollback?(services: GuestServices, volid: string): Promise<void>;
   /**
    * Snapshots the disks at a single point in time. The implementation must call `enter` before it changes the
    * first disk. If memory is saved too, it passes the memory state keys to `enter`. The caller must hold the
@@ -273,6 +275,8 @@ export interface Lifecycle extends GuestRuntime {
   kill(services: GuestServices, vmid: number, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void>;
   /** Returns true if the running guest writes to a volume's file through the node's page cache. VMs only. */
   cachesWrites?(paths: DataPaths, vmid: number, volumeName: string): boolean;
+  /** Returns the time that the running guest's next start would wait if this node failed. Containers only. */
+  recoveryDelaySeconds?(paths: DataPaths, vmid: number): number;
 }
 
 export interface DestroyOptions {

@@ -11,6 +11,7 @@ import { assertContainerStartable, startContainer } from './lifecycle/start.ts';
 import { containerPermissions } from './permissions.ts';
 import { containerSnapshots } from './snapshot/operations.ts';
 import { containerUndos } from './undos.ts';
+import { recoveryDelaySeconds } from './volumes/recovery-delay.ts';
 
 export const lxcDriver: GuestDriver = {
   type: 'lxc',
@@ -27,6 +28,7 @@ export const lxcDriver: GuestDriver = {
     start: startContainer,
     shutdown: shutDown,
     stop: stopContainer,
+    recoveryDelaySeconds,
     kill: async (services, vmid, log) => {
       if (containerRuntime.isRunning(services.paths, vmid)) await kill(services, vmid, log);
     },

@@ -7,6 +7,8 @@ export interface LxcRunPaths {
   readonly folder: string;
   readonly config: string;
   readonly seccomp: string;
+  /** See volumes/recovery-delay.ts. */
+  readonly recoveryDelay: string;
   /** PID file of the LXC monitor, written by LXC. */
   readonly monitorPid: string;
   /** PID and start time of the LXC monitor. The container is running as long as this process is alive. */
@@ -29,6 +31,7 @@ export function lxcRunPaths(paths: DataPaths, vmid: number): LxcRunPaths {
     folder,
     config: join(folder, 'config'),
     seccomp: join(folder, 'seccomp'),
+    recoveryDelay: join(folder, 'recovery-delay'),
     monitorPid: join(folder, 'monitor.pid'),
     pid: join(paths.lxcRun, `${vmid}.pid`),
     ended: join(paths.lxcRun, `${vmid}.ended`),

@@ -22,6 +22,7 @@ const guestDevice = /^(?:tap|veth|fwbr|fwln|fwpr)\d/;
 
 export class ReadinessProbe {
   private readonly results = new Map<string, ProbeResult>();
+  private readonly recoveryDelays = new Map<number, number>();
   private readonly prober: Prober;
   private probedAt = Number.NEGATIVE_INFINITY;
 
@@ -33,8 +34,10 @@ export class ReadinessProbe {
   current(problem: AnyText | undefined): NodeReadiness {
     if (performance.now() - this.probedAt >= probeIntervalMs) this.probeAll();
     const devices = readdirSync('/sys/class/net').filter((name) => !guestDevice.test(name));
+    const delays = [...this.recoveryDelays];
     return {
       ...withTexts({ problem }),
+      ...(delays.length > 0 ? { recoveryDelays: Object.fromEntries(delays) } : {}),
       memory: totalmem(),
       bridges: devices.filter((name) => isBridge(name) || isOvsBridge(name)).sort(),
       ...failuresIn([...this.results]),
@@ -43,10 +46,27 @@ export class ReadinessProbe {
 
   private probeAll(): void {
     this.probedAt = performance.now();
+    this.readRecoveryDelays();
     const needs = new Map(this.requirements().map((need) => [need.name, need]));
     for (const name of this.results.keys()) if (!needs.has(name)) this.results.delete(name);
     // Each probe runs on its own, so that a hung storage does not delay the results of the others.
     for (const need of needs.values()) if (!this.prober.isRunning(need.name)) void this.run(need);
+  }
+
+  private readRecoveryDelays(): void {
+    const { services } = this;
+    this.recoveryDelays.clear();
+    for (const vmid of haGuests(services.store).keys()) {
+      try {
+        const seconds = loadGuest(services, vmid).driver.lifecycle.recoveryDelaySeconds?.(
+          services.paths,
+          vmid,
+        );
+        if (seconds) this.recoveryDelays.set(vmid, seconds);
+      } catch {
+        // The preflight reads the same config and reports the error.
+      }
+    }
   }
 
   private async run(need: ProbedRequirement): Promise<void> {

@@ -103,6 +103,8 @@ export class World {
   managerLock: { readonly node: string; readonly since: number } | undefined;
   /** Called when a guest starts running on a node, so that tests can check invariants. */
   onRun: (sid: string, node: string) => void = () => {};
+  /** Returns the seconds that a guest's start takes in addition to the usual time. */
+  startDelay: (sid: string) => number = () => 0;
   /** Called before a guard kills a guest. */
   onKill: (sid: string, node: string) => void = () => {};
   private readonly fakes = new FakeServices();
@@ -240,7 +242,8 @@ export class World {
   }
 
   begin(node: string, work: Work): void {
-    const job: Job = { work, node, ends: this.time + this.timing[work.kind], outcome: 'running' };
+    const seconds = this.timing[work.kind] + (work.kind === 'start' ? this.startDelay(work.sid) : 0);
+    const job: Job = { work, node, ends: this.time + seconds, outcome: 'running' };
     this.jobs.set(work.id, job);
     if (work.kind === 'start' && !this.claim(node, work)) job.outcome = 'stale';
     else if (work.kind === 'migrate' && this.ownerOf(work.sid) !== node) job.outcome = 'stale';

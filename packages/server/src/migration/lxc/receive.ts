@@ -112,7 +112,7 @@ async function allocateTrees(
     const onPlaced = (created: string) => task.undo(settleCopyUndo, { vmid, volid: created });
     const created = await allocateCopyTarget(services, plan, vmid, task, onPlaced);
     // The root directory gets its owner and mode from the transferred files.
-    if (placedFormat === 'raw') await initEmptyVolume(await services.storage.path(created.volid), 'raw', []);
+    if (placedFormat === 'raw') await initEmptyVolume(services, created.volid, 'raw', []);
     placed.push({ ...volume, placed: created.volid, placedFormat, placedSize: created.size });
   }
   return placed;

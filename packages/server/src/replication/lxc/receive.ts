@@ -36,7 +36,7 @@ export interface TreesGreeting {
 export async function receiveTrees(incoming: IncomingReplica): Promise<void> {
   const { services, job, offer, replica, fresh, task } = incoming;
   for (const { volid } of offer.volumes) await assertCheckpointSupported(services, volid);
-  for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key));
+  for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key), task);
   const hasCompleteVolume = (replica.unfinished ?? []).length < replica.volumes.length;
   if (hasCompleteVolume) await createReplicaCheckpoint(services, job, replica.volumes);
   await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
@@ -72,12 +72,13 @@ async function prepareTree(
   { storage }: GuestServices,
   { volid, format, size }: ReplicaVolume,
   isFresh: boolean,
+  task: TaskContext,
 ): Promise<void> {
   const isLarger = !isFresh && size > 0 && (await storage.info(volid)).size < size;
   if (isLarger) await storage.resize(volid, size);
   if (format !== 'raw') return;
-  if (isFresh) await initEmptyVolume(await storage.path(volid), 'raw', []);
-  else if (isLarger) await growUnmounted(await storage.path(volid));
+  if (isFresh) await initEmptyVolume({ storage }, volid, 'raw', []);
+  else if (isLarger) await growUnmounted(await storage.path(volid), task);
 }
 
 /**

@@ -131,6 +131,7 @@ async function applyRollback(
   for (const { volid } of driver.config.disksOf(sectionOf(file, name))) {
     const { driver: storageDriver, name: volume } = await driverOf(services, volid);
     await storageDriver.snapshotRollback(volume, name);
+    await driver.snapshots.afterRollback?.(services, volid);
   }
   const before = [file.properties, file.pending.properties].flatMap((section) =>
     volumesIn(section, driver.config),

@@ -19,6 +19,7 @@ import { isRunning } from '../lifecycle/process.ts';
 import { runContainerSetup } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
+import { clearInheritedMount } from '../volumes/mount-protection.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { withPointInTime } from './point-in-time.ts';
 import { containerVolumes } from './volume-operations.ts';
@@ -43,6 +44,7 @@ export const containerCloning: CloneOperations = {
     for (const [i, { key }] of plan.disks.entries()) {
       const volume = volumes[i];
       if (!volume) continue;
+      await clearInheritedMount(services, volume.volid);
       // A directory without a size limit has no `size` property.
       const size = volume.size > 0 ? formatSize(volume.size) : undefined;
       values[key] = containerConfigRules.withVolume(key, plan.properties[key] ?? '', volume.volid, size);

@@ -2,6 +2,7 @@
  * Copies container volumes. Images are copied directly, and the file tree is copied if the source or target
  * is a directory.
  */
+
 import { stat } from 'node:fs/promises';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { openForSync } from '../../../host/files.ts';
@@ -15,6 +16,11 @@ import {
 import type { GuestServices } from '../../core/guest-services.ts';
 import { fileSystemOf } from '../volumes/file-system.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
+import {
+  clearInterruptedCheck,
+  isOnSharedStorage,
+  setProtectionOfCopy,
+} from '../volumes/mount-protection.ts';
 import { initEmptyVolume } from '../volumes/volumes.ts';
 import { copyTree } from './copy-tree.ts';
 import { flushTree } from './rsync.ts';
@@ -28,12 +34,16 @@ export async function fillVolume(
   options: FillOptions,
 ): Promise<void> {
   if (plan.source.format === 'raw' && plan.format === 'raw') {
-    return fillImageVolume(services, plan, target, options);
+    await fillImageVolume(services, plan, target, options);
+    return setProtectionOfCopy(
+      await services.storage.path(target.volid),
+      isOnSharedStorage(services, target.volid),
+    );
   }
   const { storage } = services;
   const to = await storage.path(target.volid);
   // The root directory gets its owner and mode from the source.
-  if (plan.format === 'raw') await initEmptyVolume(to, 'raw', []);
+  if (plan.format === 'raw') await initEmptyVolume(services, target.volid, 'raw', []);
   // A private namespace hides the mounts from other processes and removes them when this process exits, even
   // after a crash.
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
@@ -90,6 +100,7 @@ async function sourceMount(services: GuestServices, { source, snapshot }: CopyPl
     snapshot === undefined
       ? await storage.path(source.volid)
       : String((await storage.imageSource(source.volid, snapshot)).source.filename);
+  if (!readOnly) await clearInterruptedCheck(path);
   return mountOf(source.format, path, readOnly ? 'ro' : 'rw');
 }
 

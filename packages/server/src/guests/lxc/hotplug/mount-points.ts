@@ -17,6 +17,7 @@ import { initProcess, monitorProcess } from '../lifecycle/process.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { translateOwners } from '../volumes/idmapped-mounts.ts';
 import { makeReadOnly, mountInNamespace } from '../volumes/mount-namespace.ts';
+import { protectedVolumes, recordRecoveryDelay, recoveryDelaySeconds } from '../volumes/recovery-delay.ts';
 import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
 import { keepAttributes, mountArguments } from '../volumes/volumes.ts';
 import { type ContainerHotplugChange, containerInTransitionReason } from './change.ts';
@@ -59,7 +60,7 @@ function sameMount(a: VolumeValue, b: VolumeValue): boolean {
 }
 
 async function plugMount(
-  { services, key, config }: ContainerHotplugChange,
+  { services, vmid, key, config }: ContainerHotplugChange,
   { monitor, init }: Processes,
   value: VolumeValue,
 ): Promise<void> {
@@ -74,6 +75,8 @@ async function plugMount(
   const source = `${stagingDir}/${key}`;
   await unmountStaging(monitor, source);
   mkdirSync(`/proc/${monitor}/root${source}`, { recursive: true, mode: 0o755 });
+  const added = await protectedVolumes(services, [{ key, value }]);
+  recordRecoveryDelay(services.paths, vmid, added, recoveryDelaySeconds(services.paths, vmid));
   await mountInNamespace(monitor, await mountArguments({ services }, key, value, source));
   try {
     await translateOwners({ pid: monitor, path: source, key }, ids, value.idmap);

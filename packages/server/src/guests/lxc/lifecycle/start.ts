@@ -38,6 +38,8 @@ import { ensureLxcfs } from '../lxcfs.ts';
 import { loadContainerFirewall } from '../net-device.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
+import { protectedVolumes, recordRecoveryDelay, recoverProtectedVolumes } from '../volumes/recovery-delay.ts';
+import { containerVolumes } from '../volumes/task-mount.ts';
 import { hasLeftovers, isRunning, lxcLogErrors } from './process.ts';
 import { runContainerSetup } from './run-setup.ts';
 import { containerRuntime } from './runtime.ts';
@@ -73,6 +75,10 @@ export async function startContainer(
   const namespace = await MountNamespace.open(command, services.paths.lxcRun, guard);
   try {
     const start: ContainerStart = { services, vmid, config, ids, namespace };
+    const { properties } = readGuest(services.store, 'lxc', services.settings.node, vmid).file;
+    const volumes = await protectedVolumes(services, containerVolumes(properties));
+    recordRecoveryDelay(services.paths, vmid, volumes);
+    await recoverProtectedVolumes(services, namespace, volumes, context);
     const root = await mountRoot(start);
     await runContainerSetup({ vmid, root, ids, config, log: (line) => context.log(line) });
     await loadContainerFirewall(services, vmid, config);

@@ -5,6 +5,7 @@ import type { SnapshotOperations } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertSnapshotFormat, driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
 import { containerConfigRules } from '../config-rules.ts';
+import { clearInheritedMount } from '../volumes/mount-protection.ts';
 import { containerFormats } from '../volumes/volume-value.ts';
 import { takeContainerSnapshot } from './snapshot.ts';
 
@@ -20,6 +21,7 @@ export async function assertContainerSupportsSnapshots(
 export const containerSnapshots: SnapshotOperations = {
   supportsMemory: false,
   take: takeContainerSnapshot,
+  afterRollback: clearInheritedMount,
   assertSnapshotsSupported: (services, _vmid, properties) =>
     assertContainerSupportsSnapshots(services, properties),
   withDisks(services, _vmid, _signal, work) {

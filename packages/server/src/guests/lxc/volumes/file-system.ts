@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { Owner } from '../../../host/process/user-namespace.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { prepareOfflineTool, updateIntervalOption } from './mount-protection.ts';
 
 export type FileSystem = 'ext' | 'xfs';
 
@@ -28,10 +29,12 @@ export async function fileSystemOf(path: string): Promise<FileSystem | undefined
   }
 }
 
-/** Creates an ext4 file system whose root directory belongs to `owner`. */
-export async function makeFileSystem(path: string, owner: Owner): Promise<void> {
+/** Creates an ext4 file system whose root directory belongs to `owner`. `isShared` adds multiple-mount protection. */
+export async function makeFileSystem(path: string, owner: Owner, isShared = false): Promise<void> {
+  const root = `root_owner=${owner.uid}:${owner.gid}`;
+  const options = isShared ? ['-O', 'mmp', '-E', `${root},${updateIntervalOption}`] : ['-E', root];
   try {
-    await run('mkfs.ext4', ['-q', '-F', '-E', `root_owner=${owner.uid}:${owner.gid}`, path]);
+    await run('mkfs.ext4', ['-q', '-F', ...options, path]);
   } catch (cause) {
     throw new RyokanError(
       'failed',
@@ -42,7 +45,8 @@ export async function makeFileSystem(path: string, owner: Owner): Promise<void> 
 }
 
 /** Grows an unmounted ext file system to the size of its volume. */
-export async function growUnmounted(path: string): Promise<void> {
+export async function growUnmounted(path: string, task: Pick<TaskContext, 'log'>): Promise<void> {
+  await prepareOfflineTool(path, task);
   await run('e2fsck', ['-f', '-y', path], { okCodes: [0, 1] });
   await run('resize2fs', [path]);
 }
@@ -106,6 +110,7 @@ export async function checkFileSystem(
           )`XFS could not be repaired. Make a copy of ${path} before you try anything else.`,
     );
   }
+  await prepareOfflineTool(path, task);
   // Exit code 1 means that errors were corrected.
   const { code } = await run('e2fsck', ['-p', ...(force ? ['-f'] : []), path], {
     ...options,

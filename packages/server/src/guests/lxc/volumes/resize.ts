@@ -114,7 +114,7 @@ async function grow(
   const isFile = (await stat(path)).isFile();
   const device = monitor && (isFile ? await loopDevice(path) : path);
   if (!monitor || !device) {
-    if (fileSystem !== 'xfs') return growUnmounted(path);
+    if (fileSystem !== 'xfs') return growUnmounted(path, task);
     // XFS can only be grown while mounted.
     const owner = volumeOwner(services, vmid);
     return withVolume(owner, volume, task, (point) => growMounted('xfs', { device: path, point }));

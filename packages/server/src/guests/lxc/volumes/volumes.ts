@@ -19,6 +19,7 @@ import type { ContainerTree } from '../setup/tree.ts';
 import { fileSystemOf, makeFileSystem, mountOptions } from './file-system.ts';
 import { assertNotMountedByOtherNode } from './foreign-use.ts';
 import { rootOnDisk } from './idmapped-mounts.ts';
+import { clearInterruptedCheck, isOnSharedStorage } from './mount-protection.ts';
 import { formatVolume, newVolumeRequest, parseVolume, type VolumeValue, volumeKind } from './volume-value.ts';
 
 /** The container that owns the volumes. */
@@ -121,7 +122,7 @@ async function makeVolume(
       context.log(msg('storage.volumeCreated')`created volume '${placed}'`);
     },
   });
-  await initEmptyVolume(await storage.path(volid), format, rootOnDisk(ids, value.idmap));
+  await initEmptyVolume(services, volid, format, rootOnDisk(ids, value.idmap));
   // Without quota support, a subvolume has no size limit, regardless of the requested size.
   const allocated = await storage.info(volid);
   if (allocated.size < size)
@@ -146,12 +147,14 @@ export function containerFormat({
 
 /** Initializes an empty volume whose root directory belongs to the container's root user. */
 export async function initEmptyVolume(
-  path: string,
+  services: Pick<GuestServices, 'storage'>,
+  volid: string,
   format: 'raw' | 'subvol',
   ids: readonly IdRange[],
 ): Promise<void> {
+  const path = await services.storage.path(volid);
   const root = rootOwner(ids) ?? { uid: 0, gid: 0 };
-  if (format === 'raw') return makeFileSystem(path, root);
+  if (format === 'raw') return makeFileSystem(path, root, isOnSharedStorage(services, volid));
   await chmod(path, 0o755);
   await chown(path, root.uid, root.gid);
 }
@@ -231,6 +234,7 @@ export async function mountArguments(
   }
   options.push(...mountOptions(await fileSystemOf(path), value));
   if (value.ro) options.push('ro');
+  else if (kind === 'volume') await clearInterruptedCheck(path);
   if (stats.isFile()) {
     await assertNotMountedByOtherNode(path, services.paths.lxcRun);
     options.push('loop');
