@@ -20,7 +20,7 @@ type Work = (...args: unknown[]) => Promise<unknown>;
 const mounted =
   (work: Work): Work =>
   async (...args) => {
-    await assertStorageMounted(config.storage, config.properties.path ?? '', 'yes');
+    await assertStorageMounted(config.storage, config.properties.path ?? '', config.properties.is_mountpoint);
     return work(...args);
   };
 

@@ -1,6 +1,7 @@
 /** The daemon's live view of the node, covering guests, their processes, metrics and the resource table. */
 
 import { availableParallelism } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
 import { taskOutcome } from '@ryokan/api/schema/upid.ts';
@@ -28,6 +29,7 @@ import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import { MetricExport } from '../status/metric-export.ts';
 import { ResourceTable } from '../status/resources.ts';
+import { StorageMeasurements } from '../storage/activation/measurements.ts';
 import type { StorageSummary } from '../storage/manager.ts';
 import { collectSnapshot } from './metric-snapshot.ts';
 
@@ -143,11 +145,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     resources,
     balancer,
     storageStatus: (name) => storages.find(({ config }) => config.storage === name),
-    async measureStorages() {
-      // The first call may join a measurement that has already begun.
-      await refreshStorages();
-      await refreshStorages();
-    },
+    measureStorages: refreshStorages,
     async open() {
       outages.open((vmid) => resources.updateGuest(vmid));
       await monitor.open();
@@ -155,7 +153,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       resources.updateNode();
       refreshPools();
       resources.updateAllGuests();
-      await refreshStorages();
+      await Promise.race([refreshStorages(), sleep(firstMeasurementTimeoutMs, undefined, { ref: false })]);
       recordExport();
       let samples = 0;
       const onSample = () => {
@@ -217,37 +215,23 @@ function agentInterfaces(
   );
 }
 
+/** The daemon starts without the status of a storage that takes longer than this. */
+const firstMeasurementTimeoutMs = 5000;
+
 function storageRefresher(
   services: Services,
   sampler: Sampler,
   onMeasured: (summaries: readonly StorageSummary[]) => void,
 ): () => Promise<void> {
-  let running: Promise<void> | undefined;
-  const measure = async () => {
-    try {
-      const names = services.storage.configs().map((config) => config.storage);
-      const found = await Promise.all(
-        names.map((name) => services.storage.summary(name).catch(() => undefined)),
-      );
-      const summaries = found.filter((summary) => summary !== undefined);
-      onMeasured(summaries);
-      const time = Math.floor(Date.now() / 1000);
-      for (const { config, active, total, used, metadata } of summaries)
-        if (active)
-          sampler.storage(config.storage).add(time, {
-            total,
-            used,
-            ...(metadata === undefined ? {} : { metadata }),
-          });
-    } catch (error) {
+  const measurements = new StorageMeasurements(services.storage, (all, measured) => {
+    onMeasured(all);
+    if (!measured?.active) return;
+    const { config, total, used, metadata } = measured;
+    const values = { total, used, ...(metadata === undefined ? {} : { metadata }) };
+    sampler.storage(config.storage).add(Math.floor(Date.now() / 1000), values);
+  });
+  return () =>
+    measurements.refresh().catch((error: unknown) => {
       services.log.warn({ reason: messageOf(error) }, 'storages could not be measured');
-    }
-  };
-  // Callers share a running refresh, so that queries do not pile up on a hung network storage.
-  return () => {
-    running ??= measure().finally(() => {
-      running = undefined;
     });
-    return running;
-  };
 }

@@ -3,7 +3,8 @@
  * checked with symlinks resolved. The check runs when a path is defined and again on every use, because a
  * user with write access could plant a symlink later.
  */
-import { lstat, readlink, realpath } from 'node:fs/promises';
+
+import { lstat, readlink } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -12,6 +13,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { approveFolders, readApprovals } from '../config-store/documents/approvals.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { errorCode } from '../host/files.ts';
+import { realPathWithoutBlocking } from './activation/network-paths.ts';
 import type { StorageConfig } from './driver.ts';
 import { isWithin, readStorageConfig } from './relative-paths.ts';
 import { mountPointOf, mountsItself } from './storage-config.ts';
@@ -44,7 +46,7 @@ export interface Folder {
 /** Resolves all symlinks in a path, even if its last components do not exist yet. */
 export async function resolveRealPath(path: string, links = 0): Promise<string> {
   try {
-    return await realpath(path);
+    return await realPathWithoutBlocking(path);
   } catch (error) {
     if (errorCode(error) !== 'ENOENT' || path === '/' || links > 40) throw error;
   }

@@ -8,11 +8,13 @@
  *
  * Other leftovers are listed for the user. See deletion/kept-leftovers.ts.
  */
+
 import { lstat, readdir, realpath, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { type Mount, readMounts } from '../host/mount-table.ts';
 import { isAlive } from '../host/process/procfs.ts';
+import { networkFileSystemOf } from './activation/network-paths.ts';
 import type { StorageConfig } from './driver.ts';
 import { contentFoldersOf } from './registry.ts';
 import { isWithin } from './relative-paths.ts';
@@ -48,7 +50,9 @@ export async function sweepStorage(config: StorageConfig, context: LeftoverConte
   const mounts = await readMounts();
   // The first check keeps an unresponsive server from blocking `realpath`.
   const isLocal = async (folder: string) =>
-    isOnLocalDisk(folder, mounts) && isOnLocalDisk(await realpath(folder).catch(() => folder), mounts);
+    isOnLocalDisk(folder, mounts) &&
+    !(await networkFileSystemOf(folder)) &&
+    isOnLocalDisk(await realpath(folder).catch(() => folder), mounts);
   return sweepContent(config, context, isLocal);
 }
 

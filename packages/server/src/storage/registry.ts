@@ -20,12 +20,19 @@ import { createIscsiDirectDriver } from './drivers/iscsi-direct.ts';
 import { createLvmDriver } from './drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from './drivers/lvm/lvm-thin.ts';
 import { resumeMount, suspendMount } from './drivers/network/cephfs-mount.ts';
-import { createCephFsDriver, createCifsDriver, createNfsDriver } from './drivers/network/network-folder.ts';
+import {
+  createCephFsDriver,
+  createCifsDriver,
+  createNetworkDirDriver,
+  createNfsDriver,
+} from './drivers/network/network-folder.ts';
 import { createRbdDriver } from './drivers/rbd.ts';
 import { createZfsDriver } from './drivers/zfspool.ts';
 
 export interface StorageType {
   readonly create: DriverFactory;
+  /** Replaces `create` while the storage's path is on a network file system that the administrator has mounted. */
+  readonly createOnNetwork?: typeof createNetworkDirDriver;
   /** Unmounts a storage whose servers shut down with the cluster, and keeps it unmounted until `resumeMount`. */
   readonly suspendMount?: typeof suspendMount;
   readonly resumeMount?: typeof resumeMount;
@@ -61,7 +68,10 @@ const types: Record<string, StorageType> = {
   btrfs: typeOf('btrfs', (config, host) => createBtrfsDriver(config, { backupKeys: keysOf(host) })),
   cephfs: { ...typeOf('cephfs', createCephFsDriver), suspendMount, resumeMount },
   cifs: typeOf('cifs', createCifsDriver),
-  dir: typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
+  dir: {
+    ...typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
+    createOnNetwork: createNetworkDirDriver,
+  },
   iscsi: typeOf('iscsi', createIscsiDriver),
   iscsidirect: typeOf('iscsidirect', createIscsiDirectDriver),
   lvm: typeOf('lvm', createLvmDriver),

@@ -1,9 +1,10 @@
 /** Determines whether a backup directory takes its space from the node or from guests. */
-import { realpath } from 'node:fs/promises';
+
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
+import { realPathWithoutBlocking } from '../../storage/activation/network-paths.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { isForNode, isOn, mountPointOf, mountsItself } from '../../storage/storage-config.ts';
 
@@ -51,4 +52,7 @@ function poolOf(mounts: readonly Mount[], path: string): string {
 const zfsPoolOf = (dataset: string): string => `zfs:${dataset.split('/')[0]}`;
 
 const realPathOf = (path: string): Promise<string> =>
-  Promise.race([realpath(path).catch(() => resolve(path)), sleep(resolveTimeoutMs, path, { ref: false })]);
+  Promise.race([
+    realPathWithoutBlocking(path).catch(() => resolve(path)),
+    sleep(resolveTimeoutMs, path, { ref: false }),
+  ]);

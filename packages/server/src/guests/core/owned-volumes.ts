@@ -13,6 +13,7 @@ import {
   volumeInUseError,
 } from '../../storage/deletion/volume-users.ts';
 import type { Volume } from '../../storage/manager.ts';
+import { contentOf } from '../../storage/storage-config.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
@@ -30,6 +31,8 @@ export async function volumesOfGuest(
 ): Promise<Volume[]> {
   const found: Volume[] = [];
   for (const config of storage.configs()) {
+    // A storage that cannot hold the guest's disks is not queried, because it may hang.
+    if (!contentOf(config, [content]).includes(content)) continue;
     try {
       const summary = await storage.summary(config.storage);
       if (!summary.content.includes(content) || !summary.enabled) continue;

@@ -1,4 +1,5 @@
 /** Creates a driver for each storage in storage.cfg, and keeps it activated until its definition changes. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -10,6 +11,7 @@ import type { VolumeClaims } from '../images/volume-claims.ts';
 import { findStorageType, type StorageTypes } from '../registry.ts';
 import { readStorageConfig } from '../relative-paths.ts';
 import { isForNode, isOn, mountsItself, storageConfigPath } from '../storage-config.ts';
+import { networkFileSystemOf } from './network-paths.ts';
 
 type Context = FolderContext & HostContext & { readonly log: Logger; readonly claims?: VolumeClaims };
 
@@ -22,7 +24,11 @@ const activationTtlMs = 10_000;
 interface CachedDriver {
   /** Serialized definition that the driver was created from. */
   readonly definition: string;
-  readonly driver: StorageDriver;
+  driver: StorageDriver;
+  /** The network file system that `driver` was created for. */
+  fileSystem?: string | undefined;
+  /** Present if the driver depends on the file system, which can be mounted at any time. */
+  readonly createFor?: (fileSystem: string | undefined) => StorageDriver;
   activatedAt: number;
   /** True if the storage path contains the node's state directory. */
   containsStateDir?: boolean;
@@ -111,9 +117,15 @@ export class DriverCache {
       );
     }
     const claimVolumes = async (vmid: number) => this.context.claims?.claim(vmid);
+    const host = { ...driverHost(this.context, config.storage), claimVolumes };
+    const createFor = (fileSystem: string | undefined) =>
+      fileSystem && type.createOnNetwork
+        ? type.createOnNetwork(config, host, fileSystem)
+        : type.create(config, host);
     const running: CachedDriver = {
       definition,
-      driver: type.create(config, { ...driverHost(this.context, config.storage), claimVolumes }),
+      driver: type.create(config, host),
+      ...(type.createOnNetwork ? { createFor } : {}),
       activatedAt: 0,
     };
     this.running.set(config.storage, running);
@@ -127,6 +139,7 @@ export class DriverCache {
         await this.activateBase(config);
         running.containsStateDir =
           !mountsItself(config) && (await containsStateDir(this.context, config.properties.path));
+        await this.followFileSystem(running, config);
         await running.driver.activate();
         running.activatedAt = Date.now();
       })
@@ -134,6 +147,14 @@ export class DriverCache {
         running.activating = undefined;
       });
     return running.activating;
+  }
+
+  private async followFileSystem(running: CachedDriver, { properties }: StorageConfig): Promise<void> {
+    if (!running.createFor) return;
+    const fileSystem = await networkFileSystemOf(properties.path ?? '/');
+    if (fileSystem === running.fileSystem) return;
+    running.driver = running.createFor(fileSystem);
+    running.fileSystem = fileSystem;
   }
 
   /** Activates the iSCSI storage that an LVM volume group is based on, if there is one. */

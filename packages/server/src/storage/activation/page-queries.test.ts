@@ -41,3 +41,9 @@ it('rejects a listing on a silent storage, but waits for a slow one once the sto
 it('does not limit other storage types', async () => {
   expect(await resultAfter(10_000, silentStorage('nfs').pages.summary('a'))).toBe('pending');
 });
+
+it('limits a network mount in a list of storages', async () => {
+  expect(await resultAfter(4000, silentStorage('nfs').pages.summaryInList('a'))).toMatchObject({
+    active: false,
+  });
+});

@@ -1,13 +1,15 @@
 /**
- * Limits how long API requests wait for a storage in Ceph. Without quorum, Ceph's clients wait instead of failing.
+ * Limits how long API requests wait for Ceph and network file systems, whose clients wait instead of failing.
  * Tasks and HA keep the longer timeouts, which outlast an election of the monitors.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import type { StorageManager, StorageSummary } from '../manager.ts';
 import { storageTypes } from '../registry.ts';
-import { contentOf } from '../storage-config.ts';
+import { contentOf, isShared, mountsItself } from '../storage-config.ts';
+import { networkFileSystemOf } from './network-paths.ts';
 
 const firstTimeoutMs = () => 4000 * storageTimeoutFactor();
 /** Applies until the storage responds again, so that an outage does not slow down every list of storages. */
@@ -21,10 +23,20 @@ export class PageQueries {
 
   /** Reports the storage as offline if it does not respond in time. */
   async summary(storage: string): Promise<StorageSummary> {
-    if (!this.isInCeph(storage)) return this.manager.summary(storage);
+    return this.isInCeph(storage) ? this.summaryOrOffline(storage) : this.manager.summary(storage);
+  }
+
+  /** Like `summary`, for a list of storages, in which a hung mount would hold back all others. */
+  async summaryInList(storage: string): Promise<StorageSummary> {
+    const config = this.manager.config(storage);
+    const isOnNetwork = mountsItself(config) || (await networkFileSystemOf(config.properties.path ?? '/'));
+    return isOnNetwork ? this.summaryOrOffline(storage) : this.summary(storage);
+  }
+
+  private async summaryOrOffline(storage: string): Promise<StorageSummary> {
     const config = this.manager.config(storage);
     const content = contentOf(config, storageTypes[config.type]?.defaultContent);
-    const offline = { config, content, enabled: true, shared: true, active: false };
+    const offline = { config, content, enabled: true, shared: isShared(config), active: false };
     return (await this.summaryInTime(storage)) ?? { ...offline, total: 0, used: 0, available: 0 };
   }
 

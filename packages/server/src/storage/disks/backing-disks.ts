@@ -1,9 +1,11 @@
 /** Finds the disks that hold a file or block device, through partitions, LVM, md, btrfs subvolumes and ZFS. */
+
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { readDirOrEmpty } from '../../host/files.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
+import { networkFileSystemOf } from '../activation/network-paths.ts';
 import { lvmReport } from '../tools/lvm.ts';
 import { poolMembers } from './read.ts';
 
@@ -47,6 +49,7 @@ export async function backingDisks(
   const disksOfDataset = async (dataset: string) =>
     disksOf(await topology.poolDevices(dataset.split('/')[0] ?? ''));
   if (path.startsWith(`${dev}/zvol/`)) return disksOfDataset(path.slice(`${dev}/zvol/`.length));
+  if (await networkFileSystemOf(path)) return [];
   if (!existsSync(path)) {
     if (vgname === undefined) return [];
     const mapperName = [vgname, `${thinpool}_tdata`].map((name) => name.replaceAll('-', '--')).join('-');

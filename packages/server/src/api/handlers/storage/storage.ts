@@ -129,7 +129,7 @@ function stateHandlers(table: HandlerTable, services: Services): void {
     // Report a missing storage only to callers with permission on it, so that others cannot learn whether it
     // exists.
     if (storage !== undefined && configs.length === 0 && maySee(call, storage)) assertDefined(storage);
-    const summaries = await Promise.all(configs.map((config) => pages.summary(config.storage)));
+    const summaries = await Promise.all(configs.map((config) => pages.summaryInList(config.storage)));
     const fits = (summary: StorageSummary) =>
       (!wanted || wanted.some((type) => (summary.content as readonly string[]).includes(type))) &&
       (!enabled || summary.enabled) &&

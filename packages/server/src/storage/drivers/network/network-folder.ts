@@ -1,5 +1,6 @@
 /**
  * Driver for the `nfs`, `cifs` and `cephfs` storage types. The node mounts a share and uses it like a `dir` storage.
+ * It also serves a `dir` storage on a share that the administrator has mounted.
  * File access blocks indefinitely if the server goes down. A helper process (network-storage.ts) therefore
  * accesses the files and is killed on timeout.
  */
@@ -41,6 +42,12 @@ export const createCifsDriver = (config: StorageConfig, host: DriverHost): Stora
 export const createCephFsDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   new NetworkFolder(config, cephFsMount(config, host), host);
 
+export const createNetworkDirDriver = (
+  config: StorageConfig,
+  host: DriverHost,
+  fileSystem: string,
+): StorageDriver => new NetworkFolder(config, undefined, host, fileSystem);
+
 class NetworkFolder implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly layers?: LayeredSnapshots;
@@ -52,36 +59,40 @@ class NetworkFolder implements StorageDriver {
 
   constructor(
     private readonly config: StorageConfig,
-    private readonly mount: NetworkMount,
+    /** Undefined if the administrator mounts the share. */
+    private readonly mount: NetworkMount | undefined,
     host: DriverHost,
+    fileSystem: string = config.type,
   ) {
-    const properties = { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' };
+    const properties = mount
+      ? { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' }
+      : config.properties;
     const folder = { ...config, type: 'dir', properties };
     this.names = createDirDriver(folder, { backupKeys: keysOf(host) });
     this.capabilities = {
       ...this.names.capabilities,
-      avoidIoUring: config.type === 'cifs' ? 'always' : undefined,
+      avoidIoUring: ['cifs', 'smb3'].includes(fileSystem) ? 'always' : undefined,
     };
     if (this.names.datastore) this.datastore = this.names.datastore;
-    this.process = new FolderProcess(folder);
+    this.process = new FolderProcess(folder, { isForeignMount: !mount });
     if (this.names.layers) this.layers = remoteLayers(this.process);
     if (this.names.finishRename) this.finishRename = this.remote('finishRename');
   }
 
   async activate(): Promise<void> {
-    await this.mount.mount();
+    await this.mount?.mount();
     try {
       await this.process.call('activate', []);
     } catch (error) {
-      if (this.process.isUnresponsive || !(await this.mount.detachIfDisconnected())) throw error;
-      await this.mount.mount();
+      if (this.process.isUnresponsive || !(await this.mount?.detachIfDisconnected())) throw error;
+      await this.mount?.mount();
       await this.process.call('activate', []);
     }
   }
 
   async deactivate(): Promise<void> {
     this.process.end();
-    await this.mount.unmount();
+    await this.mount?.unmount();
   }
 
   path(name: string): string {
@@ -93,16 +104,13 @@ class NetworkFolder implements StorageDriver {
    * delay starting the guest on another node. The cluster config already determines which node owns a guest.
    */
   blockSource(name: string): QemuBlockSource {
-    return { ...this.names.blockSource(name), locking: 'off' };
+    const source = this.names.blockSource(name);
+    return this.capabilities.shared ? { ...source, locking: 'off' } : source;
   }
 
-  /**
-   * Returns undefined, so that uploads are staged on the node's local disk. Only the helper process writes to
-   * the server.
-   */
-  async stagingFolder(): Promise<undefined> {
-    return undefined;
-  }
+  /** Uploads are staged on the node's local disk, except that a `dir` storage needs no space there. */
+  stagingFolder: StorageDriver['stagingFolder'] = async (content) =>
+    this.mount ? undefined : this.remote('stagingFolder')(content);
 
   readonly status = this.remote('status');
   readonly list = this.remote('list');

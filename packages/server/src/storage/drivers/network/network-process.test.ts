@@ -1,19 +1,23 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { readMounts } from '../../../host/mount-table.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { createLogger } from '../../../host/log.ts';
+import * as mountTable from '../../../host/mount-table.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { UndoArgs } from '../../../tasks/undo.ts';
+import { DriverCache } from '../../activation/driver-cache.ts';
 import type { DriverHost } from '../../driver.ts';
+import { storageTypes } from '../../registry.ts';
 import { createCifsDriver } from './network-folder.ts';
 import { FolderProcess } from './network-process.ts';
 
 /** A mount point that exists on every Linux system, used in place of a network share. */
 const point = '/dev/shm';
-const isMounted = (await readMounts()).some((mount) => mount.point === point);
+const isMounted = (await mountTable.readMounts()).some((mount) => mount.point === point);
 const config = (path: string) => ({
   storage: 'nas',
   type: 'dir',
@@ -111,3 +115,36 @@ it.skipIf(!isMounted)(
   },
   20_000,
 );
+
+it('treats a dir storage as a network storage once a share is mounted behind its symlink', async () => {
+  const [share, link] = [join(folder, 'share'), join(folder, 'link')];
+  await mkdir(share);
+  await symlink('share', link);
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'storage.cfg', text: `dir: nas\n\tpath ${link}/pve\n\tshared 1\n` }]);
+  const paths = { root: '/nowhere', storage: '/nowhere/storage' };
+  const cache = new DriverCache(
+    { store, paths, node: 'pve1', log: createLogger('test', 'silent') },
+    storageTypes,
+  );
+  const name = '100/vm-100-disk-0.raw';
+  expect((await cache.driver('nas')).blockSource(name)).not.toHaveProperty('locking');
+  await rm(join(share, 'pve'), { recursive: true });
+  const mounts = vi
+    .spyOn(mountTable, 'readMounts')
+    .mockResolvedValue([
+      { root: '/', point: share, source: '//nas/pve', type: 'cifs', isReadOnlyFileSystem: false },
+    ]);
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 60_000);
+  const driver = await cache.driver('nas').finally(() => {
+    for (const spy of [clock, mounts]) spy.mockRestore();
+  });
+  try {
+    expect(driver.blockSource(name)).toMatchObject({ locking: 'off' });
+    expect(driver.capabilities.avoidIoUring).toBe('always');
+    expect(await driver.stagingFolder('iso')).toBe(join(link, 'pve/template/iso'));
+    expect(await workers()).not.toEqual([]);
+  } finally {
+    await driver.deactivate();
+  }
+}, 60_000);

@@ -2,12 +2,14 @@
  * Manages the helper process that accesses the files of a network storage, and enforces timeouts on its
  * calls.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../../../host/install-layout.ts';
 import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { storageTimeoutFactor } from '../../../util/slowdown.ts';
+import { foreignMountTimeoutMs } from '../../activation/network-paths.ts';
 import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../driver.ts';
 
 /** `dir` driver methods that access files and therefore run in the helper process. */
@@ -15,7 +17,7 @@ export const remoteMethods = [
   ...(['activate', 'status', 'list', 'info', 'allocate', 'remove', 'resize'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
   ...(['prepare', 'makeBase', 'linkedClone', 'rename', 'finishRename', 'adopt', 'setAttributes'] as const),
-  ...(['leftovers', 'removeLeftover'] as const),
+  ...(['leftovers', 'removeLeftover', 'stagingFolder'] as const),
 ] satisfies readonly (keyof StorageDriver)[];
 export type RemoteMethod = (typeof remoteMethods)[number];
 
@@ -38,6 +40,7 @@ const methodTimeoutsMs: Readonly<Partial<Record<RemoteCall, number>>> = {
   list: 30_000,
   leftovers: 30_000,
   snapshotList: 10_000,
+  stagingFolder: 30_000,
 };
 const defaultTimeoutMs = 600_000;
 /**
@@ -78,7 +81,10 @@ export class FolderProcess {
   private idle: NodeJS.Timeout | undefined;
 
   /** `folder` is the storage's config, converted to type `dir`. */
-  constructor(private readonly folder: StorageConfig) {}
+  constructor(
+    private readonly folder: StorageConfig,
+    private readonly options = { isForeignMount: false },
+  ) {}
 
   get isUnresponsive(): boolean {
     return Date.now() < this.offlineUntil || this.stuck !== undefined;
@@ -92,12 +98,10 @@ export class FolderProcess {
       this.stuck = running.child;
       this.end(this.offline());
     };
-    // `adopt` has no timeout, because copying a file can take arbitrarily long. Its task can be aborted
-    // instead.
-    const limit =
-      storageTimeoutFactor() *
-      ((methodTimeoutsMs[name] ?? defaultTimeoutMs) + (running.isUp ? 0 : startupGraceMs));
-    const timer = name === 'adopt' ? undefined : setTimeout(onTimeout, limit);
+    const limit = this.timeoutMs(name);
+    const graceMs = running.isUp ? 0 : startupGraceMs;
+    const timer =
+      limit === undefined ? undefined : setTimeout(onTimeout, storageTimeoutFactor() * (limit + graceMs));
     const stop = () => this.end(signal?.reason as Error);
     signal?.addEventListener('abort', stop);
     clearTimeout(this.idle);
@@ -129,6 +133,14 @@ export class FolderProcess {
     this.running = undefined;
     ended?.calls.close(reason);
     ended?.child.kill('SIGKILL');
+  }
+
+  private timeoutMs(name: RemoteCall): number | undefined {
+    const limit = methodTimeoutsMs[name];
+    // Nothing is known about the speed of such a mount, so its writes may take any time.
+    if (this.options.isForeignMount) return limit === undefined ? undefined : limit + foreignMountTimeoutMs;
+    // Copying a file can take arbitrarily long. Its task can be aborted instead.
+    return name === 'adopt' ? undefined : (limit ?? defaultTimeoutMs);
   }
 
   private start(): Running {

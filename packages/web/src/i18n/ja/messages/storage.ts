@@ -103,6 +103,7 @@ export const storage = {
     '「{1}」には「{0}」より新しいスナップショットがあるため、ロールバックできません。「{2}」までの新しいものを先に削除してください。',
   'storage.needsDeduplicate': '重複排除バックアップにのみ適用されます。「deduplicate」も設定してください',
   'storage.noAnswer': 'ストレージ「{0}」が応答しません。ディスクとサーバを確認してください。',
+  'storage.mountSilent': '「{0}」のファイルシステムが応答しません。サーバを確認してください。',
   'storage.noAnswerYet': 'サーバがまだ応答していません',
   'storage.noBtrfsTools':
     'btrfs コマンドがインストールされていません。ノードで apt install btrfs-progs を実行してください。',

@@ -1,4 +1,4 @@
-/** @module-tag safety */
+/** Tests the transfer of a container's files with rsync, without nodes. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -14,12 +14,12 @@ import {
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { MountNamespace } from '../volumes/mount-namespace.ts';
-import { readCommand, receiveTree } from './rsync.ts';
-import { TreeReceiver } from './tree-receiver.ts';
-import { type TreeBaseline, TreeSender } from './tree-sender.ts';
+import { readCommand, receiveTree } from '../../../packages/server/src/guests/lxc/copy/rsync.ts';
+import { TreeReceiver } from '../../../packages/server/src/guests/lxc/copy/tree-receiver.ts';
+import { type TreeBaseline, TreeSender } from '../../../packages/server/src/guests/lxc/copy/tree-sender.ts';
+import { MountNamespace } from '../../../packages/server/src/guests/lxc/volumes/mount-namespace.ts';
 
-describe.skipIf(process.getuid?.() !== 0)('updating a tree in a small volume', { timeout: 60_000 }, () => {
+describe('updating a tree in a small volume', () => {
   const { signal } = new AbortController();
   let folder: string;
   let namespace: MountNamespace;
