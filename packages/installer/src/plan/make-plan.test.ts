@@ -154,6 +154,13 @@ describe('network', () => {
     expect(fileOf(plan, '/etc/systemd/network/50-ryokan-eno2.link')).toBe('');
   });
 
+  it.each(['n2', 'n2.dhcp.example'])('prefers the domain of the answer for the DHCP name %s', (hostname) => {
+    const global = { ...sampleAnswer().global, fqdn: { domain: 'example.org' } };
+    const lease = sampleInventory().dhcp;
+    const dhcp = lease && { ...lease, hostname, domain: 'dhcp.example' };
+    expect(accepted(withTables({ global }, { dhcp })).system.fqdn).toBe('n2.example.org');
+  });
+
   it('takes the host name from DHCP, and never invents a name or an address', () => {
     const global = { ...sampleAnswer().global, fqdn: { domain: 'example.org' } };
     expect(accepted(withTables({ global })).system.fqdn).toBe('n2.example.org');

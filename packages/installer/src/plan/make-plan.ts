@@ -91,7 +91,7 @@ function planSettings(global: Answer['global'], inventory: Inventory): Result<Sy
   return resultOf({ hostname, fqdn, country: country.toLowerCase(), timezone, keyboard, mailto });
 }
 
-function fqdnFromDhcp(fallbackDomain: string | undefined, { dhcp }: Inventory): Result<string> {
+function fqdnFromDhcp(ownDomain: string | undefined, { dhcp }: Inventory): Result<string> {
   if (!dhcp?.hostname)
     return refuse(
       problem(
@@ -100,8 +100,9 @@ function fqdnFromDhcp(fallbackDomain: string | undefined, { dhcp }: Inventory): 
         'DHCP でホスト名を取得できませんでした。DHCP サーバで設定するか、固定の名前を指定してください。',
       ),
     );
-  const domain = dhcp.domain || fallbackDomain;
-  if (!domain && !dhcp.hostname.includes('.'))
+  const domain = ownDomain || dhcp.domain;
+  const name = ownDomain ? dhcp.hostname.replace(/\..*/, '') : dhcp.hostname;
+  if (!domain && !name.includes('.'))
     return refuse(
       problem(
         'global.fqdn.domain',
@@ -109,10 +110,7 @@ function fqdnFromDhcp(fallbackDomain: string | undefined, { dhcp }: Inventory): 
         'DHCP でドメイン名を取得できませんでした。ここで指定してください。',
       ),
     );
-  const fqdn = (dhcp.hostname.includes('.') ? dhcp.hostname : `${dhcp.hostname}.${domain}`).replace(
-    /\.$/,
-    '',
-  );
+  const fqdn = (name.includes('.') ? name : `${name}.${domain}`).replace(/\.$/, '');
   return resultOf(fqdn, [...fqdnProblems(fqdn)]);
 }
 
