@@ -5,7 +5,6 @@ import { Bit, Bytes, Enum, Format, Node, Null, type Static, Texts, Type } from '
 const Optional = Type.Optional;
 const path = '/cluster/ceph/setup';
 const audit = { perm: '/', privs: ['Sys.Audit'] } as const;
-const setsUp = { perm: '/', privs: ['Sys.Modify', 'Datastore.Allocate'] } as const;
 
 export const defaultCephPool = 'ceph-vm';
 export const cephSetupSteps = ['install', 'init', 'monitors', 'managers', 'osds', 'pool', 'verify'] as const;
@@ -229,7 +228,8 @@ export const cephSetupStart = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: setsUp,
+  // The setup creates OSDs, which only root@pam may do.
+  permission: { user: 'root' },
   task: { type: 'cephsetup' },
   extension: true,
   cli: { command: 'pveceph setup' },
@@ -242,7 +242,7 @@ export const cephSetupDiscard = defineMethod({
   description: 'Forgets the unfinished run of the setup. Everything that it has created stays.',
   params: Type.Object({}),
   returns: Null(),
-  permission: setsUp,
+  permission: { perm: '/', privs: ['Sys.Modify', 'Datastore.Allocate'] },
   dryRun: 'documents',
   extension: true,
 });

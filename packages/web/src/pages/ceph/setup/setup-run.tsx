@@ -15,6 +15,7 @@ import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
+import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { useTaskLink } from '../../../frame/task-link.ts';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -42,6 +43,7 @@ export function SetupRun() {
   const t = useT();
   const { mayModify } = useCeph();
   const { open } = useTaskLink();
+  const isRoot = useIsRoot();
   const [isDiscarding, setDiscarding] = useState(false);
   const [isChoosing, setChoosing] = useState(false);
   const { data: state, refetch } = useSetupState();
@@ -76,8 +78,8 @@ export function SetupRun() {
         <div className="ry-ceph-line">
           {hasFailed && mayModify ? (
             <>
-              <Button onClick={resume}>{t('ceph.resume')}</Button>
-              <Button variant="secondary" onClick={chooseDisks}>
+              <RootButton onClick={resume}>{t('ceph.resume')}</RootButton>
+              <Button variant="secondary" isAriaDisabled={!isRoot} onClick={chooseDisks}>
                 {t('ceph.setup.chooseOtherDisks')}
               </Button>
               <Button variant="secondary" onClick={() => setDiscarding(true)}>

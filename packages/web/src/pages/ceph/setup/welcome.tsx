@@ -1,8 +1,8 @@
-import { Button } from '@patternfly/react-core';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { RootButton } from '../../../components/root-button.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { PurgeButton } from '../settings/purge-dialog.tsx';
@@ -24,7 +24,7 @@ export function Welcome() {
   };
   const actions = (
     <>
-      <Button onClick={open}>{t('ceph.setup')}</Button>
+      <RootButton onClick={open}>{t('ceph.setup')}</RootButton>
       {summary.state === 'no-monitor' ? <PurgeButton /> : null}
     </>
   );
