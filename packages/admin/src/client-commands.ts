@@ -26,5 +26,10 @@ export const clientCommands: readonly ClientCommand[] = [
   { name: 'pvereport', folder: '/usr/bin', summary: 'print a system report without secrets' },
   { name: 'pveversion', folder: '/usr/bin', summary: 'show the versions of the API and the components' },
   { name: 'pve-firewall', folder: '/usr/sbin', summary: 'show the state of the firewall' },
+  {
+    name: 'pve-network-interface-pinning',
+    folder: '/usr/bin',
+    summary: 'pin the names of the network interfaces',
+  },
   { name: 'ha-manager', folder: '/usr/sbin', summary: 'manage high availability' },
 ];

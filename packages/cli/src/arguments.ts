@@ -42,7 +42,9 @@ const booleanValues: Readonly<Record<string, string>> = {
 
 /** Returns true for parameters whose values should stay out of the shell history. */
 export const isSecret = (name: string): boolean =>
-  /^((ci)?password|join-token|token|webhook-url)$/.test(name);
+  /^((ci)?password|join-token|token|webhook-url|response-url|oauth2-(client-secret|refresh-token))$/.test(
+    name,
+  );
 
 export function parseArguments(spec: CommandSpec, argv: readonly string[]): ParsedArguments {
   const reader = new ArgumentReader(spec, argv);

@@ -6,7 +6,7 @@ import { type CommandSpec, commandOf } from './command.ts';
 import { expandCommandWords } from './command-prefix.ts';
 import { allCommands } from './commands/all-commands.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
-import { isPveshVerb, parsePvesh, runLs, runPvesh } from './commands/pvesh.ts';
+import { assertLocalPath, isPveshVerb, parsePvesh, runLs, runPvesh } from './commands/pvesh.ts';
 import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
 import { complete } from './completion.ts';
 import { errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
@@ -185,7 +185,7 @@ function openSession(system: System, parsed: ParsedArguments, border: boolean): 
 }
 
 async function pvesh(system: System, words: readonly string[], globals: readonly string[]): Promise<number> {
-  const [verb = '', path, ...rest] = words;
+  const [verb = '', path, ...rest] = words.filter((word) => word !== '--noproxy');
   const argv = [...rest, ...globals];
   if (path !== undefined && isHelp(path)) return showHelp(system, 'pvesh', [verb], true);
   const command = pveshCommands.find((candidate) => candidate.spec.words === `pvesh ${verb}`);
@@ -206,7 +206,9 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
       system.out(pveshUsage(manifest, system.help(), path, { verb, verbose: true, columns: system.columns }));
       return exitCode.ok;
     }
-    return runPvesh(openSession(system, parsed, true), verb, path, parsed);
+    const session = openSession(system, parsed, true);
+    if (words.includes('--noproxy')) assertLocalPath(session, path);
+    return runPvesh(session, verb, path, parsed);
   }
   const parsed = parseArguments(command.spec, [path, ...argv]);
   if (parsed.options.help === '1') return showHelp(system, 'pvesh', [verb], true);

@@ -35,6 +35,9 @@ export async function runMethod(
   if (spec.words === 'vzdump recovery-key' && rest['dry-run'] !== '1')
     await confirmKeyReplacement(session, path);
   if (spec.words === 'qm enroll-efi-keys' && rest['dry-run'] !== '1') await confirmEnrollment(session);
+  // Another node may run a release without this parameter.
+  if (spec.words === 'pct df' && session.output.format === 'text' && params.node === session.localNode)
+    rest.measure ??= '1';
   const response = await session.api.call(method.verb, path, rest);
   const { data } = response;
   printNotes(session, response);

@@ -125,7 +125,7 @@ describe('guest with a cloud-init drive', () => {
     expect(user.trim()).toBe(
       (await admin.get<string>(qemu(300, '/cloudinit/dump'), { type: 'user' })).trim(),
     );
-    expect((await node.cli('qm', 'cloudinit', 'pending', '300')).stdout).toMatch(/ciuser\s+debian/);
+    expect((await node.cli('qm', 'cloudinit', 'pending', '300')).stdout).toMatch(/ciuser: debian/);
     await node.cli('qm', 'cloudinit', 'update', '300');
     expect(await fileInImage('/user-data')).toBe('#cloud-config\n');
   });

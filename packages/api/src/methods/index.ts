@@ -31,6 +31,7 @@ export * from './ceph/summary.ts';
 export * from './storage/disk-replacement.ts';
 export * from './storage/disks.ts';
 export * from './backup/file-restore.ts';
+export * from './firewall/diagnostics.ts';
 export * from './firewall/firewall.ts';
 export * from './guests/guest-repair.ts';
 export * from './guests/snapshot-jobs.ts';

@@ -19,6 +19,7 @@ import { logCommands } from './log-commands.ts';
 import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
 import { cephCommands } from './operations/ceph-commands.ts';
+import { cpusetsCommand } from './operations/cpusets.ts';
 import { diskReplaceCommand } from './operations/disk-replace.ts';
 import { doctorCommand } from './operations/doctor.ts';
 import { selftestCommand } from './operations/selftest.ts';
@@ -209,6 +210,7 @@ export const localCommands: readonly LocalCommand[] = [
   apiInfoCommand,
   ...volumeStreamCommands,
   ...containerCommands,
+  cpusetsCommand,
   ...importCommands,
   ...restoreCommands,
   ...templateCommands,

@@ -2,11 +2,12 @@
  * `ryokan network apply` applies network changes on a trial basis. On a local terminal, the user confirms
  * with Enter. A remote user must confirm from a new login, which proves that the node is still reachable.
  */
-import { exitCode, LocalError } from '../errors.ts';
+import { exitCode, LocalError, UsageError } from '../errors.ts';
 import type { LocalCommand } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
+import { followAndReport } from '../task-follow.ts';
 
 interface Trial {
   readonly phase: string;
@@ -81,4 +82,34 @@ const applyCommand: LocalCommand = {
   },
 };
 
-export const networkCommands: readonly LocalCommand[] = [applyCommand];
+const text = { type: 'string' } as const;
+
+const pinningCommand: LocalCommand = {
+  spec: {
+    words: 'pve-network-interface-pinning generate',
+    args: [],
+    params: { interface: text, prefix: text, 'target-name': text },
+    required: [],
+    implied: [],
+  },
+  description: "Pins the current names of all physical network interfaces, like 'ryokan network pin'.",
+  paramHelp: {
+    interface: { description: 'An interface that must exist. The others are pinned too.' },
+    prefix: { description: 'Not supported, because the interfaces keep their names.' },
+    'target-name': { description: 'Must be the current name of the interface.' },
+  },
+  run: async (session, { params }) => {
+    if (params.prefix !== undefined || (params['target-name'] ?? params.interface) !== params.interface)
+      throw new UsageError(
+        'Ryokan pins the current names and does not rename interfaces. Omit --prefix and --target-name',
+      );
+    const network = `/nodes/${encodeURIComponent(session.localNode)}/network`;
+    if (params.interface)
+      await session.api.call('GET', `${network}/${encodeURIComponent(String(params.interface))}`, {});
+    const { data } = await session.api.call('POST', `${network}/pinned-names`, {});
+    session.system.out('All interfaces keep their current names, so no reboot is needed.\n');
+    return followAndReport(session, String(data), session.system.out);
+  },
+};
+
+export const networkCommands: readonly LocalCommand[] = [applyCommand, pinningCommand];

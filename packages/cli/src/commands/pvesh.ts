@@ -92,6 +92,15 @@ export async function runPvesh(
   return showResponse(session, method, response.data, undefined, { ...params, ...match.values });
 }
 
+/** Implements `--noproxy`. Running the request here instead would change the wrong node. */
+export function assertLocalPath(session: Session, path: string): void {
+  const [first, node = 'localhost'] = pathSegments(path);
+  if (first !== 'nodes' || node === 'localhost' || node === session.localNode) return;
+  throw new UsageError(
+    `--noproxy forbids forwarding the request to node '${node}'. Omit it, or run the command there`,
+  );
+}
+
 /** Parses the options that follow the path. */
 export function parsePvesh(
   session: Pick<Session, 'manifest'>,

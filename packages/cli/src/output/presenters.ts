@@ -11,6 +11,7 @@ import { cleanableList } from './cleanup-presenter.ts';
 import { networkStatus } from './network-presenters.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
+import { scriptPresenters } from './script-presenters.ts';
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';
 
@@ -244,9 +245,11 @@ const joinCheck: Presenter = (data) => {
 const asJson: Presenter = (data) => `${JSON.stringify(data, null, 3)}\n`;
 
 const presentersByCommand: Readonly<Record<string, Presenter>> = {
+  ...scriptPresenters,
   'qm list': plainList(guestColumns, (row) => toNumber(row.vmid)),
   'qm config': configLines,
   'qm pending': pendingLines,
+  'qm cloudinit pending': pendingLines,
   'qm status': guestStatus,
   'qm listsnapshot': snapshotTree,
   'qm guest exec-status': asJson,

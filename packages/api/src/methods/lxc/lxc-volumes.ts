@@ -112,8 +112,16 @@ export const lxcDiskFree = defineMethod({
   verb: 'GET',
   path: `${base}/df`,
   description:
-    'Space usage of the container volumes. For a stopped container, only their sizes are available.',
-  params: guestOnly,
+    'Space usage of the container volumes. For a stopped container, only their sizes are returned by default.',
+  params: Type.Object({
+    ...guestOnly.properties,
+    measure: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Also read the usage of a stopped container. Text output does so by default.',
+      }),
+    ),
+  }),
   returns: Type.Array(
     Type.Object({
       key: Type.String({ description: 'rootfs or mp0, mp1, …' }),

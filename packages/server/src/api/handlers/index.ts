@@ -21,6 +21,7 @@ import { healthHandlers } from './cluster/health.ts';
 import { metricServerHandlers } from './cluster/metric-servers.ts';
 import { notificationHandlers } from './cluster/notifications.ts';
 import { prometheusHandler } from './cluster/prometheus.ts';
+import { firewallDiagnosticHandlers } from './firewall/diagnostics.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { bulkIndexHandlers } from './guests/bulk-action.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
@@ -104,6 +105,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   storagePluginHandlers(table);
   fileRestoreHandlers(table, services);
   firewallHandlers(table, services);
+  firewallDiagnosticHandlers(table, services);
   notificationHandlers(table, services);
   poolHandlers(table, services);
   bulkIndexHandlers(table);

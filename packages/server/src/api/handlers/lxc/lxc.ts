@@ -33,6 +33,7 @@ import { unlockContainer, volumeSpaces } from '../../../guests/lxc/maintenance.t
 import { authorizeLxcChange } from '../../../guests/lxc/permissions.ts';
 import { lxcRunPaths } from '../../../guests/lxc/run-paths.ts';
 import { planContainerUpdate, type UpdateOptions, updateContainer } from '../../../guests/lxc/update.ts';
+import { unmountedSpace } from '../../../guests/lxc/volumes/unmounted-space.ts';
 import { guestHaStatus } from '../../../ha/cluster-state.ts';
 import { mountedSpace } from '../../../host/mounted-space.ts';
 import { childrenOf } from '../../directory.ts';
@@ -171,7 +172,15 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
     containers.settled(vmid);
     return { ...state(vmid), ha: guestHaStatus(services, vmid) };
   });
-  table.on(lxcDiskFree, ({ vmid }) => volumeSpaces(services, vmid));
+  table.on(lxcDiskFree, ({ vmid, measure }) =>
+    Promise.all(
+      volumeSpaces(services, vmid).map(async (space) =>
+        measure && space.used === undefined
+          ? { ...space, ...(await unmountedSpace(services.storage, space.volume)) }
+          : space,
+      ),
+    ),
+  );
   table.on(
     lxcUnlock,
     async ({ vmid }, call) => {

@@ -16,6 +16,8 @@ export const firewall = {
   'firewall.setMissing': 'IP セット「{0}」は存在しません。',
   'firewall.setTaken': 'IP セット「{0}」はすでに存在します。',
   'firewall.noSuchSet': 'IP セット「+{0}」は存在しません。',
+  'firewall.simulatedDevice': 'ゲスト {0} にネットワークデバイス {1} はありません。',
+  'firewall.simulatedFamilies': '送信元と宛先は、IPv4 か IPv6 のどちらかにそろえてください。',
   'firewall.zeroPrefix': 'IP セットにプレフィックス長 0 のネットワークは追加できません。',
   'firewall.memberExists': 'アドレス「{0}」はすでに IP セットにあります。',
   'firewall.noMember': 'この IP アドレスまたはネットワークは IP セットにありません。',
