@@ -18,6 +18,7 @@ const certificate = (filename: string, issuer: string, san: readonly string[], d
 });
 
 export const certificateRoutes: readonly Route[] = [
+  ['GET /nodes/[^/]+/certificates/saved', () => ok({})],
   [
     'GET /nodes/[^/]+/certificates/info',
     () =>

@@ -53,6 +53,7 @@ const deliveries = [
 ];
 
 export const notificationRoutes: Route[] = [
+  ['GET /cluster/notifications/templates', () => ok([])],
   ['GET /cluster/notifications/targets', () => ok([smtp, root, chat])],
   ['GET /cluster/notifications/endpoints/smtp/office', () => ok(smtp)],
   ['GET /cluster/notifications/endpoints/webhook/chat', () => ok(chat)],

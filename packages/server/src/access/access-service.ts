@@ -19,6 +19,7 @@ import type {
 import { readTfaConfig, readTokenSecrets, readUserConfig, userCfg } from './access-documents.ts';
 import { loginBlockingReason } from './auth/account-status.ts';
 import { currentKeys, signingKeyPath } from './auth/cluster-keys.ts';
+import { failedLoginLine } from './auth/fail2ban.ts';
 import { LoginLimit } from './auth/login-limit.ts';
 import { type Clock, type TicketContent, Tickets } from './auth/ticket.ts';
 import { readApiToken, secretMatches } from './auth/token-secrets.ts';
@@ -286,6 +287,7 @@ export class AccessService implements AccessControl {
    */
   private refused(user: string, remote: string, reason: string): RyokanError {
     this.log.warn({ user: loggable(user), remote, reason }, 'login refused');
+    this.log.warn({ syslogName: 'pvedaemon' }, failedLoginLine(remote, loggable(user), reason));
     return new RyokanError('unauthenticated', msg('access.authenticationFailure')`authentication failure`, {
       context: { reason },
     });

@@ -1,9 +1,14 @@
 /** Sends notifications about completed, failed and missed backup runs. */
 
+import { readFile } from 'node:fs/promises';
+import { messageOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
+import { tableOf } from '../notifications/templates/format-helpers.ts';
+import { hasTemplates } from '../notifications/templates/message-templates.ts';
+import { taskLogPath } from '../tasks/task-log.ts';
 import { readableSize } from '../util/readable-size.ts';
 import type { BackupServices } from './services.ts';
 import { readNodeDefaults } from './vzdump/node-defaults.ts';
@@ -44,6 +49,7 @@ export async function reportRun(
   services: BackupServices,
   options: BackupOptions & { readonly 'job-id'?: string | undefined },
   outcome: RunOutcome,
+  upid?: string,
 ): Promise<void> {
   const { node } = services.settings;
   const isFailed = outcome.problem !== undefined || outcome.results.some(hasFailed);
@@ -54,8 +60,51 @@ export async function reportRun(
     fields: fieldsOf(node, options['job-id']),
     subject: `Backup on ${node} ${verdicts[severity]}`,
     text: formatRunReport(node, outcome),
+    ...(hasTemplates(services.store, 'vzdump')
+      ? {
+          data: {
+            ...templateData(outcome),
+            'status-text': `backup ${verdicts[severity]}`,
+            logs: await logOf(services, upid),
+          },
+        }
+      : {}),
   };
   await send(services, options, event);
+}
+
+function templateData({ results, problem }: RunOutcome) {
+  const rows = results
+    .filter(({ node }) => node === undefined)
+    .map((result) => {
+      const { vmid, name, duration: time, size = 0, volid: filename } = result;
+      return { vmid, name, status: hasFailed(result) ? 'err' : 'ok', time, size, filename };
+    });
+  return {
+    error: problem,
+    'guest-table': tableOf(
+      [
+        ['vmid', 'VMID'],
+        ['name', 'Name'],
+        ['status', 'Status'],
+        ['time', 'Time', 'duration'],
+        ['size', 'Size', 'human-bytes'],
+        ['filename', 'Filename'],
+      ],
+      rows,
+    ),
+    'total-time': rows.reduce((sum, { time }) => sum + time, 0),
+    'total-size': rows.reduce((sum, { size }) => sum + size, 0),
+  };
+}
+
+/** Every delivery stores its own copy of the log. */
+const maxLogLength = 65_536;
+
+async function logOf({ paths }: BackupServices, upid: string | undefined): Promise<string> {
+  if (upid === undefined) return '';
+  const log = await readFile(taskLogPath(paths.taskLogs, upid), 'utf8').catch(messageOf);
+  return log.length > maxLogLength ? `…${log.slice(-maxLogLength)}` : log;
 }
 
 /** A job with `mailto` emails those addresses directly, as in earlier releases of Proxmox VE. */
@@ -98,12 +147,14 @@ export async function reportMissed(
     ? `The repeated run leaves out the guests that are on other nodes now: ${movedGuests.join(', ')}. Run the job by hand for them.`
     : "Run it by hand, or set 'repeat-missed' so that missed runs are repeated.";
   const name = sectionValue(job, 'comment') ?? job.id;
+  const text = `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}\n`;
   await send(services, recipientsOf(job), {
     severity: 'error',
     time: Date.now(),
     fields: fieldsOf(node, job.id),
     subject: `Backup on ${node} missed`,
-    text: `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}\n`,
+    text,
+    data: { 'status-text': 'backup missed', error: text },
   });
 }
 

@@ -145,7 +145,7 @@ export async function runBackup(
     if (due) await recordFailedRun(services, { ...due, vmids: due.vmids.filter(isOpen) }, textOf(error));
     throw error;
   } finally {
-    await reportRun(services, options, outcome).catch((error: unknown) =>
+    await reportRun(services, options, outcome, task.upid).catch((error: unknown) =>
       task.warn(msg('backup.notNotified')`the notification could not be sent: ${textOf(error)}`),
     );
   }

@@ -13,6 +13,7 @@ import type { Member, Members } from './members-document.ts';
  * - `replica-set-aside`: the node sets its former disks of a guest aside before it receives a replica of that guest.
  * - `later-members`: the node starts a guest whose disks or network devices have members that it does not know.
  * - `http-notifications`: the node sends to webhook and Gotify targets, and evaluates the `expression` of a matcher.
+ * - `smtp-oauth2`: the node logs in to mail servers with OAuth 2.
  * - `vote-order`: the node derives the voters from `voteOrder` in cluster.json.
  * - `health`: the node reports the results of its health checks to its peers.
  * - `ceph`: the node copies the configuration of the managed Ceph cluster to /etc/ceph, and asks Ceph before it reboots.
@@ -25,6 +26,7 @@ export const ownFeatures = [
   'replica-set-aside',
   'later-members',
   'http-notifications',
+  'smtp-oauth2',
   'vote-order',
   'health',
   'ceph',

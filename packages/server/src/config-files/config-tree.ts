@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { documentKinds, identifyDocument } from '../config-store/catalog/catalog.ts';
+import { confirmationWrites, isConfirmation } from '../config-store/documents/confirmed-files.ts';
 import { type Condition, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
 import { type HostViews, noHostViews } from './host-views.ts';
@@ -265,7 +266,9 @@ export class ConfigTree {
     try {
       this.assertWritable(path);
       const { conditions, writes } = await plan();
-      const revision = await this.store.commit(conditions, writes, { author });
+      const revision = await this.store.commit(conditions, [...writes, ...confirmationWrites(writes)], {
+        author,
+      });
       await this.onEdit?.(path, false);
       return revision;
     } catch (cause) {
@@ -336,10 +339,10 @@ export class ConfigTree {
 
 /**
  * Returns true for internal documents, which are not shown. Guest ownership appears in `.vmlist` instead. The
- * other hidden documents are only used for coordination between cluster members.
+ * other hidden documents are confirmations, or only used for coordination between cluster members.
  */
 const isHidden = (path: string): boolean =>
-  hiddenNames.some((name) => path === name || path.startsWith(`${name}/`));
+  isConfirmation(path) || hiddenNames.some((name) => path === name || path.startsWith(`${name}/`));
 
 function owner(path: string): Write {
   const guest = parseGuestPath(path);

@@ -39,7 +39,13 @@ function tfaProblems(text: string): LineProblem[] {
 
 const acmePlugin = { fields: acmePluginCreate.params.properties };
 const target = {
-  fields: { password: Type.String(), token: Type.String(), secret: Type.Array(Type.String()) },
+  fields: {
+    password: Type.String(),
+    token: Type.String(),
+    secret: Type.Array(Type.String()),
+    'oauth2-client-secret': Type.String(),
+    'oauth2-refresh-token': Type.String(),
+  },
 };
 
 export const secretFileChecks: ReadonlyMap<string, Check> = new Map<string, Check>([

@@ -1,4 +1,6 @@
 /** Lists the health checks of a node. */
+
+import { fail2banCheck } from '../access/auth/fail2ban.ts';
 import { initialPasswordCheck } from '../access/health.ts';
 import { nodeDefaultsCheck } from '../backup/vzdump/node-defaults.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
@@ -20,6 +22,8 @@ import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
 import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
 import { notificationDeliveryCheck, notificationTargetsCheck } from '../notifications/health.ts';
+import { systemMailCheck } from '../notifications/mail/system-mail.ts';
+import { templatesCheck } from '../notifications/templates/message-templates.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 
@@ -63,6 +67,9 @@ export function healthChecksOf(
     unexpectedErrorsCheck,
     firewallCheck(paths, firewall),
     nodeDefaultsCheck,
+    fail2banCheck,
+    templatesCheck(store),
+    systemMailCheck(store),
     notificationTargetsCheck(store),
     notificationDeliveryCheck(store, paths.root),
   ];

@@ -50,6 +50,8 @@ import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
 import { superviseClusterUpdate } from '../node/updates/rolling/supervisor.ts';
 import { upsPollMs } from '../node/ups/watch.ts';
+import { startTokenRenewal } from '../notifications/mail/oauth-login.ts';
+import { startSystemMail } from '../notifications/mail/system-mail.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
@@ -177,6 +179,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
     fromComponent('notifications', new Outbox(store, paths.root, log)),
+    fromStarter('system mail', () => startSystemMail(services, log)),
+    fromStarter('OAuth 2 tokens', () => startTokenRenewal(store, log)),
     fromComponent('metric servers', services.metricSender),
     fromComponent('HA', services.ha),
     // The schedulers stop before HA, so that no job starts while the shutdown waits for an HA round to end.

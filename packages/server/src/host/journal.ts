@@ -38,11 +38,16 @@ const sender = nativeLibrary('libc.so.6', (libc) => {
 });
 
 /** Resolves to false if journald has not taken the message. */
-export async function sendToJournal(message: string, priority: number, units: readonly string[]) {
+export async function sendToJournal(
+  message: string,
+  priority: number,
+  units: readonly string[],
+  identifier = 'ryokan',
+) {
   const fields = [
     `MESSAGE=${message.replaceAll('\n', ' ')}`,
     `PRIORITY=${priority}`,
-    'SYSLOG_IDENTIFIER=ryokan',
+    `SYSLOG_IDENTIFIER=${identifier}`,
     ...units.map((unit) => `OBJECT_SYSTEMD_UNIT=${unit}.service`),
   ];
   const send = await sender().catch(() => undefined);

@@ -38,6 +38,8 @@ export interface LogLine {
   readonly level: number;
   /** The part of the daemon that wrote the line, if it is one of `partUnits`. */
   readonly part?: string;
+  /** The daemon of Proxmox VE under whose name other programs expect the line in the journal. */
+  readonly syslogName?: string;
   readonly [field: string]: unknown;
 }
 
@@ -64,9 +66,12 @@ function writeToJournal(text: string, line: LogLine): void {
   const priority = syslogPriority(line.level);
   // journald takes the priority from this prefix and removes it.
   const writePlain = () => standardOutput().write(`<${priority}>${text}`);
-  const units = partUnits.get(line.part ?? '');
+  const units = line.syslogName ? [line.syslogName] : partUnits.get(line.part ?? '');
   if (!units) writePlain();
-  else void sendToJournal(messageText(line), priority, units).then((isSent) => isSent || writePlain());
+  else
+    void sendToJournal(messageText(line), priority, units, line.syslogName).then(
+      (isSent) => isSent || writePlain(),
+    );
 }
 
 /** Prefixes for pino's log levels. Levels below warning have none. */
@@ -89,7 +94,17 @@ export function readableMessage(text: string): string {
 }
 
 function messageText(line: LogLine): string {
-  const { level: _level, time: _time, name: _name, part: _part, msg, reason, err, ...rest } = line;
+  const {
+    level: _level,
+    time: _time,
+    name: _name,
+    part: _part,
+    syslogName: _syslogName,
+    msg,
+    reason,
+    err,
+    ...rest
+  } = line;
   const parts = [msg, reason, messageOf(err)].filter((part) => part !== undefined);
   const details = Object.entries(rest).map(([key, value]) => `${key}=${formatValue(value)}`);
   const stack = stackOf(err);

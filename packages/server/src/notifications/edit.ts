@@ -2,7 +2,7 @@
 import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { rootUser } from '../access/user-config.ts';
-import { hasFeature } from '../cluster/features.ts';
+import { type Feature, hasFeature } from '../cluster/features.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import {
   type Section,
@@ -23,6 +23,7 @@ import {
 } from './config.ts';
 import { isHttpTarget, requestOf, resolveSecrets } from './http-request.ts';
 import { assertSecretsStay } from './kept-secrets.ts';
+import { missingOption, oauthClientOf, oauthSecretKeys } from './mail/oauth.ts';
 import { isValidTimes, parseExpression, parseFieldRule, severities } from './match.ts';
 import { testEvent } from './send.ts';
 
@@ -141,7 +142,7 @@ function assertTargetsExist(sections: readonly Section[], matcher: Section, valu
   });
 }
 
-const secretKeys: readonly string[] = ['password', 'token', 'secret'];
+const secretKeys: readonly string[] = ['password', 'token', 'secret', ...oauthSecretKeys];
 /** A secret or a header can redirect a request as much as the URL can. */
 const requestKeys: readonly string[] = ['server', 'url', 'method', 'header', 'body', 'secret'];
 const flatRuleKeys = ['match-severity', 'match-field', 'match-calendar', 'mode', 'invert-match'];
@@ -161,6 +162,7 @@ function applyValues(
     Object.fromEntries(Object.entries(lines).filter(([key]) => secretKeys.includes(key) === isSecret));
   const section = withValues(current, part(false));
   const secrets = withValues(currentSecrets, part(true));
+  assertOAuthUsable(store, section, secrets);
   if (values.expression !== undefined) assertClusterSupport(store);
   const flatKey = flatRuleKeys.find((key) => sectionValue(section, key) !== undefined);
   if (flatKey !== undefined && sectionValue(section, 'expression') !== undefined) {
@@ -185,11 +187,30 @@ function applyValues(
   };
 }
 
+const nodesWithout = (store: ConfigStore, feature: Feature): string[] =>
+  Object.entries(readMembers(store)?.nodes ?? {})
+    .filter(([, member]) => !hasFeature(member, feature))
+    .map(([name]) => name);
+
+function assertOAuthUsable(store: ConfigStore, target: Section, secrets: Section): void {
+  const client = oauthClientOf(store, target, secrets);
+  if (!client) return;
+  const missing = missingOption(client);
+  if (missing)
+    throw new ParameterError({ [missing]: msg('notification.oauthRequired')`OAuth 2 requires this option` });
+  const older = nodesWithout(store, 'smtp-oauth2');
+  if (older.length === 0) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'notification.oauthOlderNodes',
+    )`OAuth 2 needs a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
+  );
+}
+
 /** An older node would fail to deliver to an HTTP target, and would treat an expression as matching everything. */
 function assertClusterSupport(store: ConfigStore): void {
-  const older = Object.entries(readMembers(store)?.nodes ?? {})
-    .filter(([, member]) => !hasFeature(member, 'http-notifications'))
-    .map(([name]) => name);
+  const older = nodesWithout(store, 'http-notifications');
   if (older.length === 0) return;
   throw new RyokanError(
     'state',

@@ -1,6 +1,7 @@
 /** Tests the recipients of repeated emails, and the certificate check, against a mock mail server. */
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect } from 'node:net';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -69,4 +70,16 @@ test('trusts a mail server whose certificate authority the node trusts', async (
   onTestFinished(() => void vi.unstubAllEnvs());
   await send();
   expect(mail.lines).toContain('RCPT TO:<it@example.com>');
+});
+
+test('greets with the full host name', async () => {
+  const [bed, mail] = await Promise.all([notificationTestbed(), mailReceiver()]);
+  const name = hostname().includes('.') ? hostname() : `${hostname()}.example.com`;
+  await writeFile(join(bed.root, 'hosts'), `127.0.1.1 ${name} ${hostname()}\n`);
+  vi.stubEnv('RYOKAN_ETC', bed.root);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await bed.add('smtp', 'office', { ...mail.values, mailto: ['it@example.com'] });
+  await bed.notify();
+  await bed.flush();
+  expect(mail.lines[0]).toBe(`EHLO ${name}`);
 });

@@ -1,14 +1,16 @@
 /** Sends an event to a target by email. */
 import { existsSync } from 'node:fs';
-import { hostname } from 'node:os';
+import { hostname, networkInterfaces } from 'node:os';
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { fullHostName } from '../host/net/host-name.ts';
 import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
 import { secretsOf } from './config.ts';
 import { DeliveryError } from './delivery-error.ts';
+import { currentTokens, oauthClientOf, oauthProblem } from './mail/oauth.ts';
 import type { NotificationEvent } from './match.ts';
 import type { QueuedNotification } from './queue.ts';
 
@@ -17,7 +19,10 @@ const ports: Readonly<Record<string, number>> = { insecure: 25, starttls: 587, t
 /** Timeout for each step of the SMTP exchange, in ms. */
 const smtpTimeoutMs = 30_000;
 
-const sendmailPath = '/usr/sbin/sendmail';
+/** Marks the emails of all nodes, so that they are not forwarded again as system mail. */
+export const ownMailHeader = 'X-Ryokan-Notification';
+
+export const sendmailPath = '/usr/sbin/sendmail';
 /** Exit codes of sendmail for a wrong call, address or configuration. See sysexits.h. */
 const permanentExit = /exited with code (?:64|65|67|68|77|78)$/;
 
@@ -28,7 +33,8 @@ export function emailProblem(store: ConfigStore, target: Section): Text | undefi
       'notification.noSendmail',
     )`the target '${target.id}' needs the program ${sendmailPath}, which is not installed on this node`;
   }
-  if (recipientsOf(store, target).length > 0) return undefined;
+  const client = oauthClientOf(store, target);
+  if (recipientsOf(store, target).length > 0) return client && oauthProblem(client);
   return msg(
     'notification.noRecipient',
   )`the target '${target.id}' has no email address: enter one there, or at the user that it names`;
@@ -43,6 +49,8 @@ export async function sendEmail(
 ): Promise<void> {
   const problem = emailProblem(store, target);
   if (problem) throw new DeliveryError(problem, { isPermanent: true });
+  // System mail comes from the local mailbox of root.
+  if (event.fields.type === 'system-mail' && target.type === 'sendmail' && to.join() === 'root') return;
   const name = sectionValue(target, 'author') ?? `Ryokan - ${hostname()}`;
   const address = sectionValue(target, 'from-address') ?? `root@${hostname()}`;
   const mail = {
@@ -50,11 +58,12 @@ export async function sendEmail(
     to: [...to],
     subject: event.subject,
     text: event.text,
+    ...(event.html === undefined ? {} : { html: event.html }),
     date: new Date(event.time),
-    // Event content is plain text and must never cause a file or URL to be fetched and attached.
+    // Event content must never cause a file or URL to be fetched and attached.
     disableFileAccess: true,
     disableUrlAccess: true,
-    headers: { 'Auto-Submitted': 'auto-generated' },
+    headers: { 'Auto-Submitted': 'auto-generated', [ownMailHeader]: '1' },
   };
   const transport = await transportOf(store, target);
   let rejections: readonly MailError[];
@@ -112,21 +121,42 @@ async function transportOf(store: ConfigStore, target: Section) {
   if (target.type === 'sendmail')
     return createTransport({ sendmail: true, path: sendmailPath, newline: 'unix' });
   const { host, port, mode } = smtpEndpoint(target);
-  const user = sectionValue(target, 'username');
+  const auth = await credentialsOf(store, target);
   return createTransport({
     host,
     port,
+    name: greetingName(),
     secure: mode === 'tls',
     requireTLS: mode === 'starttls',
     ignoreTLS: mode === 'insecure',
     ...(mode === 'insecure' ? {} : { tls: { secureContext: trustedAuthorities() } }),
-    ...(user === undefined
-      ? {}
-      : { auth: { user, pass: sectionValue(secretsOf(store, target), 'password') ?? '' } }),
+    ...(auth ? { auth } : {}),
     connectionTimeout: smtpTimeoutMs,
     greetingTimeout: smtpTimeoutMs,
     socketTimeout: smtpTimeoutMs,
   });
+}
+
+async function credentialsOf(store: ConfigStore, target: Section) {
+  const client = oauthClientOf(store, target);
+  if (client) {
+    const { accessToken } = await currentTokens(store, client);
+    return { type: 'OAuth2' as const, user: client.mailbox, accessToken };
+  }
+  const user = sectionValue(target, 'username');
+  return user === undefined
+    ? undefined
+    : { user, pass: sectionValue(secretsOf(store, target), 'password') ?? '' };
+}
+
+/** A host without a domain greets with its address (RFC 5321, section 4.1.4). Relays refuse the loopback address. */
+function greetingName(): string {
+  const name = fullHostName();
+  if (name.includes('.')) return name;
+  const own = Object.values(networkInterfaces())
+    .flat()
+    .find((info) => info?.family === 'IPv4' && !info.internal);
+  return own ? `[${own.address}]` : name;
 }
 
 /**

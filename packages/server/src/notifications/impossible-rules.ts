@@ -2,7 +2,7 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import { matches, parseTimes, severities } from './match.ts';
-import { acceptedTypes, fieldRulesOf, schedulesOf, unknownNames } from './match-fields.ts';
+import { eventTypes, fieldRulesOf, schedulesOf, unknownNames } from './match-fields.ts';
 
 /** A matcher that needs more sample events is assumed to work, because the health check runs every minute. */
 const maxSamples = 5000;
@@ -30,9 +30,9 @@ function canMatch(matcher: Section): boolean {
     ),
   ];
   const [hosts, jobs, times] = [samplesOf('hostname'), samplesOf('job-id'), sampleTimes(matcher)];
-  if (severities.length * acceptedTypes.length * hosts.length * jobs.length * times.length > maxSamples)
+  if (severities.length * eventTypes.length * hosts.length * jobs.length * times.length > maxSamples)
     return true;
-  const fieldSets = acceptedTypes.flatMap((type) =>
+  const fieldSets = eventTypes.flatMap((type) =>
     hosts.flatMap((host) => jobs.map((job) => ({ type, ...host, ...job }))),
   );
   return fieldSets.some((fields) =>

@@ -4,6 +4,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { smtpEndpoint } from './email.ts';
 import { requestOf, secretNames } from './http-request.ts';
+import { oauthSecretKeys } from './mail/oauth.ts';
 import { testEvent } from './send.ts';
 
 interface StoredTarget {
@@ -21,7 +22,7 @@ export function assertSecretsStay(
   const entered = (values.secret ?? []).filter((text) => /(?:^|,)value=/.test(text));
   const enteredNames = secretNames({ ...secrets, lines: entered.map((text) => ['secret', text]) });
   const kept = [
-    ...['password', 'token'].filter((key) => sectionValue(secrets, key) && !values[key]),
+    ...['password', 'token', ...oauthSecretKeys].filter((key) => sectionValue(secrets, key) && !values[key]),
     ...secretNames(secrets).filter((name) => !enteredNames.includes(name)),
   ].map((name) => name.replace(/^name=/, ''));
   if (kept.length === 0 || !isRedirected(before, after)) return;

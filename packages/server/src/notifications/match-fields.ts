@@ -14,10 +14,8 @@ export const eventTypes: readonly string[] = [
   'acme',
   'health',
   'health-summary',
+  'system-mail',
 ];
-
-/** Matchers from Proxmox VE may name `system-mail`, which is not a misspelling. */
-export const acceptedTypes = [...eventTypes, 'system-mail'];
 
 interface FieldRule {
   readonly field: string;
@@ -31,7 +29,7 @@ export function unknownNames(matcher: Section): Text[] {
   const fields = rules.map(({ field }) => field).filter((field) => !eventFields.includes(field));
   const types = rules
     .flatMap(({ field, values = [] }) => (field === 'type' ? values : []))
-    .filter((type) => !acceptedTypes.includes(type));
+    .filter((type) => !eventTypes.includes(type));
   return [
     ...[...new Set(fields)].map(
       (field) =>

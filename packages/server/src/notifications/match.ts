@@ -15,6 +15,10 @@ export interface NotificationEvent {
   readonly fields: Readonly<Record<string, string>>;
   readonly subject: string;
   readonly text: string;
+  /** Variables for the user's templates, with the names of Proxmox VE. */
+  readonly data?: Readonly<Record<string, unknown>>;
+  /** Only a user's template produces it. */
+  readonly html?: string | undefined;
 }
 
 /** Returns the names of the enabled targets that should receive the event, without duplicates. */

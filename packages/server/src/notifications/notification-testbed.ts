@@ -69,13 +69,15 @@ interface Received {
 /** Responds with `reply`, which a test may change, and echoes the request's path and login in the body. */
 export async function httpReceiver() {
   const received: Received[] = [];
-  const reply = { status: 200, headers: {} as Record<string, string>, gate: Promise.resolve() };
+  const reply = { status: 200, body: '', headers: {} as Record<string, string>, gate: Promise.resolve() };
   const port = await listen(
     createHttpServer(async (request, response) => {
       const { method, url, headers } = request;
       received.push({ method, url, headers, body: Buffer.concat(await request.toArray()).toString() });
       await reply.gate;
-      response.writeHead(reply.status, reply.headers).end(`echo ${url} ${headers.authorization}`);
+      response
+        .writeHead(reply.status, reply.headers)
+        .end(reply.body || `echo ${url} ${headers.authorization}`);
     }),
   );
   return { url: `http://127.0.0.1:${port}`, received, reply };

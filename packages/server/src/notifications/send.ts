@@ -11,6 +11,7 @@ import { emailProblem, sendEmail } from './email.ts';
 import { isHttpTarget, pairsOf, requestOf } from './http-request.ts';
 import type { NotificationEvent } from './match.ts';
 import { jsonEscape, truncate, urlEncode } from './template-helpers.ts';
+import { applyTemplates } from './templates/message-templates.ts';
 
 export const testEvent = (target: string, node: string): NotificationEvent => ({
   severity: 'info',
@@ -24,9 +25,10 @@ export const testEvent = (target: string, node: string): NotificationEvent => ({
 export async function sendEvent(
   store: ConfigStore,
   target: Section,
-  event: NotificationEvent,
+  original: NotificationEvent,
   recipients?: readonly string[],
 ): Promise<void> {
+  const event = applyTemplates(store, original, target.id);
   if (isHttpTarget(target)) return sendHttp(store, target, event);
   if (target.type === 'smtp' || target.type === 'sendmail')
     return sendEmail(store, target, event, recipients);

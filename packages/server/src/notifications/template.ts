@@ -1,5 +1,5 @@
 /**
- * Renders the Handlebars syntax that webhook targets use: values, helpers, subexpressions, comments, `~`, and
+ * Renders the Handlebars syntax of webhooks and messages: values, helpers, subexpressions, comments, `~`, and
  * the blocks `if`, `unless`, `each` and `with`. As in Proxmox VE, nothing is escaped by default.
  *
  * The handlebars package is not used because it compiles a template to JavaScript, which would run a user's
@@ -8,6 +8,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { asText, helpers, isTruthy, member } from './template-helpers.ts';
+import { escapeMarkup, Formatted, formatHelpers } from './templates/format-helpers.ts';
 
 type Expression =
   | { readonly literal: unknown }
@@ -21,7 +22,8 @@ interface Block {
   readonly otherwise: Part[];
 }
 
-type Part = string | Expression | Block;
+/** `isRaw` marks triple braces, which turn HTML escaping off. */
+type Part = string | (Expression & { readonly isRaw: boolean }) | Block;
 
 interface Scope {
   readonly value: unknown;
@@ -43,7 +45,7 @@ const invalidTag = (tag: string) =>
   );
 
 /** Throws RyokanError 'parameter' if the template is invalid, even in a branch that is not rendered. */
-export function renderTemplate(template: string, data: object): string {
+export function renderTemplate(template: string, data: object, { isHtml = false } = {}): string {
   let work = 0;
   const charge = <T>(value: T): T => {
     work += stepCost + (typeof value === 'string' ? value.length : 0);
@@ -75,7 +77,10 @@ export function renderTemplate(template: string, data: object): string {
     parts
       .map((part) => {
         if (typeof part === 'string') return charge(part);
-        return 'body' in part ? renderBlock(part, scope) : charge(asText(evaluate(part, scope)));
+        if ('body' in part) return renderBlock(part, scope);
+        const value = evaluate(part, scope);
+        if (value instanceof Formatted) return charge(isHtml ? value.html : value.text);
+        return charge(isHtml && !part.isRaw ? escapeMarkup(asText(value)) : asText(value));
       })
       .join('');
   return render(parse(template), { value: data });
@@ -105,7 +110,7 @@ function parse(template: string): Part[] {
     open.push({ block, outer: parts, isChained });
     parts = block.body;
   };
-  for (const { text, tag } of scan(template)) {
+  for (const { text, tag, isRaw = false } of scan(template)) {
     parts.push(text);
     if (tag === undefined) continue;
     if (tag.startsWith('#')) begin(tag.slice(1), false);
@@ -119,14 +124,16 @@ function parse(template: string): Part[] {
       if (block?.body !== parts) throw invalidTag(tag);
       parts = block.otherwise;
       if (tag !== 'else') begin(tag.slice(4), true);
-    } else parts.push(parseCall(wordsOf(tag), tag, 0));
+    } else parts.push({ ...parseCall(wordsOf(tag), tag, 0), isRaw });
   }
   if (open[0]) throw invalidTag(`#${open[0].block.name}`);
   return root;
 }
 
 /** Splits a template into runs of text, each with the tag that follows it. Comments yield no tag. */
-function* scan(template: string): Generator<{ readonly text: string; readonly tag?: string }> {
+function* scan(
+  template: string,
+): Generator<{ readonly text: string; readonly tag?: string; readonly isRaw?: boolean }> {
   let rest = template;
   for (let start = rest.indexOf('{{'); start >= 0; start = rest.indexOf('{{')) {
     const text = rest.slice(0, start);
@@ -149,7 +156,10 @@ function* scan(template: string): Generator<{ readonly text: string; readonly ta
     rest = rest.slice(end + closer.length);
     if (source.endsWith('~')) rest = rest.trimStart();
     const tag = source.replace(/^~|~$/g, '').trim();
-    yield { text: source.startsWith('~') ? text.trimEnd() : text, ...(tag.startsWith('!') ? {} : { tag }) };
+    yield {
+      text: source.startsWith('~') ? text.trimEnd() : text,
+      ...(tag.startsWith('!') ? {} : { tag, isRaw: isTriple }),
+    };
   }
   yield { text: rest };
 }
@@ -167,7 +177,7 @@ function parseCall(words: string[], tag: string, depth: number): Expression {
   }
   const [first, ...args] = items;
   if (first && args.length === 0) return first;
-  const helper = helpers.get(name);
+  const helper = helpers.get(name) ?? formatHelpers.get(name);
   if (!helper || args.length < helper.length) throw invalidTag(tag);
   return { helper, args };
 }

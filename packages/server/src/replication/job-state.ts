@@ -110,6 +110,14 @@ export async function recordFailure(
     time: Date.now(),
     fields: { type: 'replication', hostname: node, 'job-id': id },
     subject: `Replication Job: ${id} failed`,
+    data: {
+      'job-target': target,
+      'job-schedule': job.schedule,
+      'last-sync': lastSync,
+      'next-sync': nextSync(job, state),
+      'failure-count': failures,
+      error: String(error),
+    },
     text: [
       `Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
       `Last successful run: ${last}`,

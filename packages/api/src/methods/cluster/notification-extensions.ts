@@ -35,6 +35,71 @@ export const presetCreate = defineMethod({
   cli: { command: 'ryokan notification add', args: ['preset', 'name'] },
 });
 
+const authorization = {
+  path: '/cluster/notifications/endpoints/smtp/{name}/authorization',
+  extension: true,
+  permission: connects,
+} as const;
+
+export const smtpLoginUrl = defineMethod({
+  ...authorization,
+  id: 'cluster.notifications.smtp.loginUrl',
+  verb: 'GET',
+  description: 'Returns the URL at which the owner of the mailbox allows an OAuth 2 target to send email.',
+  params: Type.Object({ name }),
+  returns: Type.String(),
+  cli: { command: 'ryokan notification login-url', args: ['name'] },
+});
+
+export const smtpAuthorize = defineMethod({
+  ...authorization,
+  id: 'cluster.notifications.smtp.authorize',
+  verb: 'POST',
+  description: 'Completes the login of an OAuth 2 target and stores its refresh token.',
+  params: Type.Object({
+    name,
+    'response-url': Type.String({
+      secret: true,
+      maxLength: 8192,
+      description: 'The address that the browser shows after the login.',
+    }),
+  }),
+  returns: Null(),
+  cli: { command: 'ryokan notification authorize', args: ['name'] },
+});
+
+export const notificationTemplates = defineMethod({
+  id: 'cluster.notifications.templates.list',
+  verb: 'GET',
+  path: '/cluster/notifications/templates',
+  extension: true,
+  description: 'Lists the templates in /etc/pve/notification-templates.',
+  params: Type.Object({}),
+  returns: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      status: Enum(['active', 'unconfirmed', 'invalid']),
+      problem: Optional(Type.String()),
+      texts: Texts(),
+    }),
+  ),
+  permission: audits,
+  cli: { command: 'ryokan notification templates', columns: ['name', 'status', 'problem'] },
+});
+
+export const notificationTemplatesConfirm = defineMethod({
+  id: 'cluster.notifications.templates.confirm',
+  verb: 'POST',
+  path: '/cluster/notifications/templates',
+  extension: true,
+  dryRun: 'documents',
+  description: 'Activates the templates that were saved with a release that ignored them.',
+  params: Type.Object({}),
+  returns: Null(),
+  permission: modifies,
+  cli: { command: 'ryokan notification confirm-templates' },
+});
+
 /** Subjects name guests and jobs from all over the cluster. */
 const auditsSystem = { perm: '/', privs: ['Sys.Audit'] } as const;
 

@@ -69,6 +69,41 @@ const smtpOptions = {
       description: 'Password on the mail server. Stored separately.',
     }),
   ),
+  'auth-method': Optional(
+    Enum(['plain', 'google-oauth2', 'microsoft-oauth2'], {
+      extension: true,
+      default: 'plain',
+      description: 'Authentication: with the password, or with OAuth 2.',
+    }),
+  ),
+  'oauth2-client-id': Optional(
+    Type.String({ extension: true, maxLength: 256, description: 'Client ID of the OAuth 2 application.' }),
+  ),
+  'oauth2-client-secret': Optional(
+    Type.String({
+      extension: true,
+      secret: true,
+      maxLength: 512,
+      description: 'Client secret. Stored separately.',
+    }),
+  ),
+  'oauth2-tenant-id': Optional(
+    Type.String({
+      extension: true,
+      maxLength: 256,
+      pattern: '\\w[\\w.-]*',
+      description: 'Tenant ID in Microsoft Entra.',
+    }),
+  ),
+  'oauth2-refresh-token': Optional(
+    Type.String({
+      extension: true,
+      secret: true,
+      maxLength: 8192,
+      description:
+        'Refresh token. Without one, a Microsoft target logs in as the application. Stored separately.',
+    }),
+  ),
 };
 
 const gotifyOptions = {

@@ -98,6 +98,45 @@ export const certificateRemove = defineMethod({
   cli: { command: 'pvenode cert delete', args: ['restart'] },
 });
 
+export const savedCertificate = defineMethod({
+  id: 'nodes.certificates.saved.get',
+  verb: 'GET',
+  path: '/nodes/{node}/certificates/saved',
+  extension: true,
+  description: 'The certificate in /etc/pve/local/pveproxy-ssl.pem, if it is usable but not in use.',
+  params: nodeOnly,
+  returns: Type.Object({ unused: Optional(certificateInfo) }),
+  permission: modifyNode,
+  proxyTo: 'node',
+});
+
+export const savedCertificateConfirm = defineMethod({
+  id: 'nodes.certificates.saved.confirm',
+  verb: 'POST',
+  path: '/nodes/{node}/certificates/saved',
+  extension: true,
+  description: 'Installs /etc/pve/local/pveproxy-ssl.pem as the custom certificate.',
+  params: nodeOnly,
+  returns: Null(),
+  permission: modifyNode,
+  proxyTo: 'node',
+  cli: { command: 'pvenode cert confirm' },
+});
+
+export const certificateReissue = defineMethod({
+  id: 'nodes.certificates.reissue',
+  verb: 'POST',
+  path: '/nodes/{node}/certificates/reissue',
+  extension: true,
+  description:
+    "Issues the node's own certificate for its current names and addresses. The fingerprint changes once all nodes are online and no migration or replication is running.",
+  params: nodeOnly,
+  returns: Null(),
+  permission: modifyNode,
+  proxyTo: 'node',
+  cli: { command: 'pvenode cert reissue' },
+});
+
 const acmeTask = {
   path: '/nodes/{node}/certificates/acme/certificate',
   returns: Type.String(),

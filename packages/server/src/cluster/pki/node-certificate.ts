@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { fullHostName } from '../../host/net/host-name.ts';
 import { ownAddresses } from './cluster-certificates.ts';
 import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 import { keepBrokenLinks } from './linked-files.ts';
@@ -34,12 +35,16 @@ export async function loadCertificate(folder: string, node: string): Promise<Nod
   if (needsAuthority) await makeAuthority(folder, files);
   const isFromLostAuthority =
     needsAuthority && !isUserCertificate(folder, readTextIfPresent(files.cert) ?? '');
-  if (!isPair(files.cert, files.key) || isFromLostAuthority || isDueForRenewal(folder)) {
-    await keepBrokenLinks(folder, files);
-    await keepUserFiles(folder, files);
-    await issueIdentity(folder, node);
-  }
+  if (!isPair(files.cert, files.key) || isFromLostAuthority || isDueForRenewal(folder))
+    await reissueIdentity(folder, node);
   return readCertificateFiles(folder);
+}
+
+/** Like `issueIdentity`, but first saves what a user has put in place of the files. */
+export async function reissueIdentity(folder: string, node: string): Promise<void> {
+  await keepBrokenLinks(folder, certificateFiles(folder));
+  await keepUserFiles(folder, certificateFiles(folder));
+  await issueIdentity(folder, node);
 }
 
 /**
@@ -75,13 +80,18 @@ export function isUserCertificate(folder: string, text: string): boolean {
 
 /**
  * The issuer does not prove that a certificate is an identity, because a user can sign with the node's CA too.
- * All releases have used the names of `issueIdentity`. The host name and the addresses may have changed since.
+ * All releases have used the names of `issueIdentity`, earlier ones without the full host name. The host name and
+ * the addresses may have changed since.
  */
 function hasIdentityNames({ subject, subjectAltName = '' }: X509Certificate): boolean {
   const commonName = /^O=Ryokan\nCN=(.+)$/.exec(subject)?.[1];
   const names = subjectAltName.split(', ').flatMap((name) => /^DNS:(.*)/.exec(name)?.[1] ?? []);
-  const [node = '', host = 'localhost'] = names;
-  return node.slice(0, 64) === commonName && names.join() === [...new Set([node, host, 'localhost'])].join();
+  const [node = '', host = 'localhost', third = ''] = names;
+  const fullName = third.startsWith(`${host}.`) ? third : host;
+  return (
+    node.slice(0, 64) === commonName &&
+    names.join() === [...new Set([node, host, fullName, 'localhost'])].join()
+  );
 }
 
 /** Keeps a copy of a user's certificate that does not match its key, because both files are about to be replaced. */
@@ -155,6 +165,6 @@ export async function issueIdentity(folder: string, node: string): Promise<void>
  */
 function subjectAltNames(node: string): string[] {
   const addresses = ownAddresses().map((address) => `IP:${address}`);
-  const dns = [node, hostname(), 'localhost'].map((name) => `DNS:${name}`);
+  const dns = [node, hostname(), fullHostName(), 'localhost'].map((name) => `DNS:${name}`);
   return [...new Set([...dns, ...addresses, 'IP:127.0.0.1', 'IP:::1'])];
 }

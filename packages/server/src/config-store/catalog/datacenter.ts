@@ -19,6 +19,11 @@ export const datacenterDocuments = {
   }),
   nodeFirewall: defineDocument({ path: 'nodes/{node}/host.fw', ...ofNode, shown: { to: ['Sys.Audit'] } }),
   webFingerprint: defineDocument({ path: 'nodes/{node}/web-fingerprint', ...ofNode }),
+  certificateConfirmation: defineDocument({
+    path: 'nodes/{node}/.pveproxy-ssl.pem.confirmed',
+    ...ofNode,
+    onRestore: 'drop',
+  }),
   acmePlugins: defineDocument({ path: 'priv/acme/plugins.cfg', ...secret, onJoin: 'merge' }),
   acmeAccount: defineDocument({
     path: 'priv/acme/{word}',
@@ -34,6 +39,11 @@ export const datacenterDocuments = {
     shown: { to: ['Mapping.Audit'], everywhere: true, namesOnly: true },
   }),
   notificationSecrets: defineDocument({ path: 'priv/notifications.cfg', ...secret, onJoin: 'replace' }),
+  templateConfirmation: defineDocument({
+    path: 'notification-templates/default/.{id}.confirmed',
+    ...setting,
+    onJoin: 'add',
+  }),
   metricServers: defineDocument({
     path: 'status.cfg',
     ...setting,

@@ -18,6 +18,7 @@ export function failureEvent({ node, services }: NodeFailure, time: number): Not
     severity: 'error',
     time,
     fields: { type: 'fencing', hostname: node },
+    data: { 'failed-node': node, 'fence-prefix': 'FENCE', 'fence-status': `Node '${node}' has been fenced` },
     subject: `FENCE: Node '${node}' failed`,
     text: [
       ...lines,

@@ -1,9 +1,10 @@
+import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { createKey, issueCertificate } from '../../cluster/pki/issuing.ts';
-import { isIssuedByNode, loadCertificate } from '../../cluster/pki/node-certificate.ts';
+import { isIssuedByNode, loadCertificate, reissueIdentity } from '../../cluster/pki/node-certificate.ts';
 import { ServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { adoptInstalledCertificate } from './adoption.ts';
@@ -195,3 +196,18 @@ test.each(['acme', 'upload'] as const)(
     expect([webFingerprint(), reported]).toEqual([used.fingerprint, [unused.key + unused.cert]]);
   },
 );
+
+test('adds the full host name to an identity only when it is reissued', async () => {
+  vi.stubEnv('RYOKAN_ETC', pki);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { fingerprint } = await ServedCertificate.open(pki, 'pve1');
+  write('resolv.conf', 'search example.com\n');
+  const served = await ServedCertificate.open(pki, 'pve1');
+  await served.reconcile(cluster(true));
+  expect(served.fingerprint).toBe(fingerprint);
+  await reissueIdentity(pki, 'pve1');
+  expect(await adopt()).toBe(false);
+  await served.reconcile(cluster(true));
+  const name = hostname().includes('.') ? hostname() : `${hostname()}.example.com`;
+  expect(new X509Certificate(served.cert).subjectAltName).toContain(`DNS:${name},`);
+});

@@ -9,7 +9,9 @@ import { readServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import { requireOrderPlan } from './acme/certificate-tasks.ts';
+import { browserProblem } from './browser-support.ts';
 import { type RenewalParts, readRenewalState } from './renewal.ts';
+import { savedFileFindings } from './saved-files.ts';
 import { pemCertificates, readWebCertificate, type WebCertificate } from './web-certificate.ts';
 
 type Parts = Pick<RenewalParts, 'paths' | 'settings'> & { readonly store: ConfigStore };
@@ -21,6 +23,7 @@ export const certificateCheck = (parts: Parts, now = Date.now): HealthCheck => (
   run: () => [
     ...webFindings(parts, now()),
     ...linkFindings(parts),
+    ...savedFileFindings(parts),
     ...identityFindings(parts, now()),
     ...authorityFindings(parts, now()),
   ],
@@ -39,11 +42,23 @@ function webFindings(parts: Parts, now: number): Finding[] {
   }
   if (!web) return [];
   return [
+    ...browserFindings(web),
     ...startFindings(web, now),
     ...expiryFindings(web, now),
     ...chainFindings(web, now),
     ...(web.source === 'acme' ? renewalFindings(parts, web) : []),
   ];
+}
+
+/** An earlier release or a deploy hook may have installed a certificate that an upload would refuse. */
+function browserFindings({ leaf }: WebCertificate): Finding[] {
+  const evidence = browserProblem(leaf);
+  if (!evidence) return [];
+  const text = msg(
+    'certificate.notForBrowsers',
+  )`Some browsers cannot use the custom certificate of this node.`;
+  const remedy = msg('certificate.uploadRemedy')`Upload a new certificate, or order one through ACME.`;
+  return [finding('certificate-browsers', 'warning', text, { evidence, remedy })];
 }
 
 /** The clock of the node may be slightly behind that of the certificate authority. */

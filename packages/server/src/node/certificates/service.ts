@@ -9,6 +9,7 @@ import { notify } from '../../notifications/outbox.ts';
 import type { Services } from '../services.ts';
 import { adoptInstalledCertificate, type UnusedCertificate } from './adoption.ts';
 import { renewIfDue } from './renewal.ts';
+import { followSavedFiles } from './saved-files.ts';
 import {
   readUsableWebCertificate,
   readWebCertificateText,
@@ -31,12 +32,14 @@ export class WebCertificateService {
     return this.certificate;
   }
 
-  /** Reads the certificate, after adopting one that was installed as `node.pem`. Never rejects. */
+  /** Reads the certificate, after adopting one that was installed as `node.pem` or in /etc/pve. Never rejects. */
   async load(): Promise<void> {
     const { paths, settings, log } = this.parts;
     try {
       this.read();
       if (!hasServedCertificate(paths.pki)) return;
+      await followSavedFiles(this.parts);
+      this.read();
       const report = (file: string, unused: UnusedCertificate) =>
         unused === 'deployed' ? this.reportSetAside(file) : this.reportReplaced(file);
       if (!(await adoptInstalledCertificate(paths.pki, settings.node, this.certificate, report))) return;
@@ -68,8 +71,11 @@ export class WebCertificateService {
       serve();
       check.trigger();
     });
+    const { store, settings } = this.parts;
+    const stopWatch = store.watch(`nodes/${settings.node}/pveproxy-ssl.`, check.trigger);
     return () => {
       void check.stop();
+      stopWatch();
       watcher?.close();
     };
   }

@@ -14,6 +14,7 @@ import type { DataPaths } from '../../host/paths.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import { notify } from '../../notifications/outbox.ts';
+import { tableOf } from '../../notifications/templates/format-helpers.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isInFuture } from '../../util/future-time.ts';
 import { hideCredentials } from '../../util/url-credentials.ts';
@@ -151,6 +152,20 @@ export async function announceUpdates(
     time: Date.now(),
     fields: { type: 'package-updates', hostname: node },
     subject: `New software packages available (${node})`,
+    data: {
+      'available-updates': tableOf(
+        [
+          ['package-name', 'Package Name'],
+          ['installed-version', 'Installed Version'],
+          ['available-version', 'Available Version'],
+        ],
+        updates.map(({ Package, OldVersion, Version }) => ({
+          'package-name': Package,
+          'installed-version': OldVersion,
+          'available-version': Version,
+        })),
+      ),
+    },
     text: [`These updates are available on node '${node}':`, '', ...lines, ''].join('\n'),
   });
   await changeState(services.paths, {

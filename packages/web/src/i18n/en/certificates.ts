@@ -69,6 +69,9 @@ export const certificates = {
   'certs.provider': 'DNS provider',
   'certs.readTerms': 'Read the terms of service',
   'certs.register': 'Register account',
+  'certs.reissue': 'Reissue',
+  'certs.reissueBody':
+    'The new certificate contains the current names and addresses of the node. Clients that pin the fingerprint need the new one. In a cluster, the change waits until all nodes are online.',
   'certs.reloadHint': 'The certificate applies immediately. You may have to reload this page.',
   'certs.removeBody':
     "The certificate and its key are deleted, and browsers see the node's own certificate again. With HSTS, browsers that do not trust it cannot connect.",
@@ -85,7 +88,10 @@ export const certificates = {
   'certs.revoke': 'Revoke',
   'certs.revokeBody':
     "The certificate becomes invalid and is removed. Browsers see the node's own certificate again.",
+  'certs.saved': 'Unused certificate in pveproxy-ssl.pem',
   'certs.tooManyDomains': 'At most {{limit}} domains can use a plugin.',
   'certs.upload': 'Upload certificate',
+  'certs.useSaved': 'Use this certificate',
+  'certs.useSavedBody': 'It replaces the certificate that browsers see, and is not renewed automatically.',
   'certs.validUntil': 'Valid until',
 } as const;

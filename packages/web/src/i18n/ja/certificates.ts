@@ -70,6 +70,9 @@ export const certificates = {
   'certs.provider': 'DNS プロバイダ',
   'certs.readTerms': '利用規約を読む',
   'certs.register': 'アカウントを登録',
+  'certs.reissue': '再発行',
+  'certs.reissueBody':
+    'ノードの現在の名前とアドレスで証明書を発行します。フィンガープリントを固定しているクライアントでは、設定の更新が必要です。クラスタでは、すべてのノードがオンラインになってから切り替わります。',
   'certs.reloadHint': '証明書はすぐに反映されます。このページの再読み込みが必要になる場合があります。',
   'certs.removeBody':
     '証明書と秘密鍵を削除し、ブラウザにはノード自身の証明書を提示します。HSTS が有効な場合、その証明書を信頼していないブラウザからは接続できなくなります。',
@@ -84,7 +87,10 @@ export const certificates = {
   'certs.replace': '置き換える',
   'certs.revoke': '失効',
   'certs.revokeBody': '証明書を失効させて削除します。ブラウザにはノード自身の証明書を提示します。',
+  'certs.saved': 'pveproxy-ssl.pem にある未使用の証明書',
   'certs.tooManyDomains': 'プラグインを使用できるドメインは {{limit}} 個までです。',
   'certs.upload': '証明書をアップロード',
+  'certs.useSaved': 'この証明書を使う',
+  'certs.useSavedBody': 'ブラウザに提示する証明書を置き換えます。この証明書は自動では更新されません。',
   'certs.validUntil': '有効期限',
 } as const;

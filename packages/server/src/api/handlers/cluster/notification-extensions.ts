@@ -1,4 +1,4 @@
-/** Handlers for webhook presets and the delivery history. */
+/** Handlers for webhook presets, OAuth 2 logins, templates and the delivery history. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
@@ -6,14 +6,21 @@ import {
   nodeNotifications,
   notificationHistory,
   notificationRetry,
+  notificationTemplates,
+  notificationTemplatesConfirm,
   presetCreate,
+  smtpAuthorize,
+  smtpLoginUrl,
 } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { createSection } from '../../../notifications/edit.ts';
 import { listDeliveries, requireFailed } from '../../../notifications/history.ts';
+import { completeLogin, loginUrl } from '../../../notifications/mail/oauth-login.ts';
 import { retryDelivery } from '../../../notifications/outbox.ts';
 import { presetValues } from '../../../notifications/presets.ts';
+import { confirmTemplates, listTemplates } from '../../../notifications/templates/message-templates.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
@@ -30,6 +37,27 @@ export function notificationExtensionHandlers(table: HandlerTable, services: Dae
     const values = { ...presetValues(preset, params['webhook-url'], token), comment };
     const editor = { author: call.user, reach: urlReach(services, call.user), subscribe };
     await createSection(store, 'webhook', name, values, editor);
+    return null;
+  });
+  table.on(smtpLoginUrl, ({ name }) => loginUrl(store, name));
+  table.on(
+    smtpAuthorize,
+    async (params, call) => {
+      await completeLogin(store, params.name, params['response-url'], call.user);
+      return null;
+    },
+    {
+      plan({ name }) {
+        loginUrl(store, name);
+        skipInDryRun('request and store a refresh token');
+      },
+    },
+  );
+  table.on(notificationTemplates, () =>
+    listTemplates(store).map(({ name, status, problem }) => ({ name, status, ...withTexts({ problem }) })),
+  );
+  table.on(notificationTemplatesConfirm, async (_params, call) => {
+    await confirmTemplates(store, call.user);
     return null;
   });
 

@@ -5,13 +5,17 @@ import {
   certificateAcmeIndex,
   certificateIndex,
   certificateOrder,
+  certificateReissue,
   certificateRemove,
   certificateRenew,
   certificateRevoke,
   certificateUpload,
   nodeCertificates,
+  savedCertificate,
+  savedCertificateConfirm,
 } from '@ryokan/api/methods/node/certificates.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { reissueIdentity } from '../../../cluster/pki/node-certificate.ts';
 import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import {
@@ -21,7 +25,13 @@ import {
   requireWebCertificate,
   revokeCertificate,
 } from '../../../node/certificates/acme/certificate-tasks.ts';
+import { assertBrowsersAccept } from '../../../node/certificates/browser-support.ts';
 import { identityRows, webCertificateRow } from '../../../node/certificates/certificate-info.ts';
+import {
+  installSavedFiles,
+  requireSavedFiles,
+  unusedSavedFiles,
+} from '../../../node/certificates/saved-files.ts';
 import {
   assertReplaceable,
   parseWebCertificate,
@@ -65,6 +75,31 @@ export function certificateHandlers(table: HandlerTable, services: Services): vo
     },
     { plan: () => void skipInDryRun('remove the custom certificate') },
   );
+  table.on(savedCertificate, () => {
+    const certificate = unusedSavedFiles(services)?.certificate;
+    return certificate ? { unused: webCertificateRow(certificate) } : {};
+  });
+  table.on(
+    savedCertificateConfirm,
+    async () => {
+      await locks.with(webCertificateLock, () => installSavedFiles(services));
+      return null;
+    },
+    {
+      plan() {
+        requireSavedFiles(services);
+        skipInDryRun('install the custom certificate');
+      },
+    },
+  );
+  table.on(
+    certificateReissue,
+    async () => {
+      await locks.with(webCertificateLock, () => reissueIdentity(paths.pki, services.settings.node));
+      return null;
+    },
+    { plan: () => void skipInDryRun('issue a new node certificate') },
+  );
   for (const [method, assertAllowed] of [
     [certificateOrder, assertReplaceable],
     [certificateRenew, assertRenewable],
@@ -93,5 +128,7 @@ function parseUpload(
     throw new ParameterError({
       key: msg('certificate.keyRequired')`a key is required, because the node has no custom certificate yet`,
     });
-  return parseWebCertificate(certificates, keyText, 'upload');
+  const uploaded = parseWebCertificate(certificates, keyText, 'upload');
+  assertBrowsersAccept(uploaded.leaf);
+  return uploaded;
 }

@@ -20,6 +20,10 @@ export const access = {
   'access.emailUnverified': 'このメールアドレスはプロバイダで確認されていません。',
   'access.factorUnsupported':
     '種類が「{0}」の二要素認証には対応していません。webauthn か totp を使用してください。',
+  'access.fail2banRemedy':
+    '{0} の pvedaemon.service を ryokan.service に置き換えて、fail2ban を再起動してください。',
+  'access.fail2banUnit':
+    'fail2ban はユニット pvedaemon.service を監視しているため、ログインの失敗を検出できません。',
   'access.foreignRealmSetting': '種類が {0} のレルムにこの設定はありません。',
   'access.groupExists': 'グループ「{0}」はすでに存在します。',
   'access.guestInOtherPool':

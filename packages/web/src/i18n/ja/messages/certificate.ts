@@ -11,6 +11,10 @@ export const certificate = {
   'certificate.authorityExpires': 'このノードの認証局の有効期限は、あと {0} 日で切れます。',
   'certificate.authorityRemedy':
     'すべてのノードがオンラインのときに {0} を削除し、Ryokan を再起動してください。その後、古いファイルを信頼していたクライアントに新しいファイルを登録してください。',
+  'certificate.browserKey':
+    'Chrome などのブラウザは、この種類の鍵では接続できません。RSA か、P-256 または P-384 の ECDSA を使ってください。',
+  'certificate.browserUsage':
+    '鍵用途が適切でないため、ブラウザはこの証明書を拒否します。digitalSignature と serverAuth を許可した証明書を取得してください。',
   'certificate.cannotRenew': '現在の ACME の設定では、このノードの証明書を更新できません。',
   'certificate.changedMeanwhile':
     'このタスクの実行中にカスタム証明書が変更されたため、変更後の証明書をそのまま使用します。',
@@ -60,12 +64,14 @@ export const certificate = {
   'certificate.noPlugin': 'ACME プラグイン「{0}」は存在しません。',
   'certificate.noProvider':
     'インストールされている acme.sh には DNS プロバイダ「{0}」がありません。名前を確認するか、acme.sh を更新してください。',
+  'certificate.noSavedFiles': 'ファイルが存在しません',
   'certificate.none': 'このノードにはカスタム証明書がありません。先に証明書を取得してください。',
   'certificate.notDeactivated': 'アカウントを無効化できませんでした: {0}',
   'certificate.notDirectory':
     'この URL は ACME ディレクトリではありません (HTTP ステータス {0})。URL を確認してください。',
   'certificate.notDue':
     '証明書の有効期限まで 30 日以上あります。それでも更新するには force オプションを指定してください。',
+  'certificate.notForBrowsers': 'このノードのカスタム証明書は、一部のブラウザで使用できません。',
   'certificate.notKey': '暗号化されていない PEM 形式の秘密鍵を指定してください。',
   'certificate.notPem': 'PEM 形式の証明書チェーンを指定してください。',
   'certificate.ordering': '{0} の証明書を要求しています。',
@@ -84,6 +90,11 @@ export const certificate = {
   'certificate.revoked': '証明書を失効させました。',
   'certificate.acmeShRemedy':
     'ノードで acme.sh をインストールまたはアップデートするか、DNS プラグインのプロバイダを修正してください。',
+  'certificate.savedUnusable': '/etc/pve/local の pveproxy-ssl.pem と pveproxy-ssl.key を使用できません: {0}',
+  'certificate.savedUnusableRemedy': '両方のファイルを修正するか、削除してください。',
+  'certificate.savedUnused': '/etc/pve/local/pveproxy-ssl.pem の証明書は使われていません。',
+  'certificate.savedUnusedRemedy':
+    '使う場合は、ノードで「pvenode cert confirm」を実行してください。不要な場合は、証明書と秘密鍵を削除してください。',
   'certificate.settingsRemedy': 'ノードの ACME アカウント、ドメイン、プラグインを修正してください。',
   'certificate.termsRequired':
     'この認証局には利用規約があります: {0}。同意する場合は、この URL を tos_url に指定してください。',

@@ -2,9 +2,15 @@
 export const notification = {
   'notification.badRule': '「{0}」は有効なルールではありません。例: {1}',
   'notification.exists': '「{0}」はすでに存在します',
+  'notification.installMailSystem':
+    'postfix パッケージなど、ローカル配送ができるメールシステムをインストールしてください。',
+  'notification.keepLocalMail':
+    'root 宛てのメールは /etc/aliases または /root/.forward で転送されています。転送先に root を追加してください。',
   'notification.missing': '通知ターゲットまたはマッチャー「{0}」は存在しません。',
   'notification.noRecipient':
     'ターゲット「{0}」にメールアドレスがありません。ターゲットか、指定されたユーザーに入力してください。',
+  'notification.noSystemMail':
+    'マッチャーに system-mail が指定されていますが、デーモンのメールが root のメールボックスに届かない状態です。',
   'notification.notSent': '「{0}」によるメールを送信できませんでした: {1}',
   'notification.badBase64': '値が有効な base64 ではありません',
   'notification.badExpression': '式が正しくありません。例: {0}',
@@ -23,6 +29,21 @@ export const notification = {
   'notification.noSuchTarget': 'ターゲット「{0}」は存在しません。先に作成してください',
   'notification.noTarget': '有効なターゲットを持つマッチャーがないため、通知は送信されません。',
   'notification.noToken': 'トークンが必要です',
+  'notification.oauthNoCode':
+    'アドレスに認可コードが含まれていません。ログインしてアクセスを許可し、アドレス全体をコピーしてください。',
+  'notification.oauthNoLogin':
+    'ターゲット「{0}」はまだ認可されていません。Web UI でターゲットを編集してログインするか、「ryokan notification login-url」を使ってください。',
+  'notification.oauthNoRefresh':
+    'リフレッシュトークンが発行されませんでした。アプリケーションにオフラインアクセスを許可して、ログインし直してください。',
+  'notification.oauthNotUsed':
+    'ターゲット「{0}」は OAuth 2 を使っていません。先に auth-method を設定してください。',
+  'notification.oauthOlderNodes':
+    'OAuth 2 には新しいバージョンの Ryokan が必要です。先に次のノードをアップデートしてください: {0}',
+  'notification.oauthOption': 'ターゲット「{0}」で OAuth 2 を使うには、オプション {1} が必要です。',
+  'notification.oauthRefused':
+    'プロバイダが「{0}」の OAuth 2 ログインを拒否しました ({1})。クライアントシークレットを確認するか、認可をやり直してください。',
+  'notification.oauthRequired': 'OAuth 2 では必須です。',
+  'notification.oauthUnavailable': '「{0}」の OAuth 2 トークンを取得できません: {1}',
   'notification.olderNodes':
     'Webhook、Gotify、マッチャーの式には、新しいバージョンの Ryokan が必要です。先に次のノードを更新してください: {0}',
   'notification.recipientsRefused': '「{0}」のメールサーバが、次の宛先を受け付けませんでした: {1}',
@@ -34,6 +55,13 @@ export const notification = {
   'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません',
   'notification.targetDisabled': 'ターゲット「{0}」は無効になっています',
   'notification.targetInUse': 'ターゲット「{0}」は使用中です。先に次のマッチャーから外してください: {1}',
+  'notification.templateInvalid': 'テンプレート「{0}」は反映されていません。',
+  'notification.templateName':
+    'ファイルは default フォルダに置き、名前を TYPE-subject.txt.hbs、TYPE-body.txt.hbs、TYPE-body.html.hbs のいずれかにしてください。使える種類: {0}',
+  'notification.templatesRemedy':
+    '内容を確認して「ryokan notification confirm-templates」を実行するか、ファイルを削除してください。',
+  'notification.templatesUnconfirmed':
+    '/etc/pve/notification-templates に、以前のリリースで保存された未使用のファイルがあります。',
   'notification.usersSkipped':
     'ターゲット「{0}」は、メールアドレスがないか存在しない次のユーザーには送信しません: {1}',
   'notification.usersUnreached': 'ターゲット「{0}」の一部のユーザーに通知が届きません。',

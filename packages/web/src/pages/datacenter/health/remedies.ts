@@ -50,6 +50,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'unexpected-errors': ['remedy.logs', 'logs'],
   'metric-servers': ['remedy.metrics', '/datacenter/metrics'],
   'notification-targets': ['remedy.notifications', '/datacenter/notifications'],
+  'notification-templates': ['remedy.notifications', '/datacenter/notifications'],
   'notification-delivery': ['remedy.notificationHistory', '/datacenter/notifications?part=history'],
   'initial-password': ['account.changePassword', '/datacenter/users'],
 };

@@ -4,6 +4,7 @@ import { Sections } from '../section.tsx';
 import { HistoryTable } from './history-table.tsx';
 import { MatcherTable } from './matcher-table.tsx';
 import { TargetTable } from './target-table.tsx';
+import { TemplateNotice } from './template-notice.tsx';
 import './notifications.css';
 
 /** Page for notification targets, the matchers that route events to them, and the delivery history. */
@@ -14,7 +15,16 @@ export default function Notifications() {
     <Sections
       label={t('tab.notifications')}
       sections={[
-        { key: 'targets', title: t('notification.targets'), content: <TargetTable /> },
+        {
+          key: 'targets',
+          title: t('notification.targets'),
+          content: (
+            <>
+              <TemplateNotice />
+              <TargetTable />
+            </>
+          ),
+        },
         { key: 'matchers', title: t('notification.matchers'), content: <MatcherTable /> },
         ...(hasAreaPrivilege('dc', 'Sys.Audit') ? [history] : []),
       ]}

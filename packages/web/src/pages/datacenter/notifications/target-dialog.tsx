@@ -1,5 +1,9 @@
 import type { Method } from '@ryokan/api/method.ts';
-import { presetCreate } from '@ryokan/api/methods/cluster/notification-extensions.ts';
+import {
+  presetCreate,
+  smtpAuthorize,
+  smtpLoginUrl,
+} from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -25,6 +29,7 @@ import {
   type TargetKind,
   targetMethods,
   targetsOf,
+  usesOAuth,
 } from './targets.ts';
 
 interface Props {
@@ -60,6 +65,13 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
   const { name, comment, token } = draft;
   const isSubscribed =
     subscribed ?? rules.some((rule) => rule.name === defaultMatcher && targetsOf(rule).includes(name));
+  const [responseUrl, setResponseUrl] = useState('');
+  const canLogIn =
+    usesOAuth(draft) &&
+    (['auth-method', 'oauth2-client-id', 'oauth2-tenant-id', 'oauth2-client-secret'] as const).every(
+      (key) => draft[key] === (stored[key] ?? ''),
+    );
+  const loginUrl = useCall(smtpLoginUrl, { name }, { enabled: canLogIn, staleTime: 0 }).data;
   const save = async () => {
     if (isPreset(kind)) {
       const optional = { ...(comment ? { comment } : {}), ...(kind === 'ntfy' && token ? { token } : {}) };
@@ -75,6 +87,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
       const options = optionsOf(kind, draft);
       const changes = target ? changedValues(optionsOf(kind, draftOf(stored)), options) : options;
       await api.call(method, { name, ...changeOf(changes, stored) });
+      if (canLogIn && responseUrl) await api.call(smtpAuthorize, { name, 'response-url': responseUrl });
       if (subscribed !== undefined) await setSubscribed(defaultMatcher, name, subscribed);
     }
   };
@@ -112,6 +125,21 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         </div>
       )}
       <TargetFields kind={kind} draft={draft} isNew={!target} change={change} />
+      {canLogIn ? (
+        <>
+          <a href={loginUrl} target="_blank" rel="noreferrer">
+            {t('notification.oauthLogin')}
+          </a>
+          <TextField
+            id="response-url"
+            label={t('notification.responseUrl')}
+            help={t('notification.responseUrlHelp')}
+            value={responseUrl}
+            onChange={setResponseUrl}
+            mono
+          />
+        </>
+      ) : null}
       <TextField
         id="comment"
         label={t('access.comment')}

@@ -2,7 +2,7 @@
 import { Button, TextInput } from '@patternfly/react-core';
 import { AreaField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import type { Pair, TargetDraft, TargetKind, TextKey } from './targets.ts';
+import { type Pair, type TargetDraft, type TargetKind, type TextKey, usesOAuth } from './targets.ts';
 
 interface Props {
   readonly kind: TargetKind;
@@ -100,15 +100,63 @@ function EmailFields(props: Props) {
               min={1}
               max={65_535}
             />
-            <TextField {...bind(props, 'username')} label={t('notification.username')} />
-            <TextField
-              {...bind(props, 'password')}
-              type="password"
-              label={t('notification.password')}
-              help={props.isNew ? undefined : t('notification.keepHelp')}
-            />
+            <LoginFields {...props} />
           </div>
         </>
+      ) : null}
+    </>
+  );
+}
+
+const providers = [
+  { value: 'microsoft-oauth2', label: 'Microsoft 365 (OAuth 2)', server: 'smtp.office365.com' },
+  { value: 'google-oauth2', label: 'Google (OAuth 2)', server: 'smtp.gmail.com' },
+];
+
+function LoginFields(props: Props) {
+  const t = useT();
+  const { draft, isNew, change } = props;
+  const help = isNew ? undefined : t('notification.keepHelp');
+  const choose = (method: string) => {
+    const server = providers.find(({ value }) => value === method)?.server;
+    const isCustom = draft.server !== '' && providers.every((other) => other.server !== draft.server);
+    change({
+      'auth-method': server ? method : '',
+      ...(server && !isCustom ? { server, mode: 'starttls', port: '' } : {}),
+    });
+  };
+  return (
+    <>
+      <SelectField
+        id="auth-method"
+        label={t('notification.authMethod')}
+        value={draft['auth-method'] || 'plain'}
+        onChange={choose}
+        choices={[{ value: 'plain', label: t('notification.password') }, ...providers]}
+        help={usesOAuth(draft) ? t('notification.oauthHelp') : undefined}
+      />
+      <TextField {...bind(props, 'username')} label={t('notification.username')} />
+      {usesOAuth(draft) ? (
+        <>
+          <TextField {...bind(props, 'oauth2-client-id')} label={t('notification.clientId')} required mono />
+          <TextField
+            {...bind(props, 'oauth2-client-secret')}
+            type="password"
+            label={t('notification.clientSecret')}
+            required={isNew}
+            help={help}
+          />
+        </>
+      ) : (
+        <TextField
+          {...bind(props, 'password')}
+          type="password"
+          label={t('notification.password')}
+          help={help}
+        />
+      )}
+      {draft['auth-method'] === 'microsoft-oauth2' ? (
+        <TextField {...bind(props, 'oauth2-tenant-id')} label={t('notification.tenantId')} required mono />
       ) : null}
     </>
   );

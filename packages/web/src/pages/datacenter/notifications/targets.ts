@@ -51,6 +51,7 @@ export interface Pair {
 const textKeys = [
   ...(['name', 'comment', 'server', 'mode', 'port', 'username', 'password', 'from-address'] as const),
   ...(['mailto', 'mailto-user', 'url', 'method', 'body', 'token'] as const),
+  ...(['auth-method', 'oauth2-client-id', 'oauth2-client-secret', 'oauth2-tenant-id'] as const),
 ];
 export type TextKey = (typeof textKeys)[number];
 
@@ -77,6 +78,8 @@ const parsePair = (text: string): Pair => ({
   value: fromBase64(/(?:^|,)value=([^,]*)/.exec(text)?.[1] ?? ''),
 });
 
+export const usesOAuth = (draft: TargetDraft): boolean => draft['auth-method'].endsWith('-oauth2');
+
 export function draftOf(stored: Options): TargetDraft {
   const text = (key: string) => [stored[key] ?? ''].flat().join(', ');
   return {
@@ -101,9 +104,10 @@ export function optionsOf(type: TargetType, draft: TargetDraft): Options {
     'mailto-user': list(draft['mailto-user']),
     'from-address': draft['from-address'],
   };
+  const oauth = Object.fromEntries(Object.entries(draft).filter(([key]) => /^(?:auth|oauth2)-/.test(key)));
   const own = {
     sendmail: email,
-    smtp: { ...email, server, mode, port: port && Number(port), username, password },
+    smtp: { ...email, server, mode, port: port && Number(port), username, password, ...oauth },
     gotify: { server, token },
     webhook: {
       url,

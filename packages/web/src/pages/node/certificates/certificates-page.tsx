@@ -1,7 +1,13 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { acmeAccountList } from '@ryokan/api/methods/cluster/acme.ts';
-import { certificateRemove, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
+import {
+  certificateReissue,
+  certificateRemove,
+  nodeCertificates,
+  savedCertificate,
+  savedCertificateConfirm,
+} from '@ryokan/api/methods/node/certificates.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
 import { useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
@@ -26,11 +32,13 @@ type Certificate = ResultOf<typeof nodeCertificates>[number];
 export default function CertificatesPage({ node }: NodeTabProps) {
   const t = useT();
   const can = useCan();
-  const answer = useCall(nodeCertificates, { node });
+  const answer = useCall(nodeCertificates, { node }, { everyMs: 10_000 });
   const showsAcme = can('/', 'Sys.Audit');
   // The ACME panel would move the panel below it if its data arrived later.
   const config = useCall(nodeConfigGet, { node }, { enabled: showsAcme });
   const accounts = useCall(acmeAccountList, {});
+  const mayModify = can(`/nodes/${node}`, 'Sys.Modify');
+  const unused = useCall(savedCertificate, { node }, { enabled: mayModify }).data?.unused;
   if (showsAcme && !(config.isFetched && accounts.isFetched)) return <Loading />;
   return (
     <Loaded answer={answer}>
@@ -41,14 +49,59 @@ export default function CertificatesPage({ node }: NodeTabProps) {
           <div className="ry-summary ry-certificates">
             <CustomPanel node={node} custom={custom} />
             {showsAcme ? <AcmePanel node={node} source={custom?.source} /> : null}
-            <Panel title={t('certs.own')}>
+            <Panel
+              title={t('certs.own')}
+              actions={
+                mayModify ? (
+                  <ChangeButton
+                    label={t('certs.reissue')}
+                    body={t('certs.reissueBody')}
+                    run={() => api.call(certificateReissue, { node })}
+                  />
+                ) : null
+              }
+            >
               <p>{t('certs.ownBody')}</p>
               {own ? <CertificateFacts certificate={own} /> : null}
             </Panel>
+            {unused ? (
+              <Panel
+                title={t('certs.saved')}
+                actions={
+                  <ChangeButton
+                    label={t('certs.useSaved')}
+                    body={t('certs.useSavedBody')}
+                    run={() => api.call(savedCertificateConfirm, { node })}
+                  />
+                }
+              >
+                <CertificateFacts certificate={unused} />
+              </Panel>
+            ) : null}
           </div>
         );
       }}
     </Loaded>
+  );
+}
+
+function ChangeButton({ label, body, run }: { label: string; body: string; run: () => Promise<unknown> }) {
+  const [isOpen, setOpen] = useState(false);
+  const change = async () => {
+    await run();
+    await invalidate(nodeCertificates, savedCertificate);
+  };
+  return (
+    <>
+      <Button size="sm" variant="secondary" onClick={() => setOpen(true)}>
+        {label}
+      </Button>
+      {isOpen ? (
+        <ConfirmDialog title={label} confirm={label} onClose={() => setOpen(false)} run={change}>
+          <p>{body}</p>
+        </ConfirmDialog>
+      ) : null}
+    </>
   );
 }
 
