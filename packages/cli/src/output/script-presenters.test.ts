@@ -1,12 +1,16 @@
+import '@ryokan/api/methods/index.ts';
+import { allMethods } from '@ryokan/api/method.ts';
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
+import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
 
 const daemon = fakeDaemon();
+const { manifest } = buildCliManifest(allMethods(), '1.0');
 
 function run(command: string, data: unknown) {
   daemon.handle = () => ({ body: { data } });
-  return runTest(command.split(' '), { socket: daemon.socket });
+  return runTest(command.split(' '), { socket: daemon.socket, manifest: () => manifest });
 }
 
 it.each([

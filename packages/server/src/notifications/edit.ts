@@ -161,7 +161,13 @@ function applyValues(
   const part = (isSecret: boolean) =>
     Object.fromEntries(Object.entries(lines).filter(([key]) => secretKeys.includes(key) === isSecret));
   const section = withValues(current, part(false));
-  const secrets = withValues(currentSecrets, part(true));
+  // The secrets of the previous method must not be sent to another provider, or block a later change of the server.
+  const methodOf = (target: Section) => sectionValue(target, 'auth-method') ?? 'plain';
+  const obsolete = methodOf(section) === methodOf(current) ? [] : ['password', ...oauthSecretKeys];
+  const secrets = withValues(currentSecrets, {
+    ...Object.fromEntries(obsolete.map((key) => [key, undefined])),
+    ...part(true),
+  });
   assertOAuthUsable(store, section, secrets);
   if (values.expression !== undefined) assertClusterSupport(store);
   const flatKey = flatRuleKeys.find((key) => sectionValue(section, key) !== undefined);

@@ -73,7 +73,7 @@ const smtpOptions = {
     Enum(['plain', 'google-oauth2', 'microsoft-oauth2'], {
       extension: true,
       default: 'plain',
-      description: 'Authentication: with the password, or with OAuth 2.',
+      description: 'Authentication: password or OAuth 2. A change discards the stored secrets.',
     }),
   ),
   'oauth2-client-id': Optional(

@@ -1,7 +1,7 @@
 /** Tests OAuth 2 against a mock token endpoint and a mock mail server. */
 import { createHash } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { notificationsCfg } from '../config.ts';
+import { notificationsCfg, requireSection, secretsOf } from '../config.ts';
 import { httpReceiver, mailReceiver, notificationTestbed } from '../notification-testbed.ts';
 import { providers } from './oauth.ts';
 import { completeLogin, loginUrl, renewRefreshToken } from './oauth-login.ts';
@@ -77,4 +77,12 @@ test('requires the client secret again for another port', async () => {
   await expect(
     bed.change('smtp', 'office', { port: (await mailReceiver()).values.port }),
   ).rejects.toMatchObject({ texts: { 'oauth2-client-secret': expect.anything() } });
+});
+
+test('discards the OAuth 2 secrets when the target changes to a password', async () => {
+  const { bed } = await setUp('google-oauth2', { 'oauth2-refresh-token': 'old' });
+  await bed.change('smtp', 'office', { password: 'word' }, ['auth-method']);
+  expect(secretsOf(bed.store, requireSection(bed.store, 'smtp', 'office')).lines).toEqual([
+    ['password', 'word'],
+  ]);
 });

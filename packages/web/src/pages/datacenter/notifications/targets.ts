@@ -104,10 +104,17 @@ export function optionsOf(type: TargetType, draft: TargetDraft): Options {
     'mailto-user': list(draft['mailto-user']),
     'from-address': draft['from-address'],
   };
-  const oauth = Object.fromEntries(Object.entries(draft).filter(([key]) => /^(?:auth|oauth2)-/.test(key)));
+  const isOAuth = usesOAuth(draft);
+  const login = {
+    password: isOAuth ? '' : password,
+    'auth-method': draft['auth-method'],
+    'oauth2-client-id': isOAuth ? draft['oauth2-client-id'] : '',
+    'oauth2-client-secret': isOAuth ? draft['oauth2-client-secret'] : '',
+    'oauth2-tenant-id': draft['auth-method'] === 'microsoft-oauth2' ? draft['oauth2-tenant-id'] : '',
+  };
   const own = {
     sendmail: email,
-    smtp: { ...email, server, mode, port: port && Number(port), username, password, ...oauth },
+    smtp: { ...email, server, mode, port: port && Number(port), username, ...login },
     gotify: { server, token },
     webhook: {
       url,
