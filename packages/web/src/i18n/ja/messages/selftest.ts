@@ -19,7 +19,7 @@ export const selftest = {
   'selftest.hook':
     'バックアップすると /etc/vzdump.conf のフックスクリプトが実行されます。問題がなければ、--storages でストレージを指定してください',
   'selftest.mayNotRemove':
-    'ストレージ「{0}」のユーザーにはバックアップサーバーの Datastore.Prune がないため、テスト用のバックアップを削除できません',
+    'ストレージ「{0}」のユーザーにはバックアップサーバの Datastore.Prune がないため、テスト用のバックアップを削除できません',
   'selftest.removalUnknown':
     'ストレージ「{0}」からテスト用のバックアップを削除できるかどうかを確認できません: {1}',
   'selftest.immutable':
