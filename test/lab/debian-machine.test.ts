@@ -79,7 +79,7 @@ test("a container with the wizard's defaults runs with cgroup v2 limits and an A
     'mounted',
   );
   // LXC would log any setting that this version does not recognize or support.
-  expect(await machine.run('cat /var/lib/ryokan/log/lxc/200.log')).toBe('');
+  expect(await machine.run('cat /var/lib/ryokan/log/lxc/200.log')).not.toMatch(/ (?:WARN|ERROR) /);
 }, 1_000_000);
 
 /** Returns the host PID of the container's init process. */

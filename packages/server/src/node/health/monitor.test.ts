@@ -493,3 +493,12 @@ test('announces a finding again only when its magnitude is much higher', async (
   }
   expect(sent).toEqual(['Health: a: 1', 'Health: a: 400']);
 });
+
+test('announces a new common finding without quorum, and does not repeat an earlier one', async () => {
+  const { state, minutes } = await cluster(['a', 'b']);
+  state.found = { b: [nasDown] };
+  await minutes(4);
+  state.hasQuorum = false;
+  state.found = { b: [nasDown, finding('ups', 'danger', 'ups', { isCommon: true })] };
+  expect(await minutes(4)).toEqual(['Health: b: ups']);
+});

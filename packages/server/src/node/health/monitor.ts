@@ -8,7 +8,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { finding, type HealthCheck } from '../../host/health-check.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import type { FindingEvent, HealthReader, HistoryFilter, ReportedFinding } from '../../host/health-reader.ts';
 import type { Logger } from '../../host/log.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
@@ -180,10 +180,13 @@ export class HealthMonitor implements HealthReader {
     // The ledger remembers since when a finding exists across restarts.
     const recorded = this.recorded('node');
     const isCluster = this.peers.nodes().length > 1;
+    // Without quorum, no coordinator announces a new common finding, so the node keeps it as its own.
+    const isLeftToCluster = ({ id, common }: Finding) =>
+      common && isCluster && (this.parts.hasQuorum() || Object.hasOwn(this.recorded('cluster'), id));
     const dated = results.map((result) => ({
       ...result,
       findings: result.findings.map((found) =>
-        found.common && isCluster
+        isLeftToCluster(found)
           ? { ...found, shared: 1 as const }
           : withSince(found, recorded[`${node}:${found.id}`]?.since),
       ),
