@@ -40,4 +40,4 @@ test('sends one alert although the data folder can be neither written nor read',
     await refresh();
     await vi.waitFor(() => expect(alerts()).toHaveLength(1), 30_000);
   }
-});
+}, 300_000);

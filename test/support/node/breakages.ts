@@ -139,7 +139,7 @@ export function storageBreakages(lab: ContainerLab, folder: string): Breakage[] 
   return [
     entry('full', '', 'fallocate -l 4M "$1/fill"', 'rm "$1/fill"'),
     entry('files', '-inodes', 'cd "$1"; seq -f f%g 200 | xargs touch || true', 'rm "$1"/f*'),
-    entry('remounted', '-read-only', 'mount -o remount,ro "$1"', 'mount -o remount,rw "$1"'),
+    entry('remounted', '-read-only', 'mount -o remount,ro "$1"', 'umount -l "$1"; mount -t tmpfs tmpfs "$1"'),
     entry('unplugged', '-unavailable', 'umount -l "$1"', 'mount -t tmpfs tmpfs "$1"'),
     entry(
       'failed',
@@ -224,8 +224,8 @@ export function serviceBreakages(lab: ContainerLab, receiver: string): Breakage[
       repair: call(lab, 'DELETE', '/cluster/jobs/realm-sync/users'),
     },
     {
-      id: 'snapshot-job-typo',
-      cause: append(lab, 'jobs.cfg', 'snapshot: typo\n\tschedule sometimes\n\tvmid 120'),
+      id: 'file-jobs.cfg',
+      cause: append(lab, 'jobs.cfg', 'vzdump: typo\n\tstorage local\n\tschedule sometimes\n\tvmid 120'),
       repair: replace(lab, 'jobs.cfg', 'sometimes', '2060-01-01'),
     },
     {

@@ -1,6 +1,4 @@
 /** Compares each enabled job in jobs.cfg, of any type, with the results that its schedule should have produced. */
-import { textOf } from '@ryokan/api/errors.ts';
-import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { parseSections, type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -27,8 +25,7 @@ export const jobsCheck = (
     const findings: Finding[] = [];
     for (const job of jobs(store).filter(isEnabled)) {
       const runs = jobRuns(store, job, isOnline, now() / 1000);
-      const found =
-        invalidSchedule(job) ?? failedRun(job, runs) ?? (await missingRun(store, job, runs, now()));
+      const found = failedRun(job, runs) ?? (await missingRun(store, job, runs, now()));
       if (found) findings.push(found);
     }
     return findings;
@@ -40,19 +37,6 @@ const isCheckedPerGuest = ({ type }: Section): boolean => type === 'vzdump';
 
 const jobFinding = ({ type, id }: Section, text: AnyText, remedy: AnyText): Finding =>
   finding(`${type}-job-${id}`, 'warning', text, { remedy });
-
-function invalidSchedule(job: Section): Finding | undefined {
-  try {
-    parseCalendarEvent(sectionValue(job, 'schedule') ?? '');
-    return undefined;
-  } catch (error) {
-    return jobFinding(
-      job,
-      msg('health.jobSchedule')`The ${job.type ?? ''} job '${job.id}' never runs: ${textOf(error)}`,
-      msg('health.jobScheduleRemedy')`Correct the schedule of the job.`,
-    );
-  }
-}
 
 function failedRun(job: Section, runs: Runs): Finding | undefined {
   const { type = '', id } = job;

@@ -33,6 +33,8 @@ export class MetricSender {
       this.parts.store.watch(path, () => void this.round()),
     );
     this.stops = [timer.stop, ...watches];
+    // Until the first round, the health check would take a failing server for a removed one.
+    void this.round();
   }
 
   close(): void {
