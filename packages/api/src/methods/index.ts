@@ -17,6 +17,7 @@ export * from './cluster/cluster-config.ts';
 export * from './cluster/cluster-health.ts';
 export * from './cluster/health.ts';
 export * from './cluster/cluster-jobs.ts';
+export * from './cluster/cluster-join.ts';
 export * from './cluster/cluster-mapping.ts';
 export * from './cluster/metric-servers.ts';
 export * from './cluster/cluster-update.ts';

@@ -1,5 +1,5 @@
 /** Tests the `pvecm` output that scripts parse, and the prompts of `pvecm`. */
-import { clusterJoin } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterJoin } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { expect, it } from 'vitest';
 import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';

@@ -10,7 +10,7 @@ import { type ErrorBody, textsOfBody } from '@ryokan/api/error-body.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
 import type { Admission, Applicant } from './admission.ts';

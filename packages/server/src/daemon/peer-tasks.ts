@@ -1,5 +1,6 @@
 /** The tasks that fail if another node rejects this node's certificate for a moment. */
-import { clusterCreate, clusterJoin, clusterLeave } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterCreate, clusterLeave } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterJoin } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { bulkMigrate, nodeMigrateall } from '@ryokan/api/methods/guests/bulk-action.ts';
 import { lxcMigrate, lxcTargetTask } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate, qemuPrepareMigrationTarget } from '@ryokan/api/methods/migration/qemu-migration.ts';

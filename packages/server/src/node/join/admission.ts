@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
-import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { cephPreview } from '../../ceph/config/join.ts';
 import { applicantApiVersion } from '../../cluster/features.ts';

@@ -7,12 +7,11 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   clusterChangeCheck,
   clusterCreate,
-  clusterJoin,
-  clusterJoinCheck,
   clusterLeave,
   clusterRenumber,
   clusterSetLinks,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { renumberingFile } from '../../../cluster/links/renumbering.ts';
 import {

@@ -7,22 +7,24 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinHostPort, urlHost } from '@ryokan/api/host-port.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
-  clusterAddNode,
-  clusterAdmit,
-  clusterApiVersion,
   clusterConfigIndex,
   clusterIsRemovedNode,
-  clusterJoinInfo,
-  clusterJoinToken,
   clusterMembershipState,
   clusterNodes,
-  clusterPreview,
   clusterQdevice,
   clusterRemoveNode,
   clusterRenewCertificate,
   clusterTotem,
   clusterVoters,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import {
+  clusterAddNode,
+  clusterAdmit,
+  clusterApiVersion,
+  clusterJoinInfo,
+  clusterJoinToken,
+  clusterPreview,
+} from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { renewSharedKeys } from '../../../access/auth/cluster-keys.ts';

@@ -1,5 +1,5 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import type { clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { CheckList, textOfCheck } from './checks.tsx';

@@ -1,6 +1,6 @@
 import { joinHostPort } from '@ryokan/api/host-port.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { useState } from 'react';
 import { queryClient } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';

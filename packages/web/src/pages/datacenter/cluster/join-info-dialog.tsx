@@ -1,5 +1,5 @@
 import { splitHostPort } from '@ryokan/api/host-port.ts';
-import { clusterJoinToken } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterJoinToken } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { useEffect, useState } from 'react';
 import { api } from '../../../api/session.ts';
 import { CodeBlock } from '../../../components/code-block.tsx';
