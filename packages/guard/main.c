@@ -14,6 +14,7 @@
  *
  * Socket requests, one line each (see packages/server/src/cluster/fencing/guard.ts):
  *   guests 100 101!      Sets the cluster's HA guests. A suffix selects the `enum method`.
+ *   announce 100~        Sets the method of a guest that is about to open a disk.
  *   abandon              Kills the guests if they are frozen.
  *   enter 100            Asks whether the guest may start on this node.
  *   status               Returns the status as one line of JSON.
@@ -70,6 +71,8 @@ struct guest {
   bool may_have_writes;
   bool frozen;
   bool listed;
+  /* The next list may have been computed before the announcement, so it does not change this guest. */
+  bool announced;
   bool kill_pending;
 };
 
@@ -244,12 +247,20 @@ static void for_each_vmid(char *list, void (*visit)(unsigned vmid, enum method m
 
 static void list_guest(unsigned vmid, enum method method) {
   struct guest *guest = add_guest(vmid);
-  if (!guest)
+  if (!guest || guest->announced)
     return;
   /* A guest that has just migrated away has flushed its writes. */
   guest->may_have_writes = guest->may_have_writes && guest->method == method;
   guest->method = method;
   guest->listed = true;
+}
+
+static void announce_guest(unsigned vmid, enum method method) {
+  struct guest *guest = add_guest(vmid);
+  if (!guest)
+    return;
+  guest->method = method;
+  guest->announced = true;
 }
 
 static void mark_for_kill(unsigned vmid, enum method method) {
@@ -546,13 +557,15 @@ static void set_guests(char *list) {
   if (phase == FROZEN)
     return;
   for (size_t at = 0; at < guest_count; at++)
-    guests[at].listed = false;
+    guests[at].listed = guests[at].announced;
   for_each_vmid(list, list_guest);
   /* Guests that are being killed stay in the list until they have exited. */
   size_t kept = 0;
-  for (size_t at = 0; at < guest_count; at++)
+  for (size_t at = 0; at < guest_count; at++) {
+    guests[at].announced = false;
     if (guests[at].listed || guests[at].kill_pending)
       guests[kept++] = guests[at];
+  }
   guest_count = kept;
   if (!has_guest_list)
     adopt_frozen_guests();
@@ -565,6 +578,11 @@ static void handle_request(struct stream *client, char *line) {
   if (strncmp(line, "guests", 6) == 0) {
     set_guests(line + 6);
     answer(client, "ok\n");
+  } else if (strncmp(line, "announce ", 9) == 0) {
+    bool is_late = phase == FROZEN || phase == KILLING;
+    if (!is_late)
+      for_each_vmid(line + 9, announce_guest);
+    answer(client, is_late ? "late\n" : "ok\n");
   } else if (strcmp(line, "abandon") == 0) {
     abandon();
     answer(client, "ok\n");

@@ -388,3 +388,19 @@ test('holds back NFS traffic until the thaw, and resets a fenced node without re
   expect(await queryGuard('end fenced')).not.toBe('ended');
   expect([readLog('nas'), heartbeatInput().includes('gone\n')]).toEqual(['ab', false]);
 });
+
+test.each([
+  ['keeps an announced method when an older list arrives', 1, 'killing'],
+  ['follows the lists again after an announcement', 2, 'frozen'],
+])('%s', async (_title, lists, expected) => {
+  await replaceGuard();
+  await queryGuard('guests 100*');
+  say('sent NOW 60000');
+  await waitForPhase('alive');
+  await runGuest(100);
+  expect(await queryGuard('announce 100!')).toBe('ok');
+  for (let count = 0; count < lists; count++) await queryGuard('guests 100*');
+  say('limit NOW 1');
+  await waitForPhase(expected);
+  expect(await queryGuard('announce 100~')).toBe('late');
+});

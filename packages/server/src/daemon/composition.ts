@@ -62,6 +62,7 @@ import { currentIdentity } from '../guests/core/identity.ts';
 import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
+import { announceFenceMethod } from '../ha/runtime/fence-method.ts';
 import { createLogger, type Logger } from '../host/log.ts';
 import { type NodeSettings, readSettings } from '../host/node-settings.ts';
 import { type DataPaths, dataPaths } from '../host/paths.ts';
@@ -179,6 +180,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
       if (owner?.node === settings.node)
         warnOfDisksInUse(services, guestDrivers[owner.type].config, vmid, isRunning, context);
     },
+    beforeAttach: (vmid) => announceFenceMethod(services, vmid),
     beforeRollback: (vmid) => markRolledBack(store, vmid),
     beforeRestore: (vmid, guest, task) => preserveReplicasOfLostDisks(services, vmid, guest, task),
     beforeConfigRemoval: (vmid, author) => requestReplicaRemoval(store, vmid, author),

@@ -13,6 +13,7 @@ import { installedPath } from '../../host/install-layout.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
 import { claimPidFile, readPidFile, removePidFile } from '../../host/process/pidfile.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import { limits } from './keys.ts';
 
 const program = installedPath('ryokan-guard');
@@ -118,6 +119,23 @@ export async function setGuardedGuests(
 ): Promise<void> {
   const words = [...methods].map(([vmid, method]) => `${vmid}${methodSuffixes[method]}`);
   await sendGuardRequest(paths, ['guests', ...words].join(' '));
+}
+
+/** Changes the method of one guest ahead of the daemon's next list. Throws 'state' if the guard may use the old one. */
+export async function announceMethod(paths: DataPaths, vmid: number, method: FenceMethod): Promise<void> {
+  // A guard that starts later gets a current list. A guard of an earlier release responds with "unknown request".
+  const response = await waitUntil(
+    async () =>
+      isGuardRunning(paths) ? sendGuardRequest(paths, `announce ${vmid}${methodSuffixes[method]}`) : 'ok',
+    { intervalMs: 100, timeoutMs: responseTimeoutMs },
+  );
+  if (response === undefined || response === 'late')
+    throw new RyokanError(
+      'state',
+      msg(
+        'ha.cannotAttach',
+      )`HA guest ${vmid} cannot open a disk while this node is not protected. Check the node with 'ha-manager status', and try again`,
+    );
 }
 
 /** Kills the HA guests if they are frozen, for a node that will not wait for its cluster. */

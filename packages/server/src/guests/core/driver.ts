@@ -277,6 +277,8 @@ export interface Lifecycle extends GuestRuntime {
   cachesWrites?(paths: DataPaths, vmid: number, volumeName: string): boolean;
   /** Returns the time that the running guest's next start would wait if this node failed. Containers only. */
   recoveryDelaySeconds?(paths: DataPaths, vmid: number): number;
+  /** Returns the disk to which a live move is switching, until the config names it. VMs only. */
+  moveTarget?(paths: DataPaths, vmid: number): GuestDisk | undefined;
 }
 
 export interface DestroyOptions {

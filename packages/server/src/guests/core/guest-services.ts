@@ -25,6 +25,11 @@ export interface GuestServices {
    * uses this hook to request the removal of the guest's replicas.
    */
   beforeConfigRemoval(vmid: number, author: string): Promise<void>;
+  /**
+   * Runs before a start, a hotplug or a live move lets a guest write to a disk. The disk must be in the config, pending,
+   * or the `moveTarget`. HA uses this hook to choose how the guest is fenced. If it rejects, the disk must not be used.
+   */
+  beforeAttach?(vmid: number): Promise<void>;
   /** Runs under the guest lock before a rollback changes the volumes. If it rejects, the rollback is canceled. */
   beforeRollback?(vmid: number): Promise<void>;
   /**

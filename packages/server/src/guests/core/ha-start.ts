@@ -150,7 +150,10 @@ export async function guardedStart(
       )`${guestLabel(type)} ${vmid} is under high availability, but this node has no control groups by which it could be stopped surely`,
     );
   await assertGuardAlive(services, type, vmid);
-  if (!isIncoming) await beginEpoch(services, type, vmid);
+  if (!isIncoming) {
+    await beginEpoch(services, type, vmid);
+    await services.beforeAttach?.(vmid);
+  }
   return underGuard(services.paths, vmid, groups);
 }
 

@@ -3,6 +3,7 @@
 import type { GuestDriver } from '../core/driver.ts';
 import { vmConfigRules } from './config-rules.ts';
 import { vmCloning } from './copy/clone.ts';
+import { switchInProgress } from './copy/copy-undos.ts';
 import { vmVolumes } from './copy/volume-operations.ts';
 import { assertVmRemovable } from './lifecycle/destroy.ts';
 import { writesThroughPageCache } from './lifecycle/direct-io.ts';
@@ -31,6 +32,10 @@ export const qemuDriver: GuestDriver = {
     shutdown: shutDown,
     stop: stopVm,
     kill: killVm,
+    moveTarget(paths, vmid) {
+      const move = switchInProgress({ paths }, vmid);
+      return move && { key: String(move.disk), volid: String(move.volid) };
+    },
     cachesWrites(paths, vmid, volumeName) {
       const qemu = vmProcess(paths, vmid);
       return qemu !== undefined && writesThroughPageCache(qemu.pid, volumeName);

@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { closeSync, constants, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
+import { closeSync, constants, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
@@ -7,6 +7,7 @@ import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { claimPidFile } from '../../host/process/pidfile.ts';
 import { testServices } from '../../node/testing/services.ts';
+import { recordNfsPort } from '../../storage/nfs/server-ports.ts';
 import { fenceMethod } from './fence-method.ts';
 
 test.each([
@@ -35,12 +36,35 @@ test.each([
   expect(fenceMethod(testServices({ store, paths, storage }), 100, [])).toBe(needsReset ? 'reset' : 'kill');
 });
 
+test('covers the target of a disk move before the config names it', async () => {
+  const paths = dataPaths(mkdtempSync('/var/tmp/ryokan-reset-'));
+  onTestFinished(() => rmSync(paths.root, { recursive: true }));
+  mkdirSync(paths.qemuRun, { recursive: true });
+  const config = (storage: string) => ({ storage, type: storage, properties: {} });
+  const services = testServices({ paths, storage: { config } });
+  await services.store.commit(
+    [],
+    [
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+      { path: 'nodes/pve1/qemu-server/100.conf', text: 'scsi0: lvmthin:vm-100-disk-0,cache=writeback\n' },
+    ],
+  );
+  expect(fenceMethod(services, 100, [])).toBe('kill');
+  const move = { disk: 'scsi0', volid: 'cifs:100/vm-100-disk-0.raw' };
+  writeFileSync(qemuRunPaths(paths, 100).diskSwitch, JSON.stringify(move));
+  expect(fenceMethod(services, 100, [])).toBe('reset');
+});
+
 const nfs = 'nfs4 hard,proto=tcp';
+recordNfsPort('standard-port', 2049);
+recordNfsPort('other-port', 3049);
 
 test.each([
   ['lvmthin', '', '', '', 'freeze'],
   ['lvmthin', '', '', 'hostpci0: 0000:01:00.0', 'kill'],
   ['lvmthin', '', '', 'scsi1: /dev/sdb,shared=1', 'reset'],
+  ['lvmthin', '', '', '[PENDING]\nscsi1: /dev/sdb,shared=1', 'reset'],
+  ['lvmthin', '', '', '[PENDING]\nhostpci0: 0000:01:00.0', 'freeze'],
   ['lvm', 'shared', '', '', 'reset'],
   ['rbd', '', '', '', 'freeze'],
   ['rbd', 'krbd', '', '', 'reset'],
@@ -50,6 +74,9 @@ test.each([
   ['nfs', '', `${nfs},port=3049`, '', 'reset'],
   ['nfs', '', 'nfs soft,proto=tcp', '', 'reset'],
   ['nfs', '', 'nfs4 hard,proto=rdma', '', 'reset'],
+  ['nfs', 'standard-port', '', '', 'hold'],
+  ['nfs', 'other-port', '', '', 'reset'],
+  ['nfs', 'unknown-port', '', '', 'reset'],
   ['dir', 'shared', nfs, '', 'hold'],
   ['dir', 'shared', 'ext4 rw', '', 'reset'],
 ])(
@@ -72,7 +99,7 @@ test.each([
         { path: 'nodes/pve1/qemu-server/100.conf', text: `scsi0: nas:vm-100-disk-0\n${line}\n` },
       ],
     );
-    const storage = { config: () => ({ storage: 'nas', type, properties: { [flag]: '1' } }) };
+    const storage = { config: () => ({ storage: 'nas', type, properties: { [flag]: '1', server: flag } }) };
     const [fileSystem = '', options = ''] = mount.split(' ');
     const mounts = [
       {

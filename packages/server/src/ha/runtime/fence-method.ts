@@ -6,14 +6,17 @@
 import { posix } from 'node:path';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { everyNodeHas } from '../../cluster/features.ts';
-import type { FenceMethod } from '../../cluster/fencing/guard.ts';
+import { announceMethod, type FenceMethod } from '../../cluster/fencing/guard.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { haGuests } from '../../guests/core/ha-start.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
-import type { Mount } from '../../host/mount-table.ts';
+import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
+import { nfsPortsOf } from '../../storage/nfs/server-ports.ts';
 import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'paths'> & { readonly settings: NodeSettings };
@@ -23,6 +26,8 @@ type Disk = ReturnType<Guest['disks']>[number];
 const cachedMode = /(?:^|,)cache=(?!(?:none|directsync)(?:,|$))/;
 /** These devices work on while QEMU is frozen. */
 const independentDevice = /^(?:hostpci|virtiofs)\d+$/;
+/** The only TCP port that the guard blocks. */
+const heldPort = 2049;
 const defaultResetDeadlineSeconds = 60;
 
 /** Returns false while a node runs a release that kills its guests and knows no pings. */
@@ -38,11 +43,23 @@ export function resetDeadlineSeconds(store: ConfigStore): number {
   return Math.min(Math.max(Number(given ?? defaultResetDeadlineSeconds), 9), 600);
 }
 
+/** Makes the guard cover the disks that a guest is about to open, even if the daemon is down. */
+export async function announceFenceMethod(services: Services, vmid: number): Promise<void> {
+  if (haGuests(services.store).has(vmid))
+    await announceMethod(services.paths, vmid, fenceMethod(services, vmid, await readMounts()));
+}
+
 /** Never touches a storage, which may be hanging. */
 export function fenceMethod(services: Services, vmid: number, mounts: readonly Mount[]): FenceMethod {
   try {
+    // Read before the config, because a move deletes this record after it has changed the config.
+    const moved = guestDriver(services, vmid).lifecycle.moveTarget?.(services.paths, vmid);
     const guest = loadGuest(services, vmid);
-    const shared = guest.disks().filter((disk) => isShared(storageOf(services, disk)));
+    // A hotplugged disk remains pending until the guest already uses it.
+    const pending = guest.driver.config.disksOf(guest.config.pending.properties);
+    const shared = [...guest.disks(), ...pending, ...(moved ? [moved] : [])].filter((disk) =>
+      isShared(storageOf(services, disk)),
+    );
     if (!ridesOutOutages(services.store))
       return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
     const methods = shared.map((disk) => diskMethod(services, guest, disk, mounts));
@@ -70,20 +87,24 @@ function diskMethod(services: Services, guest: Guest, disk: Disk, mounts: readon
       .sort((a, b) => a.point.length - b.point.length)
       .at(-1) ?? {};
   if (/^nfs4?$/.test(type)) return canHold(options) ? 'hold' : 'reset';
-  // The storage is not mounted yet, or QEMU uses its own client.
-  if (config.type === 'nfs') return 'hold';
+  // QEMU's own client gets the port from the server's portmapper. A storage that is not mounted yet has no known port.
+  if (config.type === 'nfs') {
+    const ports = nfsPortsOf(config.properties.server ?? '');
+    return ports.size === 1 && ports.has(heldPort) ? 'hold' : 'reset';
+  }
   // The nodes of a lab share one kernel, so no network lies between them and the folder.
   return isLabNode(services.settings) && !isCached(services, guest, disk) ? 'freeze' : 'reset';
 }
 
-/** The guard blocks only TCP port 2049, and a soft mount would turn the wait into I/O errors. */
+/** A soft mount would turn the wait into I/O errors. */
 const canHold = (options: readonly string[]): boolean =>
   options.includes('hard') &&
   options.some((option) => /^proto=tcp6?$/.test(option)) &&
-  options.every((option) => !option.startsWith('port=') || option === 'port=2049');
+  options.every((option) => !option.startsWith('port=') || option === `port=${heldPort}`);
 
 function isCached({ paths }: Services, { vmid, driver, config }: Guest, { key, volid }: Disk): boolean {
-  if (driver.type === 'lxc' || cachedMode.test(config.properties[key] ?? '')) return true;
+  const values = [config.properties[key], config.pending.properties[key]];
+  if (driver.type === 'lxc' || values.some((value = '') => cachedMode.test(value))) return true;
   // A raw file that is misaligned for direct I/O is opened with the page cache, whatever its cache mode.
   return (
     volid.endsWith('.raw') && driver.lifecycle.cachesWrites?.(paths, vmid, parseVolumeId(volid).name) === true

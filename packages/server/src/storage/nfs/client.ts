@@ -3,6 +3,7 @@
  * through QEMU's own NFS client. Keeps one connection per server and reconnects if it is lost.
  */
 import { RpcConnection, type RpcProgram } from './rpc.ts';
+import { recordNfsPort } from './server-ports.ts';
 import { type XdrReader, XdrWriter } from './xdr.ts';
 
 const portmapper: RpcProgram = { program: 100_000, version: 2 };
@@ -200,6 +201,7 @@ export class NfsClient {
 
   private async connect(): Promise<{ connection: RpcConnection; root: Handle }> {
     const [mountPort, nfsPort] = [await this.portOf(mountd), await this.portOf(nfs)];
+    recordNfsPort(this.server, nfsPort);
     const mounts = await RpcConnection.open(this.server, mountPort, this.timeoutMs);
     try {
       const response = await mounts.call(mountd, 1, new XdrWriter().text(this.folder));

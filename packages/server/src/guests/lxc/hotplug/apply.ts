@@ -64,7 +64,9 @@ async function tryChange(change: ContainerHotplugChange): Promise<HotplugOutcome
   try {
     if (isResource(key)) return await changeResources(services, vmid, config);
     if (isNetDevice(key)) return await changeNetDevice(change);
-    return isMountPoint(key) ? await changeMountPoint(change) : staysPending('');
+    if (!isMountPoint(key)) return staysPending('');
+    await services.beforeAttach?.(vmid);
+    return await changeMountPoint(change);
   } catch (error) {
     return failed(error);
   }

@@ -125,7 +125,10 @@ const switchFile = defineStateFile<UndoArgs, string>({
 });
 
 /** Returns the `settleMoveUndo` arguments of the move that keeps the VM paused. */
-function switchInProgress({ paths }: GuestServices, vmid: number): UndoArgs | undefined {
+export function switchInProgress(
+  { paths }: Pick<GuestServices, 'paths'>,
+  vmid: number,
+): UndoArgs | undefined {
   return switchFile.read(qemuRunPaths(paths, vmid).diskSwitch);
 }
 

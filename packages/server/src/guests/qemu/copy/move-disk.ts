@@ -122,6 +122,7 @@ async function moveLive(
     const wasRunning = await pauseIfRunning(qmp);
     const { diskSwitch } = qemuRunPaths(services.paths, vmid);
     await writeFileAtomic(diskSwitch, JSON.stringify({ ...move, volid: target.volid }));
+    await services.beforeAttach?.(vmid);
     await switchOver(qmp, mirror);
     await switchConfig(services, qemuDriver, vmid, copy, target, task.user);
     await endSwitch(services, vmid);

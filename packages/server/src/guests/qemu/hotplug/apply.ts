@@ -110,6 +110,7 @@ async function applyKey(
   const change = { key, before: file.properties[key], after: file.pending.properties[key] };
   let outcome: HotplugOutcome;
   try {
+    if (driveAddress(key)) await services.beforeAttach?.(vmid);
     const live = await createHotplugContext(services, vmid, file.properties, qmp, context);
     outcome = (await applierOf(key)?.(live, change)) ?? staysPending('');
   } catch (error) {
