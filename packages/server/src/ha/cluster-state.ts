@@ -1,6 +1,6 @@
 /** Queries on the cluster as the running HA service sees it. */
 
-import { msg, textIn } from '@ryokan/api/text.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import { votersOf } from '../cluster/members-document.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -37,10 +37,17 @@ export function currentHaState(services: HaServices, isWitnessOnline = true): Ha
     replicaAge: (sid, node) => env.replicaAge(sid, node),
     unguardedReason: (sid, node) =>
       env.isGuardedOn(sid, node)
-        ? undefined
+        ? blockedFenceReason(node, env.fenceBlockers(node))
         : (textIn(env.agentStatus(node)?.readiness ?? {}, 'problem') ??
           msg('ha.notGuarded')`The watchdog of node '${node}' does not cover it yet`),
   };
+}
+
+function blockedFenceReason(node: string, peers: readonly string[]): AnyText | undefined {
+  if (peers.length === 0) return undefined;
+  return msg(
+    'ha.fenceBlocked',
+  )`Node '${node}' cannot be fenced while these nodes send no heartbeats: ${peers.join(', ')}. Start Ryokan there. If the guest's node is powered off, you can also use 'pvecm recover-guests'`;
 }
 
 /** Returns the last status that the HA agent of each node has reported. */

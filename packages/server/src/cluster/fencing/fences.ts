@@ -6,8 +6,13 @@
  * - A node that runs guests without a guard deletes its keys (`withdraw`).
  */
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
-import { encode, type TransactionRequest, type TransactionResponse } from '../../config-store/etcd/wire.ts';
-import { keys, put, remove, unchanged } from './keys.ts';
+import {
+  encode,
+  type TransactionRequest,
+  type TransactionResponse,
+  toNumber,
+} from '../../config-store/etcd/wire.ts';
+import { keys, put, read, remove, unchanged } from './keys.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
 
 const responseTimeoutMs = 4000;
@@ -73,6 +78,20 @@ export class Fences {
   async withdraw(node: string): Promise<void> {
     const success = [keys.beat(node), keys.guarded(node), keys.fence(node)].map(remove);
     await this.transact({ compare: [], success, failure: [] });
+  }
+
+  /**
+   * Records a clean end on behalf of a guard that has died, so that fences no longer wait for it to give up their node.
+   * No guard may run on `node`. The comparison rejects a delayed commit after a new guard's first heartbeat.
+   */
+  async recordEnd(node: string): Promise<void> {
+    const key = keys.terms(node);
+    const response = await this.transact({ compare: [], success: [read(key)], failure: [] });
+    const terms = response?.responses?.[0]?.response_range?.kvs?.[0];
+    // Revoked terms must stay absent.
+    if (!terms?.value) return;
+    const compare = [unchanged(key, toNumber(terms.mod_revision))];
+    await this.transact({ compare, success: [put(key, '')], failure: [] });
   }
 
   /** Lets the nodes fence again before the grace after an outage is over. */

@@ -95,6 +95,17 @@ export class PeerLiveness {
     return seen && this.#clock() - seen.at < offlineAfterMs;
   }
 
+  /** Returns the silent peers that would have to give up the node, or none if the other peers can fence it. */
+  fenceBlockers(node: string): string[] {
+    const seen = this.#beats.get(node);
+    if (!seen?.beat.pings || this.#fences.has(node)) return [];
+    const { peers, needed } = seen.beat.pings;
+    const silent = peers.filter(
+      (peer) => this.isOnline(peer) === false && this.#beats.get(peer)?.beat.gaveUp?.[node] !== seen.revision,
+    );
+    return silent.length < needed ? [] : silent;
+  }
+
   /** Returns the seconds until a node that is online may fence again. See fence-grace.ts. */
   graceSeconds(): number {
     const all = [...this.#beats].flatMap(([node, { beat }]) =>

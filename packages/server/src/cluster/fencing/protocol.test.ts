@@ -235,6 +235,19 @@ test('fences without a peer that has ended its heartbeats, once its promises hav
   expect((await cluster.pass(18)).fenced()).toBe('c');
 });
 
+test('names a peer whose guard has died, and fences without it once its daemon has recorded that', async () => {
+  const cluster = await start();
+  const { liveness } = cluster.node('a');
+  expect(liveness.fenceBlockers('c')).toEqual([]);
+  for (const name of 'bc') cluster.node(name).heartbeat = undefined;
+  expect((await cluster.pass(40)).fenced()).toBe('');
+  expect(liveness.fenceBlockers('c')).toEqual(['b']);
+  const request = async <Answer>(_path: string, body: object) =>
+    cluster.etcd.transact(body as TransactionRequest) as Answer;
+  await new Fences(() => ({ request }), liveness).recordEnd('b');
+  expect((await cluster.pass(18)).fenced()).toBe('c');
+});
+
 test('counts no ping under old terms while new ones are unconfirmed', async () => {
   const cluster = await start('abcde', 'abc');
   cluster.voters = [...'cde'];

@@ -203,6 +203,7 @@ export class ClusterEnv implements Env {
 
   isFenced = (node: string): boolean => this.liveness.fences.has(node);
 
+  fenceBlockers = (node: string): string[] => this.liveness.fenceBlockers(node);
   fenceGrace = (): number => this.liveness.graceSeconds();
   endFenceGrace = (): void => void this.fences.endGrace();
   /** Returns the last heartbeat of a node, which states its timeouts. */

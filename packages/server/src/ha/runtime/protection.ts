@@ -145,10 +145,7 @@ export class Protection {
     }
     if (!host.isGuardRunning() || this.status?.phase === 'waiting') await this.withdrawFalseKeys(guests);
     if (guests.length > 0 && (host.isGuardRunning() || !this.isReleased)) {
-      if (!host.isGuardRunning()) {
-        await host.updateEndpoints();
-        await host.startGuard();
-      }
+      if (!host.isGuardRunning()) await this.start();
       // Sent in every round, because the guard adds guests to its list by itself when it detects a fence.
       await host.setGuests(guests);
       // The deadline depends on the guests.
@@ -157,6 +154,17 @@ export class Protection {
       this.problem = this.status?.problem || this.problem;
     }
     this.missing = undefined;
+  }
+
+  private async start(): Promise<void> {
+    const { host, fences } = this.parts;
+    try {
+      await host.updateEndpoints();
+      await host.startGuard();
+    } catch (error) {
+      if (!host.isGuardRunning()) await fences.recordEnd(host.node);
+      throw error;
+    }
   }
 
   /**

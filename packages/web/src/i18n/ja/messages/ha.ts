@@ -112,6 +112,8 @@ export const ha = {
     '「{0}」は error 状態です。原因を取り除き、ha-manager set {1} --state disabled を実行してから、もう一度起動してください。',
   'ha.cannotAttach':
     'このノードが保護されていない間は、HA ゲスト {0} のディスクを開けません。ha-manager status でノードの状態を確認してから、もう一度実行してください。',
+  'ha.fenceBlocked':
+    '次のノードからハートビートが届かないため、ノード「{0}」をフェンシングできません: {1}。これらのノードで Ryokan を起動してください。ゲストのノードの電源が切れている場合は、pvecm recover-guests も使えます',
   'ha.notGuarded': 'ノード「{0}」のウォッチドッグは、このゲストをまだ監視していません',
   'ha.ownerLeft':
     'このゲストのノード「{0}」は、クラスタに属していません。ゲストがそのノードとともにクラスタを離れた場合は、ha-manager remove {1} を実行してください。ノードの電源が切れている場合は、pvecm recover-guests {2} --powered-off 1 を実行してください',
