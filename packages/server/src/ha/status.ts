@@ -100,6 +100,8 @@ export interface ManagerStatus {
   readonly disarm?: Disarm;
   /** Ryokan extension. The date until which each service waits for its node after an outage of the cluster. */
   readonly waiting_until?: Readonly<Record<string, number>>;
+  /** Ryokan extension. How long the managers have waited for each node that has been missing since such an outage. */
+  readonly waited_seconds?: Readonly<Record<string, number>>;
 }
 
 export type AgentState = 'wait_for_agent_lock' | 'active' | 'lost_agent_lock' | 'maintenance';

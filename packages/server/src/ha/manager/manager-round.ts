@@ -96,6 +96,7 @@ export class ManagerRound {
         node_status: nodes.toRecord(services),
         service_status: services.toRecord(),
         ...nodes.requests(),
+        ...this.view.grace.toStatus(),
         ...(waiting.size > 0 ? { waiting_until: Object.fromEntries(waiting) } : {}),
         ...(this.disarm ? { disarm: this.withMaintenanceNodes(this.disarm) } : {}),
       },

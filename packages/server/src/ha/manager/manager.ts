@@ -88,8 +88,9 @@ export class Manager {
       return this.setRole(this.role === 'master' ? 'lost_manager_lock' : 'wait_for_quorum');
     if (!this.isNeeded()) return this.setRole('slave');
     if (!(await env.holdManagerLock())) return this.setRole('slave');
-    this.setRole('master');
     const before = env.managerStatus();
+    if (before && this.role !== 'master') this.grace.resume(before.value);
+    this.setRole('master');
     const round = new ManagerRound(env, before, this.memory, this.options, this.grace);
     const { status, handledCommands, failures } = await round.run();
     if (handledCommands === 0 && before && isSame(before.value, status)) return;

@@ -3,21 +3,28 @@
  * times, so a node that is still missing is more likely late than dead. Starting its guests from their replicas
  * would discard the writes since the last replication.
  *
- * Every node keeps this state, because any of them may become the manager. It only postpones recoveries, so fencing
- * does not depend on it. The fences themselves wait too (cluster/fencing/fence-grace.ts).
+ * Every node watches for outages, because any of them may become the manager. The manager stores how long it has
+ * waited, so that its successor neither starts over nor forgets a "recover now". The wait only postpones recoveries,
+ * so fencing does not depend on it. The fences themselves wait too (cluster/fencing/fence-grace.ts).
  */
 import type { ManagerEnv } from '../env.ts';
+import type { ManagerStatus } from '../status.ts';
 
 /** A shorter loss of the quorum is an etcd election, which the failure of a single node causes too. */
 const minOutageSeconds = 8;
 const defaultColdStartWaitSeconds = 300;
+/** An older status means that the cluster was down again, so the missing nodes get their full time again. */
+const maxHandoverSeconds = 45;
+/** The stored time is rounded down to this step, or the status would be written in every round. */
+const storedStepSeconds = 10;
+/** Longer than any wait. */
+const endedSeconds = 1e9;
 
 export class OutageGrace {
   /** A daemon that starts cannot know how long the quorum has been lost. */
   private lostSince: number | undefined = Number.NEGATIVE_INFINITY;
-  private returned = { time: 0, date: 0 };
-  /** Nodes that have not responded since the quorum returned. */
-  private awaited = new Set<string>();
+  /** Nodes that have not responded since the quorum returned, each with the start of its wait. */
+  private readonly awaited = new Map<string, { readonly time: number; readonly date: number }>();
 
   constructor(
     private readonly env: ManagerEnv,
@@ -31,20 +38,44 @@ export class OutageGrace {
       this.lostSince ??= env.now();
       return;
     }
-    if (this.lostSince !== undefined && env.now() - this.lostSince >= minOutageSeconds) {
-      this.returned = { time: env.now(), date: env.date() };
-      this.awaited = new Set(env.nodes().map(({ name }) => name));
-    }
+    if (this.lostSince !== undefined && env.now() - this.lostSince >= minOutageSeconds)
+      for (const { name } of env.nodes()) this.setWaited(name, 0);
     this.lostSince = undefined;
+    this.forgetReturnedNodes();
+  }
+
+  /** Continues the waits of the previous manager. */
+  resume({ timestamp, waited_seconds = {} }: ManagerStatus): void {
+    const isHandover = Math.abs(this.env.date() - timestamp) <= maxHandoverSeconds;
+    for (const [node, seconds] of Object.entries(waited_seconds))
+      if (isHandover || !this.awaited.has(node)) this.setWaited(node, seconds);
+    this.forgetReturnedNodes();
+  }
+
+  /** Stores durations instead of dates, because clocks are often corrected just after a power failure. */
+  toStatus(): Pick<ManagerStatus, 'waited_seconds'> {
+    const waited = [...this.awaited].map(([node, { time }]) => {
+      const steps = Math.floor((this.env.now() - time) / storedStepSeconds);
+      return [node, steps * storedStepSeconds] as const;
+    });
+    return waited.length === 0 ? {} : { waited_seconds: Object.fromEntries(waited) };
+  }
+
+  private setWaited(node: string, seconds: number): void {
+    this.awaited.set(node, { time: this.env.now() - seconds, date: this.env.date() - seconds });
+  }
+
+  private forgetReturnedNodes(): void {
     if (this.awaited.size === 0) return;
     // `online` is not enough: the last heartbeat before the outage looks new to a daemon that has just read it.
-    for (const { name, online, isConnected = true } of env.nodes())
-      if (online && isConnected) this.awaited.delete(name);
+    const missing = this.env.nodes().filter(({ online, isConnected = true }) => !online || !isConnected);
+    for (const node of this.awaited.keys())
+      if (!missing.some(({ name }) => name === node)) this.awaited.delete(node);
   }
 
   /** Stops waiting, at the user's request. */
   end(): void {
-    this.awaited.clear();
+    for (const node of this.awaited.keys()) this.setWaited(node, endedSeconds);
     this.env.endFenceGrace?.();
   }
 
@@ -56,8 +87,9 @@ export class OutageGrace {
   }
 
   private awaitsUntil(sid: string, node: string): number | undefined {
-    const { env, graceSeconds, returned } = this;
-    if (!this.awaited.has(node)) return undefined;
+    const { env, graceSeconds } = this;
+    const returned = this.awaited.get(node);
+    if (!returned) return undefined;
     const isReplicated = env.nodes().some(({ name }) => env.replicaAge?.(sid, name) !== undefined);
     const { coldStartWait = defaultColdStartWaitSeconds } = env.configuration();
     const seconds = isReplicated ? Math.max(graceSeconds, coldStartWait) : graceSeconds;

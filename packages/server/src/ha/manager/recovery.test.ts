@@ -96,6 +96,21 @@ it('starts the guest on its late node, and fails over without delay if that node
   expect(await run(22, 'power node3 off')).toBe('started node1 [node1]');
 });
 
+it('continues the wait for a replica when the managers restart', async () => {
+  const { run } = await powerFailure(600);
+  await run(200);
+  const restarts = ['node1', 'node2'].flatMap((node) => [`crm ${node} stop`, `crm ${node} start`]);
+  expect(await run(95, ...restarts)).toBe('started node3 []');
+  expect(await run(50)).toBe('started node1 [node1]');
+});
+
+it('waits the full time again after a second power failure', async () => {
+  const { run } = await powerFailure(600);
+  await run(200);
+  await run(60, 'power node1 off', 'power node2 off');
+  expect(await run(295, 'power node1 on', 'power node2 on')).toBe('started node3 []');
+});
+
 it('publishes the wait and ends it on recover-now', async () => {
   const { simulation, run } = await powerFailure(600);
   const waiting = () => Object.keys(simulation.world.documents.managerStatus?.value.waiting_until ?? {});
