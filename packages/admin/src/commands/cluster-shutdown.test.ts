@@ -10,7 +10,11 @@ beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] }
 afterEach(() => void vi.useRealTimers());
 
 /** Guest N has the startup order N and needs `seconds[N - 1]` to shut down. Returns the events with their times. */
-async function shutDown(seconds: readonly number[], nodes = members): Promise<string[]> {
+async function shutDown(
+  seconds: readonly number[],
+  nodes = members,
+  isReplicating = false,
+): Promise<string[]> {
   const begin = performance.now();
   const events: string[] = [];
   const record = (event: string) => void events.push(`${event} at ${(performance.now() - begin) / 1000}`);
@@ -24,7 +28,7 @@ async function shutDown(seconds: readonly number[], nodes = members): Promise<st
       await new Promise((resolve) => setTimeout(resolve, Math.min(timeout, seconds[vmid - 1] ?? 0) * 1000));
       guests = guests.filter((guest) => guest.vmid !== vmid);
     },
-    finish: async () => {},
+    finish: async () => !isReplicating || new Promise<boolean>(() => {}),
     powerOff: async (node) => record(`off ${node}`),
   };
   const done = shutDownNodes(nodes, steps, 120, () => {}).catch((error: unknown) => record(String(error)));
@@ -45,6 +49,13 @@ test.each([
     `off pve2 at ${end}`,
     `off pve1 at ${end}`,
   ]);
+});
+
+test.each([
+  [110, 120],
+  [999, 123],
+])('cuts the final replication short if a guest needs %i s, and powers off at %i s', async (seconds, end) => {
+  expect((await shutDown([seconds], members, true)).at(-1)).toBe(`off pve1 at ${end}`);
 });
 
 test('powers off the other nodes and then fails with the name of an offline node', async () => {

@@ -22,8 +22,8 @@ const defaultTimeoutSeconds = 120;
 const maxGuestSeconds = 7200;
 /** The time that a guest gets even if it is asked late, for example because it was migrating. */
 const minGuestSeconds = 3;
-/** The time that HA and the final replication get even if the guests have used up the timeout. */
-const minHaSeconds = 30;
+/** The time that HA gets to release a node even if the guests have used up the timeout. */
+const minHaSeconds = 3;
 /** The share of the timeout that is reserved for the lowest startup order, on which the other guests depend. */
 const lastOrderShare = 1 / 3;
 /** The share of the timeout for which a slow node may delay the guests of the others. */
@@ -121,7 +121,14 @@ export async function shutDownNodes(
   await onAll(async (node) => {
     // A guest that was migrating may have arrived in the meantime.
     await stop(node, await steps.runningGuests(node));
-    await steps.finish(node, Math.max(secondsLeft(), minHaSeconds));
+    const left = await steps.runningGuests(node);
+    if (left.length > 0) throw new Problem(`still running: ${left.map(({ vmid }) => vmid).join(' ')}`);
+    // Replication gets only the time that the guests have left over. A guest with an outdated replica loses no data.
+    const seconds = Math.max(secondsLeft(), minHaSeconds);
+    if (!(await within(seconds, steps.finish(node, seconds))))
+      report(
+        `node '${node}': no time is left for the final replication; its replicated guests may have to wait for this node`,
+      );
   });
   // This node goes last, because it relays the calls to the others.
   for (const isLocal of [false, true])
@@ -176,11 +183,10 @@ class NodeSteps {
     await this.client.waitForTask(upid, (warning) => note(String(warning)));
   }
 
-  async finish(node: string, timeoutSeconds: number): Promise<void> {
-    const left = await this.runningGuests(node);
-    if (left.length > 0) throw new Problem(`still running: ${left.map(({ vmid }) => vmid).join(' ')}`);
-    if (!(await waitUntil(() => this.leaveHa(node), { intervalMs: 1000, timeoutMs: timeoutSeconds * 1000 })))
-      throw new Problem('high availability or the final replication has not finished in time');
+  /** Returns whether HA has released the node and the final replication has ended. */
+  async finish(node: string, timeoutSeconds: number): Promise<boolean> {
+    const options = { intervalMs: 1000, timeoutMs: timeoutSeconds * 1000 };
+    return (await waitUntil(() => this.leaveHa(node), options)) === true;
   }
 
   async powerOff(node: string): Promise<void> {

@@ -19,6 +19,8 @@ import { replicationParts } from '../migration/replication.ts';
 
 /** Maximum time in ms that a request waits for the node to leave HA. */
 const haLeaveTimeoutMs = 10_000;
+/** Suffices to mark the replicas as outdated, with which the final replication begins. */
+const markReplicasTimeoutMs = 1000;
 const unmountTimeoutMs = 8000;
 /** A forwarded request must be answered within 30 s. */
 const voteTimeoutMs = 25_000;
@@ -49,7 +51,9 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
     },
   );
   const finalRuns = new FinalRuns(replicationParts(services));
+  let isClusterShutdown = false;
   table.on(nodeLeaveHa, async ({ ending }) => {
+    if (ending === 'cluster' || ending === 'none') isClusterShutdown = ending === 'cluster';
     const handover = services.membership.votes.announceShutdown(ending, voteTimeoutMs);
     // `leave` comes first, because it marks the node as shutting down, which keeps Ceph's hold in place.
     const [hasLeft] = await Promise.all([
@@ -58,13 +62,17 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
         isMaintenanceRequested(services.store, services.settings.node),
       ),
     ]);
-    const isDone = hasLeft && (ending === 'none' || (await finalRuns.finish(haLeaveTimeoutMs)));
     const { store, paths, log, settings } = services;
     const host = { store, paths, log, node: settings.node };
     if (ending === 'none') resumeCephFs(host);
     // systemd would unmount CephFS too late, when the nodes that are already off have cost Ceph its quorum.
-    if (ending === 'cluster' && isDone && runningVmids(paths).length === 0)
+    if (ending === 'cluster' && hasLeft && runningVmids(paths).length === 0)
       await suspendCephFs(host, unmountTimeoutMs);
+    // When a cluster shutdown powers off the machine, its timeout has passed and the targets are going down.
+    const isOverdue = isClusterShutdown && ending !== 'cluster';
+    const replicate = async () =>
+      (await finalRuns.finish(isOverdue ? markReplicasTimeoutMs : haLeaveTimeoutMs)) || isOverdue;
+    const isDone = hasLeft && (ending === 'none' || (await replicate()));
     const done: 0 | 1 = (await handover) && isDone ? 1 : 0;
     return { done };
   });
