@@ -58,6 +58,7 @@ beforeEach(async () => {
     blockingReason: () => migrationBlocker,
     recoveryBlockingReason: () => undefined,
     isGuardedOn: () => true,
+    fenceBlockers: () => [],
     configuration: () =>
       readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
   };
