@@ -99,8 +99,12 @@ async function writeInitramfs(root: string, moduleTree: string, initrd: string):
   await copyFile('/usr/bin/busybox', join(root, 'bin/busybox'));
   await symlink('busybox', join(root, 'bin/sh'));
   await symlink('bin/busybox', join(root, 'init'));
-  const order = await copyModules(moduleTree, join(root, 'lib'));
+  const order = await copyModules(moduleTree, join(root, 'lib'), modules);
   await writeScripts(root, order);
+  await packInitramfs(root, initrd);
+}
+
+export async function packInitramfs(root: string, initrd: string): Promise<void> {
   const list = (await readdir(root, { recursive: true })).sort().join('\n');
   const archive = `${initrd}.cpio`;
   await run('busybox', ['cpio', '-o', '-H', 'newc', '-R', '0:0', '-F', archive], { cwd: root, input: list });
@@ -109,7 +113,11 @@ async function writeInitramfs(root: string, moduleTree: string, initrd: string):
 }
 
 /** Copies the modules and their dependencies to `target`. Returns their file names in load order. */
-async function copyModules(moduleTree: string, target: string): Promise<string[]> {
+export async function copyModules(
+  moduleTree: string,
+  target: string,
+  names: readonly string[],
+): Promise<string[]> {
   const files = new Map<string, string>();
   for (const path of await readdir(moduleTree, { recursive: true })) {
     if (path.endsWith('.ko')) files.set(basename(path, '.ko').replaceAll('-', '_'), join(moduleTree, path));
@@ -124,7 +132,7 @@ async function copyModules(moduleTree: string, target: string): Promise<string[]
     order.push(basename(file));
     await writeFile(join(target, basename(file)), content);
   };
-  for (const name of modules) await add(name);
+  for (const name of names) await add(name);
   return order;
 }
 

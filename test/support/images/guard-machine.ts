@@ -1,0 +1,49 @@
+/** The tiny guest with the HA guard, a watchdog, nftables, and the kernel's NFS client and server. */
+import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { projectRoot } from '../node/node.ts';
+import { cachedAsset } from './asset-cache.ts';
+import { cloudKernel, packageVersions, unpackKernel } from './debian-packages.ts';
+import { buildTinyGuest, copyModules, packInitramfs } from './tiny-guest.ts';
+
+/** nf_tables needs a CRC32C implementation, but does not declare it as a dependency. */
+const modules = ['crc32c_generic', 'nf_tables', 'nfsv4', 'nfsd', 'softdog'];
+const programs = ['/usr/sbin/nft', '/usr/bin/socat'];
+
+/** Writes the initramfs to `folder`. In the machine, `sh /modules/load` loads the additional modules. */
+export async function buildGuardMachine(
+  cacheDir: string,
+  folder: string,
+): Promise<{ kernel: string; initrd: string }> {
+  const tiny = await buildTinyGuest(cacheDir);
+  const initrd = join(folder, 'initrd.img');
+  await cp(join(projectRoot, 'dist/ryokan-guard'), join(folder, 'root/bin/ryokan-guard'));
+  await packInitramfs(join(folder, 'root'), initrd);
+  // The kernel unpacks concatenated archives one after the other.
+  const archives = [tiny.initrd, await buildTools(cacheDir), initrd];
+  await writeFile(initrd, Buffer.concat(await Promise.all(archives.map((path) => readFile(path)))));
+  return { kernel: tiny.kernel, initrd };
+}
+
+async function buildTools(cacheDir: string): Promise<string> {
+  const kernel = await cloudKernel();
+  const built = await cachedAsset(cacheDir, {
+    name: 'guard-machine',
+    inputs: { revision: 1, kernel, modules, packages: await packageVersions(['nftables', 'socat']) },
+    async build(directory) {
+      const [root, unpacked] = [join(directory, 'root'), join(directory, 'kernel')];
+      const target = join(root, 'modules');
+      for (const path of [target, unpacked]) await mkdir(path, { recursive: true });
+      await unpackKernel(kernel, unpacked);
+      const order = await copyModules(join(unpacked, 'lib/modules', kernel.release), target, modules);
+      await writeFile(join(target, 'load'), order.map((name) => `insmod /modules/${name}\n`).join(''));
+      const libraries = (await run('ldd', programs)).stdout.match(/\/\S+(?= \()/g) ?? [];
+      for (const path of new Set([...programs, ...libraries]))
+        await cp(path, join(root, path), { dereference: true });
+      await packInitramfs(root, join(directory, 'tools.img'));
+      for (const path of [root, unpacked]) await rm(path, { recursive: true });
+    },
+  });
+  return join(built, 'tools.img');
+}
