@@ -5,6 +5,7 @@
  *
  * @module-tag safety
  */
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
@@ -126,10 +127,13 @@ test(
   'continues HA guests in the same process after all switches were down',
   async () => {
     const pid = await guestPid();
+    const daemonLog = () => readFileSync(join(dataPaths(nodes[2].data).log, 'daemon.log'), 'utf8');
+    const logStart = daemonLog().length;
     await Promise.all(nodes.map((node) => node.setCable('down')));
     try {
       await sleep(outageMs);
       expect(await guardPhase()).toBe('frozen');
+      expect(daemonLog().slice(logStart)).not.toMatch(/etcd starts again|kill -CONT/);
     } finally {
       await Promise.all(nodes.map((node) => node.setCable('up')));
     }

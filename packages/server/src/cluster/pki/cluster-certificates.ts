@@ -13,6 +13,7 @@ import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { isIp, isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { assignedAddresses } from '../../host/net/assigned-addresses.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 
@@ -88,9 +89,14 @@ export function ownAddresses(): string[] {
     .filter((address) => !isIpv6(address) || scopeOf(address) !== 'link-local');
 }
 
-/** Returns whether the address currently belongs to this host. Always true for a host name. */
+/** Returns whether the address belongs to this host, even if its link is down. Always true for a host name. */
 export function isOwnAddress(address: string): boolean {
-  return !isIp(address) || scopeOf(address) === 'loopback' || ownAddresses().includes(address);
+  return (
+    !isIp(address) ||
+    scopeOf(address) === 'loopback' ||
+    ownAddresses().includes(address) ||
+    assignedAddresses().includes(address)
+  );
 }
 
 /**
