@@ -63,7 +63,7 @@ export async function withQmp<T>(
     );
   const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, waiting).catch((cause: unknown) => {
     const process = vmProcess(services.paths, vmid);
-    throw process ? qemuUnresponsiveError(vmid, process, cause) : cause;
+    throw process ? qemuUnresponsiveError(services, vmid, process, cause) : cause;
   });
   try {
     return await work(qmp);

@@ -8,9 +8,18 @@ import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { TemporaryError } from '../../../tasks/temporary-error.ts';
 import { readableSize } from '../../../util/readable-size.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { isFrozenByHa } from '../../core/ha-start.ts';
+
+type Services = Pick<GuestServices, 'store'>;
 
 /** Explains why QEMU is unresponsive, based on the state of its process. */
-export function unresponsiveQemuText({ pid }: ProcessId): Text {
+export function unresponsiveQemuText(services: Services, vmid: number, { pid }: ProcessId): Text {
+  // Continuing this process by hand could run the VM on two nodes.
+  if (isFrozenByHa(services, vmid, pid))
+    return msg(
+      'qemu.silentFrozen',
+    )`QEMU does not respond: its process ${pid} is frozen, which HA does while the node has no contact with the cluster. Check 'ha-manager status', and do not continue the process by hand`;
   const state = processStat(pid)?.state;
   if (state === 'T' || state === 't')
     return msg(
@@ -26,10 +35,15 @@ export function unresponsiveQemuText({ pid }: ProcessId): Text {
 }
 
 /** Creates the error for an operation that needs a response from an unresponsive QEMU. */
-export const qemuUnresponsiveError = (vmid: number, process: ProcessId, cause?: unknown) =>
+export const qemuUnresponsiveError = (
+  services: Services,
+  vmid: number,
+  process: ProcessId,
+  cause?: unknown,
+) =>
   new TemporaryError(
     'unavailable',
-    msg('qemu.runsSilently')`VM ${vmid} is running, but ${unresponsiveQemuText(process)}`,
+    msg('qemu.runsSilently')`VM ${vmid} is running, but ${unresponsiveQemuText(services, vmid, process)}`,
     {
       context: { vmid },
       cause,

@@ -202,7 +202,7 @@ export class GuestWatch {
     const process = vmProcess(this.services.paths, this.vmid);
     if (!process) return;
     this.silent = true;
-    this.currentProblem = unresponsiveQemuText(process);
+    this.currentProblem = unresponsiveQemuText(this.services, this.vmid, process);
     this.services.log.warn(
       { vmid: this.vmid, reason: String(this.currentProblem) },
       'a guest does not answer',

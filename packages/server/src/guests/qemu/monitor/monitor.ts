@@ -141,7 +141,7 @@ export class QemuMonitor {
   warning(vmid: number): AnyText | undefined {
     const guest = this.guests.get(vmid);
     if (!guest) return this.outages.reason(vmid);
-    return guest.watch ? guest.watch.warning : unresponsiveQemuText(guest.process);
+    return guest.watch ? guest.watch.warning : unresponsiveQemuText(this.services, guest.vmid, guest.process);
   }
 
   /**
@@ -153,10 +153,11 @@ export class QemuMonitor {
     const deadline = Date.now() + connectTimeoutMs;
     for (;;) {
       const guest = this.guests.get(vmid);
-      if (guest && (!guest.watch || guest.watch.silent)) throw qemuUnresponsiveError(vmid, guest.process);
+      if (guest && (!guest.watch || guest.watch.silent))
+        throw qemuUnresponsiveError(this.services, vmid, guest.process);
       if (guest?.watch) return guest.watch.qmp;
       const process = requireRunningVm(this.services, vmid);
-      if (Date.now() >= deadline) throw qemuUnresponsiveError(vmid, process);
+      if (Date.now() >= deadline) throw qemuUnresponsiveError(this.services, vmid, process);
       await this.connected(deadline - Date.now());
     }
   }
@@ -229,7 +230,7 @@ export class QemuMonitor {
     if (!process || this.closed) return;
     this.guests.set(vmid, { vmid, process, watch: undefined });
     this.services.log.warn(
-      { vmid, reason: String(unresponsiveQemuText(process)) },
+      { vmid, reason: String(unresponsiveQemuText(this.services, vmid, process)) },
       'a guest does not answer',
     );
     this.onChange(vmid);
