@@ -7,8 +7,7 @@ import { cachedAsset } from './asset-cache.ts';
 import { cloudKernel, packageVersions, unpackKernel } from './debian-packages.ts';
 import { buildTinyGuest, copyModules, packInitramfs } from './tiny-guest.ts';
 
-/** nf_tables needs a CRC32C implementation, but does not declare it as a dependency. */
-const modules = ['crc32c_generic', 'nf_tables', 'nfsv4', 'nfsd', 'softdog'];
+const modules = ['nf_tables', 'nfsv4', 'nfsd', 'softdog'];
 const programs = ['/usr/sbin/nft', '/usr/bin/socat'];
 
 /** Writes the initramfs to `folder`. In the machine, `sh /modules/load` loads the additional modules. */
