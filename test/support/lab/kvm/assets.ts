@@ -1,6 +1,6 @@
 /** Builds the files of the KVM machine and its guests, at native speed. */
-import { readFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../../packages/server/src/host/process/exec.ts';
 import { inProject } from '../../../../scripts/checkout.ts';
@@ -27,6 +27,25 @@ export async function machineImage(): Promise<string> {
     inputs: { revision: 1, layers: await debian13Layers('node'), sources },
     build: (output) => runBuildScript(output, 'build-image.sh'),
   });
+}
+
+/**
+ * Copies Debian 13's QEMU and removes one instruction, which is much faster than compiling it. In QEMU 10.0, `helper_vmrun`
+ * (target/i386/tcg/system/svm_helper.c) leaves `exception_index` set after it has injected an interrupt. The nested guest
+ * then receives the interrupt again, even with interrupts disabled, and deadlocks. The QEMU under test is not changed.
+ */
+export async function writeEmulator(path: string): Promise<void> {
+  const candidates = (await debian13Layers('node')).map((layer) => join(layer, 'usr/bin/qemu-system-x86_64'));
+  const program = await readFile(candidates.find((file) => existsSync(file)) ?? '');
+  const storeErrorCode = Buffer.from('4489abe0330000', 'hex');
+  const storeExceptionIndex = Buffer.from('89b310d7ffff', 'hex');
+  const pattern = Buffer.concat([storeErrorCode, storeExceptionIndex]);
+  const offset = program.indexOf(pattern);
+  if (offset < 0 || offset !== program.lastIndexOf(pattern))
+    throw new Error("QEMU has changed. Compare this patch with 'objdump --disassemble=helper_vmrun'");
+  const nop = 0x90;
+  program.fill(nop, offset + storeErrorCode.length, offset + pattern.length);
+  await writeFile(path, program, { mode: 0o755 });
 }
 
 /** Returns a folder with the ZFS modules for a kernel release. */

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts Debian 13's QEMU in the background. Runs in new mount and network namespaces, which end with QEMU.
+# Starts FOLDER/qemu with Debian 13's libraries in the background. Runs in new mount and network namespaces, which end with QEMU.
 # Usage: emulator.sh FOLDER IMAGE LOWER_DIRS QEMU_ARGUMENT...
 # QEMU sees FOLDER at /mnt and IMAGE at /media.
 set -eu
@@ -8,6 +8,7 @@ mkdir -p "$root"
 mount -t overlay -o "lowerdir=$3,redirect_dir=follow" overlay "$root"
 mount --bind "$1" "$root/mnt"
 mount --bind -o ro "$2" "$root/media"
+mount --bind "$1/qemu" "$root/usr/bin/qemu-system-x86_64"
 mount --bind /dev "$root/dev"
 mount -t proc -o ro proc "$root/proc"
 shift 3

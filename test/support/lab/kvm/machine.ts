@@ -13,7 +13,13 @@ import { writeBusyboxTemplate } from '../../images/busybox-template.ts';
 import { waitFor } from '../../node/wait.ts';
 import { buildPackages } from '../../package/debian-packages.ts';
 import { qmp } from '../../vm/qmp.ts';
-import { machineImage, sourceFolder, writeDebian13Template, writeGuestImage } from './assets.ts';
+import {
+  machineImage,
+  sourceFolder,
+  writeDebian13Template,
+  writeEmulator,
+  writeGuestImage,
+} from './assets.ts';
 
 /** Address of the test host in the machine's network. */
 export const outsideAddress = '192.0.2.1';
@@ -160,6 +166,7 @@ export class KvmMachine {
   private async powerOn(): Promise<void> {
     const image = await machineImage();
     if (!existsSync(join(this.folder, 'root.qcow2'))) await this.createFiles(image);
+    await writeEmulator(join(this.folder, 'qemu'));
     const layers = (await debian13Layers('node')).join(':');
     const script = join(sourceFolder, 'emulator.sh');
     await run('unshare', [
