@@ -80,8 +80,6 @@ test('a VM answers through an SR-IOV virtual function while the host keeps the a
   expect(await machine.run(drivers)).toBe('igb\nigbvf\nigbvf');
 });
 
-// The tests below have not had a complete run yet; see docs/testing.md.
-
 test('a VM in huge pages writes 512-byte sectors to a directory and LVM-thin on 4Kn disks', async () => {
   const pages = 'cat /sys/kernel/mm/hugepages/hugepages-2048kB/{nr,free}_hugepages';
   for (const type of ['directory', 'lvmthin'] as const) {
@@ -107,6 +105,14 @@ test('a VM in huge pages writes 512-byte sectors to a directory and LVM-thin on 
   expect(await machine.run(pages)).toBe('128\n0');
   await machine.run('qm stop 103');
   expect(await machine.run(pages)).toBe('0\n0');
+});
+
+test('a VM starts from folders that an earlier release or Proxmox VE has left closed to QEMU', async () => {
+  await machine.run(`chmod 750 /mnt/pve
+    chmod 740 /mnt/pve/directory/images/103
+    pvesm set directory --content images
+    qm start 103
+    qm stop 103`);
 });
 
 test("a Debian 13 container with the CLI's defaults boots under AppArmor without failed units", async () => {

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { chmod, type FileHandle, mkdir, open, rename, unlink } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 
 export interface Owner {
   readonly uid: number;
@@ -94,6 +94,17 @@ export async function makeFolders(path: string, mode: number): Promise<string | 
     await mkdir(path, { mode });
     return created ?? path;
   }
+}
+
+/**
+ * Creates a directory and its missing parents with mode 0755. The daemon's umask would lock out QEMU and other services
+ * that do not run as root. Existing directories keep their mode.
+ */
+export async function makePublicFolders(path: string): Promise<void> {
+  const topmost = await makeFolders(resolve(path), 0o755);
+  if (topmost === undefined) return;
+  for (let folder = resolve(path); folder.length >= topmost.length; folder = dirname(folder))
+    await chmod(folder, 0o755);
 }
 
 export interface FolderOptions {

@@ -1,7 +1,6 @@
 /** Writes host system files that the node changes on request. */
-import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { writeFileAtomic } from './files.ts';
+import { makePublicFolders, writeFileAtomic } from './files.ts';
 
 /**
  * Returns the path of a file under /etc. Tests set RYOKAN_ETC to another directory so that they never modify
@@ -11,6 +10,6 @@ export const systemFile = (name: string): string => join(process.env.RYOKAN_ETC 
 
 /** Atomically replaces a system file. */
 export async function writeSystemFile(path: string, text: string): Promise<void> {
-  mkdirSync(dirname(path), { recursive: true });
+  await makePublicFolders(dirname(path));
   await writeFileAtomic(path, text);
 }

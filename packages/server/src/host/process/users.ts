@@ -38,6 +38,12 @@ export function findGroup(name: string): Group | undefined {
 }
 
 /**
+ * Returns the only group that QEMU has: `kvm`, which owns /dev/kvm, or the user's own group if `kvm` does not exist.
+ * Node.js drops supplementary groups when it switches users.
+ */
+export const guestGroupId = (user: Owner): number => findGroup('kvm')?.gid ?? user.gid;
+
+/**
  * Creates both system users and grants guests access to /dev/kvm. Idempotent. Returns one line for each
  * change made.
  */

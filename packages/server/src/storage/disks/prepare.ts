@@ -3,11 +3,10 @@
  * that is not empty.
  */
 import { existsSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { syncFolder, writeFileAtomic } from '../../host/files.ts';
+import { makePublicFolders, syncFolder, writeFileAtomic } from '../../host/files.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { run } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
@@ -198,7 +197,7 @@ export async function createDirectory(
   );
   const { stdout } = await run('blkid', ['--output', 'value', '--match-tag', 'UUID', part]);
   const unit = { path, device: `/dev/disk/by-uuid/${stdout.trim()}`, type: filesystem, options: 'defaults' };
-  await mkdir(path, { recursive: true });
+  await makePublicFolders(path);
   await writeFileAtomic(join(unitFolder, mountUnitName(path)), mountUnitText(name, unit));
   await syncFolder(unitFolder);
   if (hasSystemd()) {

@@ -5,10 +5,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFile, rename, rm, symlink } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ensureDir, readDirOrEmpty } from '../../host/files.ts';
+import { makePublicFolders, readDirOrEmpty } from '../../host/files.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 
 export interface MappedPool {
@@ -73,12 +73,7 @@ export class KernelMappings {
     }
     const link = this.path(name);
     const staged = `${link}.${randomBytes(4).toString('hex')}`;
-    // `ensureDir` overrides the umask only for the last directory, and the guest user must pass through all.
-    let folder = join(this.root, 'dev');
-    for (const part of relative(folder, dirname(link)).split('/')) {
-      folder = join(folder, part);
-      await ensureDir(folder);
-    }
+    await makePublicFolders(dirname(link));
     await symlink(mapping.device, staged);
     await rename(staged, link);
     await grantDeviceToGuestUser(link);

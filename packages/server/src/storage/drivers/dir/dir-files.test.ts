@@ -19,8 +19,9 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
+import * as users from '../../../host/process/users.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { UndoArgs } from '../../../tasks/undo.ts';
 import type { StorageDriver } from '../../driver.ts';
@@ -50,12 +51,15 @@ describe('files of a dir storage', () => {
   it.skipIf(process.getuid?.() !== 0).each([0o710, 0o740])(
     'opens an image folder with mode %i to the guest user, but not to others',
     async (mode) => {
+      const kvmGroupId = 993;
+      const group = vi.spyOn(users, 'guestGroupId').mockReturnValue(kvmGroupId);
+      onTestFinished(() => group.mockRestore());
       const folder = join(path, 'images/100');
       await mkdir(folder, { recursive: true });
       await chmod(folder, mode);
       await driver.prepare?.(await driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
       const found = await stat(folder);
-      expect([found.uid, found.gid, found.mode & 0o777]).toEqual([0, 4712, mode | 0o010]);
+      expect([found.uid, found.gid, found.mode & 0o777]).toEqual([0, kvmGroupId, mode | 0o010]);
     },
   );
 

@@ -10,6 +10,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, makeFolders, type Owner, openForSync, syncFolder } from '../../../host/files.ts';
+import { guestGroupId } from '../../../host/process/users.ts';
 import { freeDiskNumber, imagePrefix, type Naming } from '../../images/image-names.ts';
 import type { DirLayout } from './dir-layout.ts';
 
@@ -72,6 +73,16 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
   // template/iso.
   for (let directory = path; directory.length >= firstCreated.length; directory = dirname(directory))
     await chmod(directory, mode);
+}
+
+/**
+ * Earlier releases created /mnt/pve with mode 0750, so QEMU could not open the files of any storage below it. Any other
+ * mode or group was chosen by the administrator and stays.
+ */
+export async function repairMountParent(root: string, parent = '/mnt/pve'): Promise<void> {
+  if (!root.startsWith(parent + sep)) return;
+  const { mode, gid } = await lstat(parent);
+  if ((mode & 0o7777) === 0o750 && gid === process.getgid?.()) await chmod(parent, 0o751);
 }
 
 /**
@@ -169,7 +180,7 @@ export async function openFoldersToGuestUser(root: string, image: string, owner:
     if (stats.gid !== 0) continue;
     // The group changes last, so that an interrupted change is repeated.
     await chmod(path, (stats.mode & 0o7757) | constants.S_IXGRP)
-      .then(() => lchown(path, 0, owner.gid))
+      .then(() => lchown(path, 0, guestGroupId(owner)))
       .catch(() => {});
   }
 }

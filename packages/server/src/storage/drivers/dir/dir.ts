@@ -56,6 +56,7 @@ import {
   finalizeFile,
   makeFolder,
   openFoldersToGuestUser,
+  repairMountParent,
   statInside,
   takeImageName,
 } from './dir-files.ts';
@@ -143,6 +144,8 @@ class DirDriver implements StorageDriver {
     const { root } = this.layout;
     if (this.mayCreate('create-base-path')) await makeFolder(root, root, 0o755);
     else await statfs(root);
+    // A read-only system disk must not take the storage offline.
+    await repairMountParent(root).catch(() => {});
     if (!this.mayCreate('create-subdirs')) return;
     for (const content of ['images', ...fileContents] as const) {
       // A full storage must stay available, so that the user can delete from it.

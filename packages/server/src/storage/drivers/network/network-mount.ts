@@ -3,7 +3,7 @@
  * nothing is mounted.
  */
 
-import { mkdir, rmdir } from 'node:fs/promises';
+import { rmdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -11,7 +11,7 @@ import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
+import { ensureDir, makePublicFolders, writeFileAtomic } from '../../../host/files.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
@@ -204,7 +204,7 @@ export class NetworkMount {
       );
     }
     await assertReachable();
-    await mkdir(point, { recursive: true });
+    await makePublicFolders(point);
     await setImmutable(point, true);
     try {
       await attach();
