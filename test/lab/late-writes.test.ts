@@ -68,7 +68,8 @@ function startNfsServer(): Promise<string> {
     // A delegation would delay the writes on the NAS itself, which stand in for the guest's new instance.
     'sysctl -w fs.leases-enable=0',
     'mount -t tmpfs nas /nas && mount -t nfsd nfsd /proc/fs/nfsd && cd /proc/fs/nfsd',
-    'echo "-3 +4" > versions && echo tcp 2049 > portlist && echo 2 > threads && echo Y > v4_end_grace',
+    'mkdir -p /var/lib/nfs/v4recovery && echo 10 > nfsv4gracetime',
+    'echo "-3 +4" > versions && echo tcp 2049 > portlist && echo 2 > threads',
     `echo nfsd ${nodeAddress} ${expiry} node > /proc/net/rpc/auth.unix.ip/channel`,
     `echo node /nas ${expiry} ${fsidAndNoSubtreeCheck} 0 0 0 > /proc/net/rpc/nfsd.export/channel`,
     `echo node 1 '\\x00000000' ${expiry} /nas > /proc/net/rpc/nfsd.fh/channel`,
@@ -85,7 +86,8 @@ beforeAll(async () => {
     `mount -t nfs4 -o vers=4.2,hard,addr=${nasAddress},clientaddr=${nodeAddress} ${nasAddress}:/ /nas`,
     'sysctl -w vm.dirty_writeback_centisecs=0',
     'mount -t cgroup2 none /sys/fs/cgroup && mkfifo /heartbeat',
-    `(ryokan-guard serve /guard /dev/watchdog 600000 ${watchdogSeconds} /sys/fs/cgroup -- sh -c 'cat <> /heartbeat' &)`,
+    // The guard would restart a heartbeat process that closes its input, so descriptor 3 keeps it open.
+    `(ryokan-guard serve /guard /dev/watchdog 600000 ${watchdogSeconds} /sys/fs/cgroup -- sh -c 'cat 3<&0 <> /heartbeat' &)`,
   );
 }, 600_000);
 
