@@ -52,14 +52,11 @@ beforeAll(async () => {
     NUT_CONFPATH: folder,
     NUT_STATEPATH: folder,
     NUT_ALTPIDPATH: folder,
-    LD_LIBRARY_PATH: join(files, 'usr/lib/x86_64-linux-gnu'),
+    LD_LIBRARY_PATH: ['lib', 'usr/lib'].map((path) => join(files, path, 'x86_64-linux-gnu')).join(':'),
   };
-  const network = `--net=/proc/${await node.daemonPid()}/ns/net`;
   for (const [program, ...args] of [['dummy-ups', '-a', 'rack'], ['upsd']]) {
     const command = [`${files}/usr/lib/nut/${program}`, ...args, '-F', '-u', 'root'];
-    processes.push(
-      spawn('nsenter', [network, 'setpriv', '--pdeathsig', 'KILL', ...command], { env, stdio: 'ignore' }),
-    );
+    processes.push(spawn('setpriv', ['--pdeathsig', 'KILL', ...command], { env, stdio: 'ignore' }));
   }
 }, 300_000);
 

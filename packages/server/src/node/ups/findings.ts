@@ -40,10 +40,10 @@ export function upsFindings(unit: UpsUnit, settings: UpsSettings, now: number): 
   else if (now - onBatterySince >= minOutageSeconds)
     add('power', 'warning', msg('ups.onBattery')`The UPS '${source}' is running on battery.`, outageRemedy);
 
-  if (isSilent(unit, now) || !reading)
+  if (isSilent(unit, now))
     add(
       'contact',
-      isSilent(unit, now) ? 'warning' : 'unknown',
+      'warning',
       msg('ups.unreadable')`The state of the UPS '${source}' cannot be read.`,
       msg(
         'ups.unreadableRemedy',

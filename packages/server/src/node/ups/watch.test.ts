@@ -83,6 +83,13 @@ it.each<[string, string, Script, string[]]>([
   expect(await simulate(option, script)).toEqual({ shutdown: '', findings });
 });
 
+it('announces nothing if the NUT server starts after the node, or during a self-test', async () => {
+  let changes = 0;
+  const script: Script = (now) => (now < 30 ? undefined : [now >= 100 && now <= 110 ? 'OB' : 'OL', 900]);
+  await simulate('a@h', script, { onFindingsChanged: () => void changes++ });
+  expect(changes).toBe(0);
+});
+
 it('lets a preceding node start the shutdown, and takes over if that does not end', async () => {
   expect((await simulate('a@h', draining, { rank: () => 1 })).shutdown).toBe('cluster at 620 within 120');
   expect((await simulate('a@h', draining, { isShuttingDown: () => true })).shutdown).toBe(

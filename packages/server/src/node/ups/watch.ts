@@ -59,6 +59,11 @@ export class UpsWatch {
     return this.findingsOf(await this.polledSettings());
   }
 
+  /** Findings take a while to reappear after a restart, so only a reading on mains power can resolve them. */
+  canResolve(): boolean {
+    return this.units.every(({ reading, onBatterySince }) => reading && onBatterySince === undefined);
+  }
+
   async status(): Promise<ResultOf<typeof nodeUps>> {
     const settings = await this.polledSettings();
     if (!settings) return [];
