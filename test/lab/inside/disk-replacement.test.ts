@@ -46,14 +46,14 @@ function replace(member: string, disk: string, stopsAt?: string): Promise<void> 
 
 /** Returns the installer's plan with smaller volumes, because md copies all of a partition. */
 function smallPlan(kind: 'md' | 'btrfs'): Plan {
-  const names = ['ubdb', 'ubdc'];
+  const names = ['xvdb', 'xvdc'];
   const setup =
     kind === 'md'
       ? ({ md: { raid: 'raid1' } } as const)
       : ({ filesystem: 'btrfs', btrfs: { raid: 'raid1' } } as const);
   const inventory = sampleInventory({ bootMode: 'bios', disks: names.map((name) => sampleDisk(name, 8)) });
   const plan = accepted(makePlan(sampleAnswer({ 'disk-list': names, ...setup }), inventory));
-  const sizeBytes = (kind === 'md' ? 700 : 3000) * MiB;
+  const sizeBytes = (kind === 'md' ? 160 : 3000) * MiB;
   return {
     ...plan,
     boot: { ...plan.boot, kernelArguments: [...plan.boot.kernelArguments, 'console=ttyS0', 'init=/report'] },
@@ -65,15 +65,25 @@ function smallPlan(kind: 'md' | 'btrfs'): Plan {
       ...plan.volumeGroup,
       volumes: plan.volumeGroup.volumes.map((volume) => ({
         ...volume,
-        sizeBytes: (volume.name === 'root' ? 660 : 8) * MiB,
+        sizeBytes: (volume.name === 'root' ? 140 : 8) * MiB,
       })),
     },
   };
 }
 
+/** Copying /usr would take minutes. The mirror gets only the programs of the report, and the rest is mounted. */
+const copySystem = `cd /target
+mkdir -p host root tmp usr/bin usr/lib usr/lib64 usr/sbin var/lib/dpkg/updates
+cp -a --parents /bin /sbin /lib /lib64 /boot /etc /var/cache/debconf .
+cp --parents /var/lib/dpkg/status /var/lib/dpkg/info/format /var/lib/dpkg/info/grub-pc.* .
+rm -r etc/grub.d/[2-4]*
+programs='/bin/sh /bin/busybox /bin/findmnt'
+cp --parents $programs $(ldd $programs | grep -o '/lib[^ ]*' | sort -u) .
+mount --bind /usr usr`;
+
 const report = `#!/bin/sh
-echo "booted: $(cat /written), ESP $(findmnt --fstab --evaluate --noheadings --output SOURCE /boot/efi)"
-sleep 1
+echo "booted: $(busybox cat /written), ESP $(findmnt --fstab --evaluate --noheadings --output SOURCE /boot/efi)"
+busybox sleep 1
 busybox poweroff -f
 `;
 
@@ -90,7 +100,7 @@ it.each(['md', 'btrfs'] as const)('installs on %s', async (kind) => {
   await partitionDisks(machine, plan.disks);
   const fileSystems = await createFileSystems(machine, plan);
   await mountFileSystems(machine, fileSystems.slice(0, 1));
-  await shell('mount -t tmpfs none /usr/lib/modules; cp -ax /. /target; umount /usr/lib/modules');
+  await shell(copySystem);
   await mountFileSystems(machine, fileSystems.slice(1));
   await mountKernelFileSystems(machine);
   await configureSystem(machine, plan, { rootPassword: { hashed: '*' } }, fileSystems);
@@ -102,7 +112,7 @@ it.each(['md', 'btrfs'] as const)('installs on %s', async (kind) => {
   if (plan.mirror) await run('mdadm', ['--wait', plan.mirror.path], { okCodes: [0, 1] });
 });
 
-const [survivor, second, third, small] = ['/dev/ubdb', '/dev/ubdc', '/dev/ubdd', '/dev/ubde'];
+const [survivor, second, third, small] = ['/dev/xvdb', '/dev/xvdc', '/dev/xvdd', '/dev/xvde'];
 
 async function expectBootsFrom(...disks: string[]): Promise<void> {
   expect(await states()).toEqual(disks.map((disk) => `${disk} ok`));

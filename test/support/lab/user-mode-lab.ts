@@ -6,7 +6,7 @@
  * has no ZFS and only one CPU.
  */
 import { appendFileSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
@@ -72,6 +72,8 @@ export interface UserModeOptions {
    * temporary disk or the path of a persistent image.
    */
   readonly disks: readonly (number | string)[];
+  /** Names the disks /dev/xvdb and so on. Neither GRUB nor the node's list of disks knows the usual names. */
+  readonly hasXenNames?: boolean;
   /** Timeout in seconds. */
   readonly timeout: number;
   /** Called for each line of output as it arrives. */
@@ -92,11 +94,20 @@ export async function runInUserMode(
     const first = join(folder, 'init');
     await writeFile(first, steps.padEnd(Math.ceil(Buffer.byteLength(steps) / 512) * 512, '\n'));
     const last = options.disks.length + 1;
+    const prefix = options.hasXenNames ? '/dev/xvd' : '/dev/ubd';
     return [
       ...[`ubd0=${join(folder, 'root')},${join(image, 'root.ext4')}`, `ubd${last}=${first}`],
-      ...['root=/dev/ubda', 'rw', 'init=/bin/bash', '--', `/dev/ubd${String.fromCharCode(97 + last)}`],
+      ...[`root=${prefix}a`, 'rw', 'init=/bin/bash', '--', `${prefix}${String.fromCharCode(97 + last)}`],
     ];
   });
+}
+
+/** The kernel has no option for the names of its disks, so this replaces their format string. */
+async function copyWithXenNames(program: string, copy: string): Promise<string> {
+  const bytes = await readFile(program);
+  bytes.write('xvd', bytes.indexOf('ubd%c\0'));
+  await writeFile(copy, bytes, { mode: 0o755 });
+  return copy;
 }
 
 /**
@@ -105,7 +116,7 @@ export async function runInUserMode(
  */
 async function runKernel(
   kernel: string,
-  { disks, timeout, onLine = () => {} }: UserModeOptions,
+  { disks, hasXenNames, timeout, onLine = () => {} }: UserModeOptions,
   prepare: (folder: string) => Promise<readonly string[]>,
 ): Promise<string> {
   const folder = await mkdtemp('/tmp/ryokan-user-mode-');
@@ -124,7 +135,8 @@ async function runKernel(
       ...(await prepare(folder)),
     ];
     const env = { ...process.env, TMPDIR: '/dev/shm' };
-    const program = join(kernel, 'usr/bin/linux.uml');
+    const original = join(kernel, 'usr/bin/linux.uml');
+    const program = hasXenNames ? await copyWithXenNames(original, join(folder, 'linux.uml')) : original;
     const lines: string[] = [];
     const collectLine = (line: string) => {
       lines.push(line);

@@ -4,7 +4,7 @@ import { type LocalCommand, singleParam } from '../../local-command.ts';
 import { bytes, isRecord, machineReadableText } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
-import { followAndReport } from '../../task-follow.ts';
+import { followAndReport, upidNode } from '../../task-follow.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -87,6 +87,7 @@ export const diskReplaceCommand: LocalCommand = {
       singleParam(parsed, 'yes') === '1' ? 'yes' : await ask(session, `${planText(plan)}Continue (yes/no)? `);
     if (!/^y(?:es)?$/i.test(answer.trim())) throw new LocalError('Nothing was changed');
     const { data } = await api.call('POST', `${base}/replace`, params);
+    if (upidNode(data) === undefined) return exitCode.ok;
     return followAndReport(session, String(data), output.quiet ? () => {} : system.out);
   },
 };

@@ -75,7 +75,7 @@ export const isBusy = (disk: Disk): boolean => disk.usage.length > 0;
 
 /** Returns true for physical disks. Excludes loop devices, RAM disks and guest volumes. */
 const isDisk = ({ path, type, size }: BlockDevice): boolean =>
-  type === 'disk' && size > 0 && /^\/dev\/(?:[hsv]d|xvd|ubd|nvme|mmcblk)/.test(path);
+  type === 'disk' && size > 0 && /^\/dev\/(?:[hsv]d|xvd|nvme|mmcblk)/.test(path);
 
 /** Returns the disks, each followed by its partitions. */
 export function disksOf(devices: readonly BlockDevice[], owners: DiskOwners): Disk[] {

@@ -41,9 +41,14 @@ function poolFinding(
     subject: `pool/${name}`,
     evidence,
     magnitude,
-    remedy: msg(
-      'health.poolRemedy',
-    )`Check the backups, then find the faulty disk with '${command}' and replace it.`,
+    remedy:
+      kind !== 'LVM'
+        ? msg(
+            'disk.poolRemedy',
+          )`Check the backups, find the faulty disk with '${command}', and replace it with 'pvenode disk replace' or on the node's Disks page.`
+        : msg(
+            'health.poolRemedy',
+          )`Check the backups, then find the faulty disk with '${command}' and replace it.`,
   });
 }
 

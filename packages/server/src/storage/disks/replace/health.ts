@@ -7,6 +7,7 @@ export const bootLoadersCheck = (isReplacing: () => boolean): HealthCheck => ({
   id: 'boot-loaders',
   intervalMs: 15 * 60_000,
   inputs: () => `${isReplacing()} ${readBootPartitions().join()}`,
+  canCheck: () => !isReplacing(),
   async run() {
     if (readBootPartitions().length === 0 || isReplacing()) return [];
     const members = (await listMembers(['md', 'btrfs'])).filter(({ state }) => state === 'unbootable');

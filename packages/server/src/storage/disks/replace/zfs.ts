@@ -25,7 +25,10 @@ export async function readZfsArrays(): Promise<DiskArray[]> {
   return pools.map((pool, index) => arrayOf(pool, membersOf(pool, guids[index]?.children ?? [])));
 }
 
-function membersOf(group: Pick<PoolDevice, 'name' | 'children'>, guids: readonly PoolDevice[]): Member[] {
+export function membersOf(
+  group: Pick<PoolDevice, 'name' | 'children'>,
+  guids: readonly PoolDevice[],
+): Member[] {
   return (group.children ?? []).flatMap((child, index) => {
     const guid = guids[index];
     // The sections of cache devices and idle spares have no state. Those devices hold nothing to rebuild.
