@@ -110,7 +110,7 @@ Ryokan, a virtualization platform for Debian.
                              Used by the services of a node from the ISO: completes the setup, and shows the address on
                              the console
 
-  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|ha-manager ...
+  ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|pve-network-interface-pinning|ha-manager ...
                              Runs a command of the command line client on the node
 
   sudo ./ryokan lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
