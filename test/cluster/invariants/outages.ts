@@ -1,4 +1,5 @@
 /** The faults that hit all nodes at once. Unless a node itself fails, every guest must keep its process. */
+import { vi } from 'vitest';
 import { sleep } from '../../support/node/wait.ts';
 import { type Fault, type FaultKind, reconnect, slowDisk } from './faults.ts';
 import type { Site } from './site.ts';
@@ -20,8 +21,33 @@ const switchOutage = (site: Site, meanwhile: () => unknown): Fault => ({
   heal: () => setSwitch(site, 'up'),
 });
 
+const eventually = (work: () => Promise<unknown>) => vi.waitFor(work, { timeout: 60_000, interval: 1000 });
+const secondAddress = (index: number) => `10.99.1.${index + 1}`;
+
+/** The second link exists only during this fault, because the other faults and the steps assume a single link. */
+const firstLinkOutage: FaultKind = (victim, site) => ({
+  durationSeconds: 20,
+  sparesGuests: true,
+  async inject() {
+    for (const [index, { machine }] of site.hosts.entries())
+      await machine.ip('address', 'replace', `${secondAddress(index)}/24`, 'dev', 'vmbr0');
+    for (const [index, host] of site.hosts.entries())
+      await eventually(() => host.cli('pvecm', 'links', '--link1', secondAddress(index)));
+    // Each member publishes its new address to etcd in its next reconciliation.
+    await sleep(10_000);
+    await Promise.all(site.hosts.map((host) => host.dropTrafficFrom(site.others(host))));
+    await eventually(() => victim.cli('pvesh', 'set', '/cluster/options', '--description', `${Date.now()}`));
+  },
+  async heal() {
+    await reconnect(site);
+    for (const host of site.hosts) await eventually(() => host.cli('pvecm', 'links', '--delete', 'link1'));
+  },
+});
+
 export const outageKinds: Readonly<Record<string, FaultKind>> = {
   'outage of the switch': (_victim, site, random) => switchOutage(site, () => sleep(random.below(20_000))),
+
+  'outage of one of two links': firstLinkOutage,
 
   'outage with a killed daemon': (victim, site) => switchOutage(site, () => victim.send('SIGKILL', 'daemon')),
 
