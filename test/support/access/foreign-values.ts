@@ -194,6 +194,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'text on the console of a guest that the caller may restore': 'marker screen-marker',
   'administrators of notifications':
     'mailto-user author from-address match-severity match-field match-calendar expression header body secret webhook-url',
+  'OAuth credentials of a mail target':
+    'oauth2-client-id oauth2-client-secret oauth2-tenant-id oauth2-refresh-token response-url',
   'administrators of metric servers':
     'api-path-prefix organization token otel-headers otel-path otel-resource-attributes',
   'a batch of root@pam, whose commands are authorized one by one': 'commands',

@@ -1,8 +1,8 @@
 /** `ryokan doctor` prints the findings of the health checks, and exits like a plugin of Nagios or Icinga. */
 
-import { recoveriesFirst } from '@ryokan/api/health-order.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { healthReport } from '@ryokan/api/methods/cluster/health.ts';
+import { recoveriesFirst } from '@ryokan/api/methods/cluster/health-order.ts';
 import { errorText } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import { machineReadableText, timestamp } from '../../output/render.ts';

@@ -1,7 +1,7 @@
 /** Permissions required to change or remove a snippet, in addition to those on its storage. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { usersOfSnippet } from '../../guests/core/snippet-users.ts';
+import { usersOfSnippet } from '../../guests/core/config/snippet-users.ts';
 import type { Services } from '../../node/services.ts';
 import type { Call } from '../handler-table.ts';
 

@@ -1,5 +1,5 @@
 /** Remembers the last failover of each node, and reports which of its guests run again. */
-import { recoveriesCheckId } from '@ryokan/api/health-order.ts';
+import { recoveriesCheckId } from '@ryokan/api/methods/cluster/health-order.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigStore, update } from '../../config-store/store.ts';

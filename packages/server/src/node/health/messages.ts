@@ -1,6 +1,6 @@
 /** Writes the notifications about findings. All changes of one round share a message. */
 
-import { recoveriesFirst } from '@ryokan/api/health-order.ts';
+import { recoveriesFirst } from '@ryokan/api/methods/cluster/health-order.ts';
 import type { FindingEvent, ReportedFinding } from '../../host/health-reader.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { readableTime } from '../../util/readable-time.ts';

@@ -4,7 +4,7 @@ export const health = {
   'health.downgraded': '警告は解除されましたが、次の推奨事項が残っています: {0}',
   'health.deviceMissing': '障害のあるデバイスが認識されなくなりました。直前の状態: {0}',
   'health.deviceMissingRemedy':
-    '完全に故障した可能性があります。意図して取り外した場合は、この検出項目をミュートすると解消されます。',
+    '完全に故障した可能性があります。意図して撤去した場合は、この検出項目をミュートすると解消されます。',
   'health.dataFolderReadOnly':
     '{0} のファイルシステムが読み取り専用のため、ノードはタスクの実行や変更の保存ができません。',
   'health.heartbeatUrl': 'http:// または https:// で始まる URL を指定してください。',

@@ -4,7 +4,7 @@ export const ups = {
   'ups.manualRemedy':
     '電源を復旧するか、「ryokan cluster shutdown」を実行してください。自動シャットダウンは無効です。',
   'ups.noData':
-    'NUT サーバから状態を取得できません ({0})。ドライバ、アクセス許可の設定、UPS とのケーブルを確認してください。',
+    'NUT サーバから状態を取得できません ({0})。ドライバ、アクセス許可の設定、UPS との接続を確認してください。',
   'ups.noResponse': 'NUT サーバから完全な応答がありませんでした。',
   'ups.onBattery': 'UPS「{0}」はバッテリ運転中です。',
   'ups.outageRemedy':

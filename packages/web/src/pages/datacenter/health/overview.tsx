@@ -1,5 +1,5 @@
 import { ApiError } from '@ryokan/api/client.ts';
-import { isRecovery } from '@ryokan/api/health-order.ts';
+import { isRecovery } from '@ryokan/api/methods/cluster/health-order.ts';
 import { replicationList } from '@ryokan/api/methods/migration/replication.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import type { ReactNode } from 'react';

@@ -2,11 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { MemoryStore } from '../../config-store/memory-store.ts';
-import { createLogger } from '../../host/log.ts';
-import { dataPaths } from '../../host/paths.ts';
-import { defaultStorageConfig } from '../../storage/storage-config.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { createLogger } from '../../../host/log.ts';
+import { dataPaths } from '../../../host/paths.ts';
+import { defaultStorageConfig } from '../../../storage/storage-config.ts';
+import { createStorageManager } from '../../../storage/storage-manager.ts';
 import { usersOfSnippet } from './snippet-users.ts';
 
 let root: string;
