@@ -21,6 +21,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'authid',
     'ciuser',
     'client-id',
+    'oauth2-client-id',
     'comment',
     'comments',
     'comments6',

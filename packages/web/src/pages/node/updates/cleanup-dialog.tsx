@@ -8,6 +8,14 @@ import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
+const keepLabels = {
+  fallback: 'updates.keep.fallback',
+  newest: 'updates.keep.newest',
+  pinned: 'updates.keep.pinned',
+  required: 'updates.keep.required',
+  running: 'updates.keep.running',
+} as const;
+
 /** Offers to remove old kernels and downloaded packages, and shows why the other kernels are kept. */
 export function CleanupDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
@@ -52,7 +60,7 @@ export function CleanupDialog({ node, onClose }: { node: string; onClose: () => 
               {plan.kernels.map(({ release, keep }) =>
                 keep ? (
                   <span key={release}>
-                    <span className="ry-id">{release}</span> ({t(`updates.keep.${keep}`)})
+                    <span className="ry-id">{release}</span> ({t(keepLabels[keep])})
                   </span>
                 ) : null,
               )}
