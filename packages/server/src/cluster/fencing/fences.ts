@@ -7,6 +7,7 @@
  */
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
 import {
+  type Compare,
   encode,
   type TransactionRequest,
   type TransactionResponse,
@@ -16,6 +17,14 @@ import { keys, put, read, remove, unchanged } from './keys.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
 
 const responseTimeoutMs = 4000;
+
+/** Compares the creation of a fence (0 for none), because each takeover changes its latest revision. */
+const sameFence = (node: string, created: number): Compare => ({
+  key: encode(keys.fence(node)),
+  target: 'CREATE',
+  result: 'EQUAL',
+  create_revision: `${created}`,
+});
 
 export interface TakeOver {
   readonly vmid: number;
@@ -48,8 +57,7 @@ export class Fences {
     const { by, time, created } = fence;
     const response = await this.transact({
       compare: [
-        // Not the latest revision, which the takeover of the previous guest has just changed.
-        { key: encode(keys.fence(from)), target: 'CREATE', result: 'EQUAL', create_revision: `${created}` },
+        sameFence(from, created),
         ...(isArrival
           ? []
           : [{ key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` } as const]),
@@ -72,12 +80,13 @@ export class Fences {
   }
 
   /**
-   * Deletes the keys of a node. This is always safe, because no guest is taken over from a node without
-   * them. Does nothing if etcd does not respond.
+   * Deletes the keys of a node, so that no guest is taken over from it. Does nothing if etcd does not respond, or has a
+   * fence that this process has not seen: without that fence, the next guard would thaw guests that run elsewhere.
    */
   async withdraw(node: string): Promise<void> {
     const success = [keys.beat(node), keys.guarded(node), keys.fence(node)].map(remove);
-    await this.transact({ compare: [], success, failure: [] });
+    const compare = [sameFence(node, this.liveness.fences.get(node)?.created ?? 0)];
+    await this.transact({ compare, success, failure: [] });
   }
 
   /**

@@ -241,6 +241,21 @@ test('a fence does not cover a guest whose epoch began after it', async () => {
   expect(await confirm(100)).toMatch(/not fenced/);
 });
 
+test('a returning node cannot withdraw a fence that it has not seen, which would thaw its guests', async () => {
+  const [, node2] = nodes;
+  const request = async <Answer>(_path: string, body: object) =>
+    etcd.transact(body as TransactionRequest) as Answer;
+  node2.heartbeat.guard('100');
+  await seconds(2);
+  node2.isPartitioned = true;
+  etcd.watchers.delete(node2.liveness);
+  await seconds(limit + 2);
+  await new Fences(() => ({ request }), node2.liveness).withdraw('pve2');
+  const newGuard = new Node('pve2', etcd, () => time);
+  await newGuard.heartbeat.beat();
+  expect(newGuard.guardMessages).toEqual(['fenced 100']);
+});
+
 test('ends without a confirmation once the node has left its cluster', async () => {
   const [{ liveness }] = nodes;
   const parts = {
