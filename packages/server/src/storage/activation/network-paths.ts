@@ -22,6 +22,11 @@ export const foreignMountTimeoutMs = 30_000;
 
 /** Returns the type of the network file system that an absolute path leads to, if any. Never accesses that file system. */
 export async function networkFileSystemOf(path: string): Promise<string | undefined> {
+  return (await locate(path))?.type;
+}
+
+/** `mountPoint` is set if the path leads to the mount point itself. */
+async function locate(path: string): Promise<{ type: string; mountPoint: string | undefined } | undefined> {
   const types = new Map((await readMounts()).map(({ point, type }) => [point, type]));
   const names = path.split('/').filter(Boolean);
   let current = '/';
@@ -32,7 +37,8 @@ export async function networkFileSystemOf(path: string): Promise<string | undefi
       // An automounter has its mounts below its own directory.
       const above = [...types.keys()].filter((point) => isWithin(join(next, ...names), point));
       const type = types.get(above.sort((a, b) => b.length - a.length)[0] ?? next) ?? '';
-      return networkType.test(type) ? type : undefined;
+      const mountPoint = names.length === 0 ? next : undefined;
+      return networkType.test(type) ? { type, mountPoint } : undefined;
     }
     const target = await readlink(next).catch(() => undefined);
     if (target === undefined) current = next;
@@ -50,7 +56,10 @@ const lookups = new Map<string, Promise<string>>();
 
 /** Like `realpath`, but resolves a path on a network file system in another process, with a timeout. */
 export async function realPathWithoutBlocking(path: string): Promise<string> {
-  if ((await networkFileSystemOf(path)) === undefined) return realpath(path);
+  const found = await locate(path);
+  if (!found) return realpath(path);
+  // Every storage resolves /mnt and /srv, so a share that is mounted there must not be accessed.
+  if (found.mountPoint !== undefined) return found.mountPoint;
   const lookup = lookups.get(path) ?? lookUp(path);
   lookups.set(path, lookup);
   return lookup;
