@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '@ryokan/api/errors.ts';
+import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
 import { taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
@@ -187,13 +187,17 @@ async function startAfterReboot(
   outages: Outages,
   vmid: number,
 ): Promise<void> {
-  const task = await tasks.wait(await tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'));
-  if (taskOutcome(task.status) !== 'failed' || containerRuntime.isRunning(paths, vmid)) return;
+  const start = async () => {
+    const task = await tasks.wait(await tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'));
+    return taskOutcome(task.status) === 'failed' ? (textIn(task, 'status') ?? '') : undefined;
+  };
+  const failure = await start().catch((error: unknown) => textOf(error));
+  if (failure === undefined || containerRuntime.isRunning(paths, vmid)) return;
   outages.begin(
     vmid,
     msg(
       'health.rebootFailed',
-    )`The container did not start after its reboot: ${textIn(task, 'status') ?? ''}. Remove the cause and start it`,
+    )`The container did not start after its reboot: ${failure}. Remove the cause and start it`,
   );
 }
 

@@ -71,7 +71,7 @@ export class LxcMonitor {
     this.timer = every('the container monitor', pollIntervalMs, () => this.pollAll());
     for (const vmid of containersWithPidFile(paths)) {
       if (isRunning(paths, vmid)) this.attach(vmid);
-      else await this.handleExit(vmid);
+      else await this.handleExit(vmid, { wasUnwatched: true });
     }
   }
 
@@ -124,7 +124,7 @@ export class LxcMonitor {
   }
 
   /** Handles a container exit. The LXC monitor process exits at the same time or shortly afterward. */
-  private async handleExit(vmid: number): Promise<void> {
+  private async handleExit(vmid: number, { wasUnwatched = false } = {}): Promise<void> {
     const { paths, log } = this.services;
     const exitReason = lastExitReason(paths, vmid);
     const guest = this.guests.get(vmid);
@@ -139,7 +139,7 @@ export class LxcMonitor {
     this.onChange(vmid);
     try {
       await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
-        if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid);
+        if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid, wasUnwatched);
       });
       if (exitReason === 'reboot' && guest) await this.onReboot(vmid);
     } catch (error) {
@@ -161,11 +161,19 @@ export class LxcMonitor {
   }
 
   /** Runs under the guest lock. A task that has stopped the container has removed its pid file by then. */
-  private noteUnplannedExit(vmid: number): void {
+  private noteUnplannedExit(vmid: number, wasUnwatched: boolean): void {
     const { paths } = this.services;
     if (isRunning(paths, vmid) || !containersWithPidFile(paths).includes(vmid) || this.outages.reason(vmid))
       return;
     if (lastExitReason(paths, vmid) === undefined) return this.noteCrash(vmid);
+    if (wasUnwatched && lastExitReason(paths, vmid) === 'reboot') {
+      const text = msg(
+        'health.rebootedUnseen',
+      )`The container shut down for a reboot while Ryokan was not running. Start it again`;
+      this.outages.begin(vmid, text);
+      this.onChange(vmid);
+      return;
+    }
     const failure = initFailure(paths, vmid);
     if (failure === undefined) return;
     this.outages.begin(

@@ -102,20 +102,17 @@ export class QemuMonitor {
   /** Cleans up after VMs that exited while the daemon was not running. */
   private async cleanUpEnded(running: readonly number[]): Promise<void> {
     const ended = vmidsWithPidFile(this.services.paths).filter((vmid) => !running.includes(vmid));
-    await Promise.all(ended.map((vmid) => this.cleanUp(vmid, async () => this.noteUnseenCrash(vmid))));
+    const reason = msg(
+      'health.crashedUnseen',
+    )`QEMU was killed or crashed while Ryokan was not running. Check the kernel log of the node, then start the guest again`;
+    const ifKilled = isSameBoot(this.services.paths) ? reason : undefined;
+    await Promise.all(ended.map((vmid) => this.cleanUp(vmid, ifKilled)));
   }
 
-  /** QEMU removes its sockets in an orderly exit, and so does a task that kills it. */
-  private noteUnseenCrash(vmid: number): void {
+  /** QEMU removes its sockets in an orderly exit, and so does a task that kills it. Needs the guest lock. */
+  private wasKilled(vmid: number): boolean {
     const { paths } = this.services;
-    if (isRunning(paths, vmid) || !existsSync(qemuRunPaths(paths, vmid).event) || !isSameBoot(paths)) return;
-    if (this.isElsewhere(vmid) || this.outages.reason(vmid)) return;
-    this.outages.begin(
-      vmid,
-      msg(
-        'health.crashedUnseen',
-      )`QEMU was killed or crashed while Ryokan was not running. Check the kernel log of the node, then start the guest again`,
-    );
+    return !isRunning(paths, vmid) && existsSync(qemuRunPaths(paths, vmid).event) && !this.isElsewhere(vmid);
   }
 
   get(vmid: number): RunningGuest | undefined {
@@ -286,7 +283,7 @@ export class QemuMonitor {
   private async handleDisconnect(guest: RunningGuest, watch: GuestWatch, logStart: number): Promise<void> {
     const gone = this.closed || (await waitForExit(guest.process, exitTimeoutMs));
     // QEMU announces every orderly shutdown, even a shutdown triggered by a signal, so an unannounced exit is
-    // a crash. If QEMU was unresponsive, assume instead that an administrator killed it.
+    // a crash. If QEMU was unresponsive, a task may have killed it, which only the cleanup can tell.
     const isExpected = watch.ending || watch.silent || watch.hasMigrated;
     if (gone && !this.closed && !isExpected && !this.isElsewhere(guest.vmid))
       this.noteCrash(guest.vmid, logStart);
@@ -309,14 +306,20 @@ export class QemuMonitor {
     if (this.guests.get(guest.vmid) === guest) this.guests.delete(guest.vmid);
     if (this.closed) return;
     this.onChange(guest.vmid);
-    void this.cleanUp(guest.vmid);
+    // A node that runs out of memory stalls QEMU before it kills it.
+    const { watch } = guest;
+    const wasSilent = watch?.silent && !watch.ending && !watch.hasMigrated;
+    void this.cleanUp(guest.vmid, wasSilent ? crashText(new Date(), '') : undefined);
   }
 
   /**
    * Removes the tap devices and sockets of a VM that exited on its own. A task that stops a VM holds the
-   * guest lock and does its own cleanup.
+   * guest lock and does its own cleanup. `ifKilled` is the outage to record if something else has killed QEMU.
    */
-  private async cleanUp(vmid: number, before?: () => Promise<void>): Promise<void> {
+  private async cleanUp(vmid: number, ifKilled?: AnyText): Promise<void> {
+    const before = async () => {
+      if (ifKilled && this.wasKilled(vmid) && !this.outages.reason(vmid)) this.outages.begin(vmid, ifKilled);
+    };
     try {
       await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000, before);
       this.onChange(vmid);
