@@ -60,6 +60,19 @@ function bootSelection(root: string): string {
     .join('\n');
 }
 
+/**
+ * Returns how many of the newest kernels a selection by position, such as `1>4`, depends on. Removing one of them
+ * would make GRUB boot another kernel.
+ */
+function selectedByPosition(selection: string): number {
+  const entriesPerKernel = /GRUB_DISABLE_RECOVERY=["']?true/.test(selection) ? 1 : 2;
+  const positions = selection.matchAll(/(?:GRUB_DEFAULT|_entry)=["']?(?:.*> *)?(\d+)(?![\w.])/g);
+  return Math.max(
+    0,
+    ...[...positions].map(([, position]) => Math.floor(Number(position) / entriesPerKernel) + 1),
+  );
+}
+
 /** Returns the image, headers and build tools of a release, without those that `others` share with it. */
 function packagesOf(release: string, others: readonly string[], installed: readonly InstalledPackage[]) {
   const versionOf = (kernel: string) => kernel.replace(`-${flavorOf(kernel)}`, '');
@@ -92,6 +105,7 @@ export async function listKernels({ root, kernel: running }: Machine): Promise<K
     // If no kernel looks bootable, /boot is not mounted or has another layout.
     if (fallbacks.includes(release) || bootable.length === 0) return 'fallback';
     if (selection.includes(release) || own.some(({ isHeld }) => isHeld)) return 'pinned';
+    if (releases.indexOf(release) < selectedByPosition(selection)) return 'pinned';
     const needsIt = (other: InstalledPackage) =>
       !own.includes(other) && own.some(({ name }) => other.dependencies.includes(name));
     return installed.some(needsIt) ? 'required' : undefined;
