@@ -11,6 +11,8 @@ export const diskSpaceCheck = (space: () => NodeSpace, folder: string): HealthCh
   run: () => spaceWarnings(space(), folder),
 });
 
+export const dataFolderReadOnlyId = 'data-folder-read-only';
+
 export const dataFolderCheck = (folder: string): HealthCheck => ({
   id: 'data-folder',
   intervalMs: 60_000,
@@ -22,7 +24,7 @@ export const dataFolderCheck = (folder: string): HealthCheck => ({
     const remedy = msg(
       'health.storageReadOnlyRemedy',
     )`Look for disk errors with 'journalctl -k'. Repair the file system, then mount it read-write.`;
-    return [finding('data-folder-read-only', 'danger', text, { remedy })];
+    return [finding(dataFolderReadOnlyId, 'danger', text, { remedy })];
   },
 });
 

@@ -13,6 +13,8 @@ export interface OpenFinding {
   readonly notified?: Severity | undefined;
   /** The magnitude when the finding was last recorded as new or worse. */
   readonly magnitude?: number | undefined;
+  /** For a finding with a common cause, the number of nodes that its announcement covers. */
+  readonly nodeCount?: number | undefined;
   readonly node?: string | undefined;
   readonly seenBy?: string | undefined;
   readonly subject?: Subject | undefined;
@@ -47,6 +49,18 @@ const delays = { danger: 0, warning: 100, unknown: 280, resolved: 280, lowered: 
 const hasGrown = (before: number | undefined, now = 0): boolean =>
   before !== undefined && now >= Math.max(4 * before, before + 10);
 
+/** Nodes notice the same failure of a storage at different times, but within this many seconds. */
+const sameCauseSeconds = 600;
+
+/** Without this rule, a storage that one node has long been missing could fail on all others in silence. */
+function spreadOf(open: OpenFinding | undefined, found: MergedFinding, now: number) {
+  const count = found.subject ? found.nodes?.length : undefined;
+  if (!count || !open?.nodeCount || now - open.since < sameCauseSeconds)
+    return { nodeCount: count, hasSpread: false };
+  const hasSpread = count >= 2 * open.nodeCount && found['muted-until'] === undefined;
+  return { nodeCount: hasSpread ? count : open.nodeCount, hasSpread };
+}
+
 export function compareWithLedger(
   before: Ledger,
   wasAbsentSince: ReadonlyMap<string, number>,
@@ -80,7 +94,8 @@ export function compareWithLedger(
     if (!open && !hasLasted(since, delays[severity] ?? 0)) continue;
     const isWorse = rankOf(severity) > rankOf(open?.severity ?? 'info');
     const isMuted = found['muted-until'] !== undefined;
-    const isMuchWorse = !isMuted && hasGrown(open?.magnitude, found.magnitude);
+    const { nodeCount, hasSpread } = spreadOf(open, found, now);
+    const isMuchWorse = hasSpread || (!isMuted && hasGrown(open?.magnitude, found.magnitude));
     const notifies = !isMuted && rankOf(severity) > rankOf(open?.notified ?? 'info');
     if (isWorse || isMuchWorse) opened.push(open ? { ...found, since: now } : found);
     if (notifies || isMuchWorse) toNotify.push(found);
@@ -90,6 +105,7 @@ export function compareWithLedger(
       since: open?.since ?? since,
       notified: notifies ? severity : open?.notified,
       magnitude: notifies || isMuchWorse ? found.magnitude : (open?.magnitude ?? found.magnitude),
+      nodeCount,
       node,
       seenBy,
       subject,

@@ -502,3 +502,24 @@ test('announces a new common finding without quorum, and does not repeat an earl
   state.found = { b: [nasDown, finding('ups', 'danger', 'ups', { isCommon: true })] };
   expect(await minutes(4)).toEqual(['Health: b: ups']);
 });
+
+test('announces a storage problem again when it later spreads to more nodes', async () => {
+  const { state, minutes } = await cluster();
+  const down: Finding[] = [{ ...nasDown, subject: 'storage/nas' }];
+  state.found = { c: down };
+  expect(await minutes(12)).toEqual(['Health: nas']);
+  state.found = { b: down, c: down };
+  expect(await minutes(2)).toEqual(['Health: nas']);
+  state.found = { a: down, b: down, c: down };
+  expect(await minutes(2)).toEqual([]);
+});
+
+test('moves the checks of the cluster away from a node whose system disk has failed', async () => {
+  const { state, minutes, on } = await cluster();
+  state.found = { a: [danger('data-folder-read-only')] };
+  await minutes(2);
+  for (const node of ['a', 'b', 'c']) {
+    const { results } = await on(node).collect('due');
+    expect(results.filter(({ check }) => check === 'common')).toMatchObject([{ node: 'b' }]);
+  }
+});

@@ -64,7 +64,10 @@ export class HealthMonitor implements HealthReader {
 
   constructor(private readonly parts: MonitorParts) {
     const { store, folder } = parts;
-    this.peers = new PeerReports(parts);
+    this.peers = new PeerReports(
+      parts,
+      () => this.latest?.results.filter(({ node }) => node === parts.node) ?? [],
+    );
     this.events = new FindingHistory(folder);
     this.ledgers = { node: localLedger(folder, 'node.json'), cluster: clusterLedger(store, folder) };
     const announcer = (source: LedgerSource) =>

@@ -8,9 +8,10 @@ import { noQuorumId } from '../../cluster/health.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ClusterClient } from '../../cluster/rpc/cluster-client.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { dataFolderReadOnlyId } from '../../host/health.ts';
 import type { FindingEvent, HistoryFilter } from '../../host/health-reader.ts';
 import { clockOffset, type NodeAnswer } from './compare-nodes.ts';
-import type { NodeReport, RunMode } from './results.ts';
+import type { CheckResult, NodeReport, RunMode } from './results.ts';
 
 export interface PeerAccess {
   readonly node: string;
@@ -33,7 +34,10 @@ export class PeerReports {
     { readonly answer: NodeAnswer; readonly atMs: number; readonly withCluster: boolean }
   >();
 
-  constructor(private readonly access: PeerAccess) {}
+  constructor(
+    private readonly access: PeerAccess,
+    private readonly ownResults: () => readonly CheckResult[],
+  ) {}
 
   /** Returns all nodes in the order in which they joined. */
   nodes(): string[] {
@@ -48,8 +52,12 @@ export class PeerReports {
     const candidates = this.nodes().filter(
       (node) => node === self || (isOnline(node) && !this.isOlder(node)),
     );
-    // A node without quorum has an outdated configuration, and cannot record an announcement.
-    return candidates.find((node) => !this.lacksQuorum(node)) ?? candidates[0] ?? self;
+    // Without quorum or a writable disk, a node has an outdated configuration and cannot record an announcement.
+    return (
+      candidates.find((node) => !this.lacksQuorum(node) && !this.reports(node, dataFolderReadOnlyId)) ??
+      candidates[0] ??
+      self
+    );
   }
 
   async ask(node: string, mode: RunMode, withCluster: boolean, timeoutMs: number): Promise<NodeAnswer> {
@@ -106,9 +114,13 @@ export class PeerReports {
   }
 
   private lacksQuorum(node: string): boolean {
-    if (node === this.access.node) return !this.access.hasQuorum();
-    const results = this.last.get(node)?.answer.report?.results ?? [];
-    return results.some(({ findings }) => findings.some(({ id }) => id === noQuorumId));
+    return node === this.access.node ? !this.access.hasQuorum() : this.reports(node, noQuorumId);
+  }
+
+  private reports(node: string, findingId: string): boolean {
+    const results =
+      node === this.access.node ? this.ownResults() : (this.last.get(node)?.answer.report?.results ?? []);
+    return results.some(({ findings }) => findings.some(({ id }) => id === findingId));
   }
 
   private isOlder(node: string): boolean {

@@ -181,3 +181,21 @@ test.each([
   );
   expect((await check.run()).map(({ severity }) => severity)).toEqual(severities);
 });
+
+test('quadruples the magnitude of a degraded pool that loses another disk, loses data or stops', async () => {
+  const sys = sysfs({ 'module/zfs/version': '2.3' });
+  const zfs = (state: string, errors?: string) =>
+    zfsPoolsCheck(sys, async () => pool('tank', state, 'UNAVAIL 0 0 0', errors));
+  const md = (key: string, value: string) => mdArraysCheck(sysfs({ [`block/md0/md/${key}`]: value }));
+  for (const stages of [
+    [zfs('DEGRADED'), zfs('DEGRADED', '2 data errors'), zfs('SUSPENDED')],
+    [md('degraded', '1'), md('degraded', '2'), md('array_state', 'broken')],
+  ]) {
+    let before = 1;
+    for (const check of stages) {
+      const magnitude = (await check.run())[0]?.magnitude ?? 0;
+      expect(magnitude).toBeGreaterThanOrEqual(4 * before);
+      before = magnitude;
+    }
+  }
+});

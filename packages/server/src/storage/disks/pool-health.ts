@@ -26,6 +26,18 @@ const sum = (counts: readonly number[]): number => counts.reduce((total, count) 
 const errorCount = ({ read = 0, write = 0, cksum = 0, children = [] }: PoolDevice): number =>
   sum([read, write, cksum, ...children.map(errorCount)]);
 
+/** Each loss quadruples the magnitude, which makes the ledger announce the finding again. */
+const magnitudeOf = (losses: number, errors = 0): number =>
+  losses === 0 ? errors : (errors + 10) * 4 ** Math.min(losses, 12);
+
+/** A pool that has stopped working is worse than any number of lost disks that it could survive. */
+const lossesOfFailedPool = 8;
+
+const lostDisks = ({ state = '', children }: PoolDevice): number =>
+  children
+    ? sum(children.map(lostDisks))
+    : Number(['FAULTED', 'UNAVAIL', 'REMOVED', 'OFFLINE'].includes(state));
+
 function poolFinding(
   kind: string,
   name: string,
@@ -84,13 +96,15 @@ function zfsFindings(pools: readonly Pool[]): Finding[] {
     const symptoms = [...children.flatMap(faults), ...(hasLostData ? [errors] : [])];
     if (name === '' || (state === 'ONLINE' && symptoms.length === 0)) return [];
     const evidence = [state, ...symptoms].join(', ');
+    const isWorking = state === 'ONLINE' || state === 'DEGRADED';
+    const losses = sum(children.map(lostDisks)) + Number(hasLostData) + (isWorking ? 0 : lossesOfFailedPool);
     const found = poolFinding(
       'ZFS',
       name,
       state !== 'ONLINE',
       evidence,
       `zpool status -v ${name}`,
-      sum(children.map(errorCount)),
+      magnitudeOf(losses, sum(children.map(errorCount))),
     );
     return hasLostData ? { ...found, severity: 'danger' as const } : found;
   });
@@ -119,7 +133,7 @@ export const btrfsCheck = (sys = '/sys'): HealthCheck => ({
         missing.length > 0,
         symptoms.join(', '),
         `btrfs filesystem show ${uuid}`,
-        sum(errors.map((line) => Number(line.split(' ').at(-1)))),
+        magnitudeOf(missing.length, sum(errors.map((line) => Number(line.split(' ').at(-1))))),
       );
     }),
 });
@@ -142,7 +156,8 @@ export const mdArraysCheck = (sys = '/sys'): HealthCheck => ({
       if (!isDown && !(Number(of('degraded')) > 0)) return [];
       const keys = isDown ? ['level', 'array_state'] : ['level', 'raid_disks', 'degraded', 'sync_action'];
       const evidence = keys.map((key) => `${key} ${of(key)}`);
-      return poolFinding('md', name, true, evidence.join(', '), `mdadm --detail /dev/${name}`);
+      const magnitude = magnitudeOf(isDown ? lossesOfFailedPool : Number(of('degraded')));
+      return poolFinding('md', name, true, evidence.join(', '), `mdadm --detail /dev/${name}`, magnitude);
     }),
 });
 
