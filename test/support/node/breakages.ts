@@ -6,6 +6,7 @@ import type { ContainerLab } from '../containers/containers.ts';
 import type { Verb } from './api-session.ts';
 import { editStored } from './edit-stored.ts';
 import type { Parameters } from './http-client.ts';
+import { waitFor } from './wait.ts';
 
 type Step = () => Promise<unknown>;
 
@@ -79,6 +80,24 @@ export function guestBreakages(lab: ContainerLab): Breakage[] {
       cause: kill(() => lab.node.guestPid(100)),
       repair: task(lab, 'qemu/100/status/start'),
     },
+    {
+      id: 'guest-state-103',
+      prepare: createVm(lab, 103, { start: 1 }),
+      // A lack of memory stalls QEMU before the kernel kills it.
+      async cause() {
+        const pid = Number(await lab.node.guestPid(103));
+        process.kill(pid, 'SIGSTOP');
+        const status = () =>
+          lab.admin.call<{ warning?: string }>('GET', `${lab.node.path}/qemu/103/status/current`);
+        await waitFor(async () => (await status()).warning !== undefined, {
+          timeout: 120,
+          every: 500,
+          what: 'the warning of VM 103',
+        });
+        process.kill(pid, 'SIGKILL');
+      },
+      repair: task(lab, 'qemu/103/status/stop'),
+    },
     bootFailure(101, call(lab, 'PUT', `${lab.node.path}/qemu/101/config`, { onboot: 0 })),
     {
       id: 'guest-102',
@@ -148,6 +167,12 @@ export function storageBreakages(lab: ContainerLab, folder: string): Breakage[] 
       `umount -l "$1"; ${newExt4}`,
       newExt4,
     ),
+    entry(
+      'nested',
+      '-read-only',
+      'mkdir -p "$1/images"; mount -t tmpfs -o ro tmpfs "$1/images"',
+      'umount -l "$1/images"',
+    ),
     entry('immutable', '-read-only', 'chattr -R +i "$1"', 'chattr -R -i "$1"', newExt4),
   ];
 }
@@ -176,7 +201,11 @@ export function networkBreakages(lab: ContainerLab): Breakage[] {
   });
   const nets = Object.fromEntries([0, 1, 2, 3].map((n) => [`net${n}`, `virtio,bridge=vmbr${n}`]));
   return [
-    uplink(1, ip('set switch1 down'), ip('set switch1 up')),
+    uplink(
+      1,
+      ip('add vpn0 up master vmbr1 type veth peer name vpn1', 'set vpn1 up', 'set switch1 down'),
+      ip('set switch1 up'),
+    ),
     uplink(2, ip('del eno2'), plug(2)),
     uplink(3, ip('set eno3 nomaster'), ip('set eno3 master vmbr3')),
     {

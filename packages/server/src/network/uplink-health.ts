@@ -32,9 +32,14 @@ export function uplinksCheck(
   /** Returns the states of the ports if none of them works. */
   function faultOf(bridge: string, defined: ReturnType<typeof definitions>): string | undefined {
     const { bridge_ports, ovs_ports } = defined.get(bridge) ?? {};
+    const configured = wordsOf(bridge_ports);
+    // The virtual ports of a VPN or of another container engine do not replace a configured uplink.
+    const canReplace = (port: string) =>
+      configured.length === 0 ||
+      readDirOrEmpty(join(folder, port)).some((name) => /^(?:device$|lower_)/.test(name));
     const attached = [
       ...readDirOrEmpty(join(folder, bridge, 'brif')).filter(
-        (port) => isUplink(port) || wordsOf(bridge_ports).includes(port),
+        (port) => configured.includes(port) || (isUplink(port) && canReplace(port)),
       ),
       ...wordsOf(ovs_ports)
         .filter((port) => defined.get(port)?.type !== 'OVSIntPort')
@@ -44,7 +49,7 @@ export function uplinksCheck(
     // The check `bonds` reports a bond that has lost its links.
     if (attached.some((port) => read(port, 'bonding/slaves') && Number(read(port, 'flags')) & 1))
       return undefined;
-    const ports = attached.length > 0 ? attached : wordsOf(bridge_ports);
+    const ports = attached.length > 0 ? attached : configured;
     return (
       ports.map((port) => `${port}: ${works(port) ? 'detached' : stateOf(port)}`).join(', ') || undefined
     );

@@ -100,3 +100,11 @@ it('fails if ZFS refuses an incremental stream because its snapshot exists', asy
   const received = driver.streams?.receive(request, Readable.from([]), new AbortController().signal);
   await expect(received).rejects.toThrow(/already exists/);
 });
+
+it.each([
+  ['on', true],
+  ['off', undefined],
+])('reports the status of a dataset with readonly=%s', async (value, expected) => {
+  await writeFile(join(folder, 'list'), ['tank', '-', '0', gib, gib, '-', 1, value].join('\t'));
+  expect((await driver.status()).readOnly).toBe(expected);
+});

@@ -124,6 +124,7 @@ class ZfsPool implements FlatBackend {
       used,
       available,
       active: true,
+      ...(pool?.readonly === 'on' ? { readOnly: true } : {}),
       ...(this.sparse ? { provisioned } : {}),
     };
   }
@@ -157,7 +158,16 @@ class ZfsPool implements FlatBackend {
 
   /** Lists the pool dataset and its direct children. */
   private datasets() {
-    const fields = ['name', 'volsize', 'refquota', 'used', 'available', 'origin', 'creation'] as const;
+    const fields = [
+      'name',
+      'volsize',
+      'refquota',
+      'used',
+      'available',
+      'origin',
+      'creation',
+      'readonly',
+    ] as const;
     return zfsRows('zfs', fields, ['-d', '1', '-t', 'volume,filesystem', this.pool]);
   }
 

@@ -168,14 +168,15 @@ class DirDriver implements StorageDriver {
     };
   }
 
-  /** A file server may allow writes only in the folders of the content, so one writable folder is enough. */
+  /** Checks the folder of the disks, or else of the backups. It can have its own file system or permissions. */
   private async isReadOnly(): Promise<boolean> {
-    if (!(await refusesWrites(this.layout.root))) return false;
+    const { content: allowed = 'images,backup' } = this.properties;
     for (const content of ['images', 'backup'] as const) {
       const folder = this.layout.folder(content);
-      if ((await lstat(folder).catch(() => undefined)) && !(await refusesWrites(folder))) return false;
+      const isUsed = allowed.replace('rootdir', 'images').includes(content);
+      if (isUsed && (await lstat(folder).catch(() => undefined))) return refusesWrites(folder);
     }
-    return true;
+    return refusesWrites(this.layout.root);
   }
 
   async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
