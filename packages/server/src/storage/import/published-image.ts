@@ -87,14 +87,30 @@ export async function withPublishedImage<T>(
   }
 }
 
-const withoutPackedExtension = (name: string): string =>
-  packedFormat(name) ? name.slice(0, name.lastIndexOf('.')) : name;
+const extensionAliases: Readonly<Record<string, string>> = {
+  '.tgz': '.tar.gz',
+  '.txz': '.tar.xz',
+  '.tzst': '.tar.zst',
+  '.tbz': '.tar.bz2',
+  '.tbz2': '.tar.bz2',
+  '.gzip': '.gz',
+  '.zstd': '.zst',
+  '.bzip2': '.bz2',
+};
+
+const withStandardExtension = (name: string): string =>
+  name.replace(/\.\w+$/, (extension) => extensionAliases[extension.toLowerCase()] ?? extension);
+
+function withoutPackedExtension(name: string): string {
+  const standard = withStandardExtension(name);
+  return packedFormat(standard) ? standard.slice(0, standard.lastIndexOf('.')) : name;
+}
 
 async function formatOf(
   { name, path, range, format }: PublishedFile,
   signal: AbortSignal,
 ): Promise<DetectedFormat> {
-  if (format) return packedFormat(name) ?? format;
+  if (format) return packedFormat(withStandardExtension(name)) ?? format;
   // A symbolic link may give a guest's raw disk another name.
   if (isRawDiskName(await realpath(path))) return 'raw';
   return detectImageFormat(name, path, signal, range);
