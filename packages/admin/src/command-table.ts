@@ -212,10 +212,11 @@ export const commandTable: CommandTable = [
       name: 'cluster',
       help: [
         {
-          usage: 'cluster shutdown [--data DIR] [--timeout SECONDS]',
+          usage: 'cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]',
           description:
             'Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that are ' +
-            'still running after the timeout (120 s). When power returns, the cluster starts by itself',
+            'still running after the timeout (120 s). When power returns, the cluster starts by itself. ' +
+            'With --resume-on-mains, the guests start again instead if the UPS has mains power by then',
         },
         {
           usage:

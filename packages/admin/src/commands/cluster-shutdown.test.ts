@@ -14,6 +14,7 @@ async function shutDown(
   seconds: readonly number[],
   nodes = members,
   isReplicating = false,
+  hasPowerReturned = false,
 ): Promise<string[]> {
   const begin = performance.now();
   const events: string[] = [];
@@ -29,6 +30,9 @@ async function shutDown(
       guests = guests.filter((guest) => guest.vmid !== vmid);
     },
     finish: async () => !isReplicating || new Promise<boolean>(() => {}),
+    shouldResume: async () => hasPowerReturned,
+    resume: async (node) => record(`resume ${node}`),
+    startGuests: async (node, stopped) => record(`start ${stopped?.map(({ vmid }) => vmid)} on ${node}`),
     powerOff: async (node) => record(`off ${node}`),
   };
   const done = shutDownNodes(nodes, steps, 120, () => {}).catch((error: unknown) => record(String(error)));
@@ -56,6 +60,15 @@ test.each([
   [999, 123],
 ])('cuts the final replication short if a guest needs %i s, and powers off at %i s', async (seconds, end) => {
   expect((await shutDown([seconds], members, true)).at(-1)).toBe(`off pve1 at ${end}`);
+});
+
+test('starts the guests again instead of powering off if mains power has returned', async () => {
+  expect((await shutDown([5, 5, 5], members, false, true)).slice(3)).toEqual([
+    'resume pve1 at 15',
+    'resume pve2 at 15',
+    'start 1,3 on pve1 at 15',
+    'start 2 on pve2 at 15',
+  ]);
 });
 
 test('powers off the other nodes and then fails with the name of an offline node', async () => {

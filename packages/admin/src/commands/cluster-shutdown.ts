@@ -8,7 +8,8 @@ import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { lxcConfigGet, lxcList } from '@ryokan/api/methods/lxc/lxc.ts';
 import { nodeLeaveHa, nodePower } from '@ryokan/api/methods/node/node-power.ts';
-import { nodeStopall } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeStartall, nodeStopall } from '@ryokan/api/methods/node/nodes.ts';
+import { nodeUps } from '@ryokan/api/methods/node/sensors.ts';
 import { qemuConfigGet, qemuList } from '@ryokan/api/methods/qemu/qemu.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type ClusterClient, daemonClient } from '@ryokan/server/cluster/rpc/cluster-client.ts';
@@ -28,6 +29,7 @@ const minHaSeconds = 3;
 const lastOrderShare = 1 / 3;
 /** The share of the timeout for which a slow node may delay the guests of the others. */
 const listingShare = 1 / 4;
+const upsQuerySeconds = 10;
 
 interface ClusterNode {
   readonly name: string;
@@ -45,6 +47,7 @@ export async function cluster(args: string[]): Promise<number> {
   const options = {
     data: { type: 'string' },
     timeout: { type: 'string', default: String(defaultTimeoutSeconds) },
+    'resume-on-mains': { type: 'boolean', default: false },
   } as const;
   const { values, positionals } = parseOptions(args, options, true);
   if (positionals.join(' ') !== 'shutdown')
@@ -59,14 +62,15 @@ export async function cluster(args: string[]): Promise<number> {
   const members = (await client.getOnce('localhost', clusterStatus, {})).filter(
     ({ type }) => type === 'node',
   );
-  await shutDownNodes(members, new NodeSteps(client), Math.min(Number(values.timeout), maxGuestSeconds));
+  const steps = new NodeSteps(client, values['resume-on-mains'] === true);
+  await shutDownNodes(members, steps, Math.min(Number(values.timeout), maxGuestSeconds));
   return 0;
 }
 
 /** A failed step never stops the shutdown, because the power may fail in any case. Rejects at the end instead. */
 export async function shutDownNodes(
   members: readonly ClusterNode[],
-  steps: Pick<NodeSteps, 'prepare' | 'runningGuests' | 'stopGuests' | 'finish' | 'powerOff'>,
+  steps: Pick<NodeSteps, keyof NodeSteps>,
   timeoutSeconds: number,
   report: (line: string) => void = note,
 ): Promise<void> {
@@ -130,6 +134,18 @@ export async function shutDownNodes(
         `node '${node}': no time is left for the final replication; its replicated guests may have to wait for this node`,
       );
   });
+  // A machine that powers off on mains power stays off, because its firmware never sees the power return.
+  const self = nodes.find(({ local }) => local === 1)?.name ?? 'localhost';
+  if (await within(upsQuerySeconds, steps.shouldResume(self))) {
+    report('mains power has returned, so the nodes stay on and the guests start again');
+    failed.clear();
+    await onAll((node) => steps.resume(node));
+    await onAll((node) => steps.startGuests(node, lists[nodes.findIndex(({ name }) => name === node)]));
+    if (failed.size === 0) return;
+    throw new Problem(
+      `these nodes have not resumed: ${[...failed].join(', ')}. Run 'pvenode leave-ha none' and 'pvenode startall' there`,
+    );
+  }
   // This node goes last, because it relays the calls to the others.
   for (const isLocal of [false, true])
     await onAll(
@@ -151,7 +167,10 @@ function within<T>(seconds: number, work: Promise<T>): Promise<T | undefined> {
 }
 
 class NodeSteps {
-  constructor(private readonly client: ClusterClient) {}
+  constructor(
+    private readonly client: ClusterClient,
+    private readonly resumesOnMains: boolean,
+  ) {}
 
   async prepare(node: string): Promise<void> {
     // A guest cannot shut down during a backup.
@@ -187,6 +206,29 @@ class NodeSteps {
   async finish(node: string, timeoutSeconds: number): Promise<boolean> {
     const options = { intervalMs: 1000, timeoutMs: timeoutSeconds * 1000 };
     return (await waitUntil(() => this.leaveHa(node), options)) === true;
+  }
+
+  async shouldResume(node: string): Promise<boolean> {
+    if (!this.resumesOnMains) return false;
+    const units = await this.client.getOnce(node, nodeUps, { node }).catch(() => undefined);
+    return (units ?? []).some(
+      ({ state, status = '' }) => state === 'online' && !/\b(?:OFF|OB)\b/.test(status),
+    );
+  }
+
+  /** HA starts its own guests again. */
+  async resume(node: string): Promise<void> {
+    await this.client.send(node, nodeLeaveHa, { node, ending: 'none' });
+  }
+
+  /**
+   * Without `guests`, starts those with `onboot`. Does not wait for the task, because the next outage can start
+   * a shutdown only after this command has exited.
+   */
+  async startGuests(node: string, guests: readonly RunningGuest[] | undefined): Promise<void> {
+    if (guests?.length === 0) return;
+    const selection = guests ? { vms: guests.map(({ vmid }) => vmid).join(','), force: true } : {};
+    await this.client.send(node, nodeStartall, { node, ...selection });
   }
 
   async powerOff(node: string): Promise<void> {

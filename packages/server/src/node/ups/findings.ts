@@ -1,10 +1,8 @@
 /** Derives the health findings of a UPS. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, textNumber } from '../../host/health-check.ts';
-import { hasFlag, isSilent, stateOf, type UpsSettings, type UpsUnit } from './unit.ts';
+import { hasFlag, isSilent, minOutageSeconds, stateOf, type UpsSettings, type UpsUnit } from './unit.ts';
 
-/** A self-test runs on battery for about ten seconds. */
-const minOutageSeconds = 15;
 const fullChargePercent = 95;
 
 export function upsFindings(unit: UpsUnit, settings: UpsSettings, now: number): Finding[] {

@@ -23,6 +23,10 @@ export type UpsState = 'online' | 'battery' | 'critical' | 'unknown';
 
 /** A restart of the NUT server or of its driver takes less than this. */
 const maxSilenceSeconds = 60;
+/** A self-test runs on battery for about ten seconds. */
+export const minOutageSeconds = 15;
+/** The final replication and the power-off of the nodes follow the guests. */
+const powerOffSeconds = 60;
 
 export const hasFlag = ({ reading }: UpsUnit, flag: string): boolean =>
   reading?.flags.includes(flag) ?? false;
@@ -51,13 +55,13 @@ export function stateOf(unit: UpsUnit, { timeout, reserve, after }: UpsSettings,
   if (hasFlag(unit, 'FSD')) return 'critical';
   if (unit.onBatterySince === undefined) return unit.reading && !unit.failure ? 'online' : 'unknown';
   const left = secondsLeft(unit, now);
-  const isRunningOut = left === undefined ? isSilent(unit, now) : left <= timeout + reserve;
+  // The reserve bridges a self-test or a flicker, which would otherwise shut down every node on a small UPS.
+  const margin = now - unit.onBatterySince < minOutageSeconds ? powerOffSeconds : reserve;
+  const isRunningOut = left === undefined ? isSilent(unit, now) : left <= timeout + margin;
   const isOverdue = after !== undefined && now - unit.onBatterySince >= after;
   return hasFlag(unit, 'LB') || isRunningOut || isOverdue ? 'critical' : 'battery';
 }
 
-/** The final replication and the power-off of the nodes follow the guests. */
-const powerOffSeconds = 60;
 /** Most models signal a low battery about two minutes before it is empty. */
 const lowBatterySeconds = 120;
 const minGuestSeconds = 10;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseUpsSettings } from './service.ts';
+import { parseUpsSettings, shutdownCommand } from './service.ts';
 import { type UpsParts, UpsWatch } from './watch.ts';
 
 /** Returns the flags and the runtime of a UPS at a time, or nothing if it cannot be read. */
@@ -22,6 +22,7 @@ async function simulate(option: string, script: Script, parts: Partial<UpsParts>
     shutDown(scope, seconds) {
       shutdown = `${scope} at ${now} within ${seconds}`;
     },
+    requestPowerCycle() {},
     onFindingsChanged() {},
     ...parts,
   });
@@ -34,6 +35,7 @@ const draining: Script = (now) => ['OB', 900 - now];
 
 it.each<[string, string, Script, string]>([
   ['the runtime falls to timeout plus reserve', 'a@h', draining, 'cluster at 605 within 120'],
+  ['a small UPS stays on battery', 'a@h', (now) => ['OB', 280 - now], 'cluster at 20 within 120'],
   ['the battery is already weak', 'a@h', () => ['OB', 100], 'cluster at 5 within 40'],
   ['a UPS without an estimate runs low', 'a@h', () => ['OB LB'], 'cluster at 5 within 60'],
   ['the time on battery is over', 'a@h,after=60,shutdown=node', draining, 'node at 65 within 120'],
@@ -63,6 +65,7 @@ it.each<[string, string, Script, string]>([
 it.each<[string, string, Script, string[]]>([
   ['power returns in time', 'a@h', (now) => (now < 590 ? ['OB', 900 - now] : ['OL', 900]), []],
   ['a single reading is low', 'a@h', (now) => [now % 100 ? 'OL' : 'OB LB'], []],
+  ['a small UPS tests itself', 'a@h', (now) => [now <= 10 ? 'OB' : 'OL', 280], ['runtime info']],
   ['an empty battery charges', 'a@h', () => ['OL LB CHRG'], []],
   ['the UPS calibrates', 'a@h', () => ['OB LB CAL'], []],
   ['contact is lost on mains power', 'a@h', (now) => (now ? undefined : ['OL', 900]), ['contact warning']],
@@ -83,9 +86,9 @@ it.each<[string, string, Script, string[]]>([
   expect(await simulate(option, script)).toEqual({ shutdown: '', findings });
 });
 
-it('announces nothing if the NUT server starts after the node, or during a self-test', async () => {
+it('forces no health round for a NUT server that starts late, a worn battery or a self-test', async () => {
   let changes = 0;
-  const script: Script = (now) => (now < 30 ? undefined : [now >= 100 && now <= 110 ? 'OB' : 'OL', 900]);
+  const script: Script = (now) => (now < 90 ? undefined : [now >= 100 && now <= 110 ? 'OB' : 'OL RB', 900]);
   await simulate('a@h', script, { onFindingsChanged: () => void changes++ });
   expect(changes).toBe(0);
 });
@@ -95,6 +98,29 @@ it('lets a preceding node start the shutdown, and takes over if that does not en
   expect((await simulate('a@h', draining, { isShuttingDown: () => true })).shutdown).toBe(
     'cluster at 765 within 75',
   );
+});
+
+it.each([
+  ['the guests resume', 200, 200],
+  ['the node fails to power off', 9999, 445],
+])('requests a power cycle during the shutdown, and withdraws it if %s', async (_title, resumeAt, end) => {
+  let time = 0;
+  const requests: string[] = [];
+  const script: Script = (now) => {
+    time = now;
+    return [now >= 100 && now < 150 ? 'OB LB' : 'OL'];
+  };
+  await simulate('a@h', script, {
+    shutDown() {},
+    isShuttingDown: () => time > 105 && time < resumeAt,
+    requestPowerCycle: (isWanted) => void requests.push(`${isWanted} at ${time}`),
+  });
+  expect(requests).toEqual(['false at 0', 'true at 100', `false at ${end}`]);
+});
+
+it('shuts down the remaining guests at once if the shutdown of a node is overdue', () => {
+  expect(shutdownCommand('node', 120, false).join(' ')).toBe('pvenode power shutdown');
+  expect(shutdownCommand('node', 75, true).join(' ')).toBe('pvenode stopall --at-once 1 --timeout 75');
 });
 
 it.each(['ups', 'a b@h', 'a@h\nFSD a', 'a@h;', 'a@h,timeout=0'])('rejects the option %j', (option) => {

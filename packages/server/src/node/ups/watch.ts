@@ -25,6 +25,8 @@ export interface UpsParts {
   isShuttingDown(): boolean;
   /** Has no effect while an earlier shutdown command is running. */
   shutDown(scope: 'cluster' | 'node', guestSeconds: number): void;
+  /** Sets whether NUT may switch the UPS off and on again after this machine has halted. Never throws. */
+  requestPowerCycle(isWanted: boolean): void;
   onFindingsChanged(): void;
 }
 
@@ -35,12 +37,16 @@ const confirmationSeconds = 4;
 const turnSeconds = 15;
 const maxTurns = 2;
 const retrySeconds = 60;
+/** A node that still runs this long after the UPS has recovered is not going to power off. */
+const maxHaltSeconds = 300;
 
 export class UpsWatch {
   private units: readonly UpsUnit[] = [];
   private polling: Promise<void> | undefined;
   private critical: { readonly since: number; readonly guestSeconds: number; startedAt?: number } | undefined;
   private findingsKey = '';
+  private lastCriticalAt = Number.NEGATIVE_INFINITY;
+  private wantsPowerCycle: boolean | undefined;
 
   constructor(private readonly parts: UpsParts) {}
 
@@ -48,7 +54,10 @@ export class UpsWatch {
     await this.poll();
     const settings = this.parts.settings();
     this.shutDownIfDue(settings);
+    this.updatePowerCycle();
+    // Only an outage is urgent. An immediate round also announces storages and nodes that are still starting.
     const key = this.findingsOf(settings)
+      .filter(({ id }) => id.startsWith('ups-power-'))
       .map(({ id, severity }) => `${id} ${severity}`)
       .join();
     if (key !== this.findingsKey) this.parts.onFindingsChanged();
@@ -115,6 +124,19 @@ export class UpsWatch {
         failure: { since: unit.failure?.since ?? this.parts.nowSeconds(), text: textOf(error) },
       };
     }
+  }
+
+  /** The request outlasts the outage only during its shutdown, so that a later reboot does not cut the power. */
+  private updatePowerCycle(): void {
+    const now = this.parts.nowSeconds();
+    const isOutage = this.units.some(({ onBatterySince }) => onBatterySince !== undefined);
+    const isContinuing = this.wantsPowerCycle === true && this.parts.isShuttingDown();
+    // The estimated runtime rises while the guests stop.
+    if (this.critical || (isContinuing && isOutage)) this.lastCriticalAt = now;
+    const isWanted =
+      this.critical !== undefined || (isContinuing && now - this.lastCriticalAt < maxHaltSeconds);
+    if (isWanted !== this.wantsPowerCycle) this.parts.requestPowerCycle(isWanted);
+    this.wantsPowerCycle = isWanted;
   }
 
   private shutDownIfDue(settings: UpsSettings | undefined): void {
