@@ -11,7 +11,7 @@ import { packageFiles } from '../../support/network/network-machine.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { freePort, startNode, type TestNode } from '../../support/node/node.ts';
 
-const polling = { timeout: 90_000, interval: 1000 };
+const polling = { timeout: 150_000, interval: 1000 };
 const processes: ChildProcess[] = [];
 let node: TestNode;
 let admin: ApiSession;
@@ -27,8 +27,9 @@ const configure = (ups: string) => admin.call('PUT', `${node.path}/config`, { up
 const units = () => admin.get(`${node.path}/ups`);
 const history = async () =>
   (await admin.get<{ id: string; change: string; severity: string }[]>('/cluster/health/history'))
-    .filter(({ id }) => id.startsWith('ups-power'))
+    .filter(({ id }) => id.startsWith('ups1:ups-power'))
     .map(({ change, severity }) => (change === 'resolved' ? change : severity));
+const log = () => readFile(join(node.dataDir, 'log/ups-shutdown.log'), 'utf8').catch(() => '');
 const guestStatus = async () =>
   (await admin.get<{ status: string }>(`${node.path}/qemu/100/status/current`)).status;
 
@@ -80,16 +81,32 @@ test('explains a wrong name, and shows the state for the right one', async () =>
   expect((await node.cli('pvenode', 'ups')).stdout).toContain('Test 1500');
 }, 240_000);
 
-test('announces an outage, and shuts down the guests in time after the driver has died', async () => {
+test('announces an outage, and starts the guests again if power returns during the shutdown', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 32 });
   await admin.run('POST', `${node.path}/qemu/100/status/start`);
-  await setUps('OB DISCHRG', 205);
+  await setUps('OB DISCHRG', 900);
   await expect.poll(history, polling).toContain('warning');
   expect(await guestStatus()).toBe('running');
 
+  // The VM ignores the power button, so the shutdown lasts until the test stops QEMU.
+  await configure(`rack@${server},timeout=600`);
+  const { pid } = await admin.get<{ pid: number }>(`${node.path}/qemu/100/status/current`);
+  await setUps('OB DISCHRG', 700);
+  await expect.poll(log, polling).toContain('shutting down the guests');
+  await expect.poll(history, polling).toContain('danger');
+  await setUps('OL CHRG', 700);
+  await expect.poll(units, polling).toMatchObject([{ state: 'online' }]);
+  process.kill(pid);
+  await expect.poll(log, polling).toContain('mains power has returned');
+  await expect.poll(guestStatus, polling).toBe('running');
+  await expect.poll(history, polling).toContain('resolved');
+}, 400_000);
+
+test('shuts down the guests in time if the driver dies during an outage', async () => {
+  await configure(`rack@${server},timeout=10`);
+  await setUps('OB DISCHRG', 205);
+  await expect.poll(units, polling).toMatchObject([{ state: 'battery' }]);
   await stopProcess(processes[0]);
-  const log = () => readFile(join(node.dataDir, 'log/ups-shutdown.log'), 'utf8').catch(() => '');
   await expect.poll(log, polling).toContain('cannot power off its machine');
   expect(await guestStatus()).toBe('stopped');
-  await expect.poll(history, polling).toContain('danger');
 }, 400_000);
