@@ -96,7 +96,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-const queryGuard = (request: string) => node.sh(`echo '${request}' | socat -t 10 - UNIX:/guard`);
+const queryGuard = (request: string) => node.sh(`query-guard '${request}'`);
 const waitForPhase = (phase: string) =>
   eventually(async () => expect(await queryGuard('status')).toContain(`"${phase}"`));
 /** Replaces NOW with the node's monotonic clock in nanoseconds. */

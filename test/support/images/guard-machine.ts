@@ -8,7 +8,13 @@ import { cloudKernel, packageVersions, unpackKernel } from './debian-packages.ts
 import { buildTinyGuest, copyModules, packInitramfs } from './tiny-guest.ts';
 
 const modules = ['nf_tables', 'nfsv4', 'nfsd', 'softdog'];
-const programs = ['/usr/sbin/nft', '/usr/bin/socat'];
+const programs = ['/usr/sbin/nft', '/usr/bin/perl'];
+/** Sends a request to the socket /guard. BusyBox has no client for Unix sockets. AF_UNIX and SOCK_STREAM are both 1. */
+const guardClient = `#!/usr/bin/perl
+socket(S, 1, 1, 0) && connect(S, pack("S Z*", 1, "/guard")) or die $!;
+syswrite(S, "@ARGV\\n");
+print <S>;
+`;
 
 /** Writes the initramfs to `folder`. In the machine, `sh /modules/load` loads the additional modules. */
 export async function buildGuardMachine(
@@ -18,6 +24,7 @@ export async function buildGuardMachine(
   const tiny = await buildTinyGuest(cacheDir);
   const initrd = join(folder, 'initrd.img');
   await cp(join(projectRoot, 'dist/ryokan-guard'), join(folder, 'root/bin/ryokan-guard'));
+  await writeFile(join(folder, 'root/bin/query-guard'), guardClient, { mode: 0o755 });
   await packInitramfs(join(folder, 'root'), initrd);
   // The kernel unpacks concatenated archives one after the other.
   const archives = [tiny.initrd, await buildTools(cacheDir), initrd];
@@ -30,7 +37,7 @@ async function buildTools(cacheDir: string): Promise<string> {
   const kernel = await cloudKernel();
   const built = await cachedAsset(cacheDir, {
     name: 'guard-machine',
-    inputs: { revision: 1, kernel, modules, packages: await packageVersions(['nftables', 'socat']) },
+    inputs: { revision: 1, kernel, modules, packages: await packageVersions(['nftables', 'perl-base']) },
     async build(directory) {
       const [root, unpacked] = [join(directory, 'root'), join(directory, 'kernel')];
       const target = join(root, 'modules');
