@@ -93,6 +93,11 @@ describe('usage errors', () => {
     expect(err).toBe("'qm disk' needs one more word:\n  qm disk import\n  qm disk resize\n");
   });
 
+  it('names a comma in the path of an imported disk as the cause', async () => {
+    const { err } = await runTest(['qm', 'disk', 'import', '100', '/srv/web, old.img', 'local']);
+    expect(err).toContain("'/srv/web, old.img' contains a comma");
+  });
+
   it('prints the synopsis when arguments are missing', async () => {
     const { code, err } = await runTest(['qm', 'disk', 'resize', '100']);
     expect(code).toBe(2);

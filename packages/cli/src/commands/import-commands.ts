@@ -43,6 +43,10 @@ async function followTaskIfAny(session: Session, response: unknown): Promise<num
 
 async function importDisk(session: Session, parsed: ParsedArguments): Promise<number> {
   const words = 'qm disk import';
+  const source = resolveSource(singleParam(parsed, 'source') ?? '');
+  // The path becomes part of a property string, in which a comma starts the next option.
+  if (/,(?![\w-]+=)/.test(source))
+    throw new UsageError(`the path '${source}' contains a comma; rename or move the file`, words);
   const path = `${nodePath(session)}/qemu/${encodeURIComponent(singleParam(parsed, 'vmid') ?? '')}/config`;
   const { data } = await session.api.call('GET', path, {});
   const config = isRecord(data) ? data : {};
@@ -52,7 +56,7 @@ async function importDisk(session: Session, parsed: ParsedArguments): Promise<nu
   const wanted = singleParam(parsed, 'format');
   const disk = [
     `${singleParam(parsed, 'storage')}:0`,
-    `import-from=${resolveSource(singleParam(parsed, 'source') ?? '')}`,
+    `import-from=${source}`,
     ...Object.entries(statedFormat(parsed)).map((entry) => entry.join('=')),
     ...(wanted === undefined ? [] : [`format=${wanted}`]),
   ];
