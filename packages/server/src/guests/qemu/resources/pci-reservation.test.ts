@@ -46,3 +46,13 @@ test('rebinds only functions that had a driver, and continues when one of them f
   releasePci(paths, 100, host);
   expect(probed).toHaveLength(1);
 });
+
+test('releases a storage controller without giving its disks to the node', () => {
+  const paths = dataPaths(root);
+  const written: string[] = [];
+  writeFileSync(join(sys, 'bus/pci/devices/0000:02:00.0/class'), '0x010700\n');
+  reservePci(paths, 100, { '0000:02:00.0': 'mpt3sas' });
+  releasePci(paths, 100, { sys, loadDriver: async () => {}, write: (path) => void written.push(path) });
+  expect(written).toEqual([]);
+  expect(reservedPci(paths, 100)).toEqual({});
+});

@@ -5,6 +5,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { recreateFile } from '../../../host/files.ts';
+import { pciDevice } from '../../../host/hardware/pci.ts';
 import { type PciHost, realPciHost, restoreDriver } from '../../../host/hardware/pci-binding.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
@@ -32,13 +33,16 @@ export const vmidsWithPciReservation = (paths: DataPaths): number[] =>
     .flatMap((name) => /^(\d+)\.hostpci$/.exec(name)?.[1] ?? [])
     .map(Number);
 
+const storageClass = '0x01';
+
 /**
  * Rebinds the VM's PCI functions to their previous drivers. Idempotent, and safe to call for a VM without a
- * reservation.
+ * reservation. A storage controller stays with vfio-pci, as in Proxmox VE, because the node would activate the guest's
+ * arrays and volume groups, and then refuse the next start.
  */
 export function releasePci(paths: DataPaths, vmid: number, host: PciHost = realPciHost): void {
   for (const [address, driver] of Object.entries(reservedPci(paths, vmid))) {
-    if (driver === null) continue;
+    if (driver === null || pciDevice(address, host.sys)?.class.startsWith(storageClass)) continue;
     try {
       restoreDriver(address, driver, host);
     } catch {
