@@ -127,6 +127,6 @@ it('replaces confidential values with a stable digest', () => {
   expect(keep('storage.snippet.write', { content: 'password: Hidden' }).content).not.toBe(content);
   const { command } = keep('qemu.agent.exec', { command: ['passwd', 'hidden'] });
   expect(command).toMatch(/^digest /);
-  const { url } = keep('storage.download', { url: 'https://example.org/a.iso?token=hidden' });
-  expect(url).toBe('https://example.org/a.iso?***');
+  const { url } = keep('storage.download', { url: 'https://example.org/12:aB3dE6gH9jK2/a.iso?token=hidden' });
+  expect(url).toBe('https://example.org/***/a.iso?***');
 });

@@ -8,6 +8,7 @@ import { isPrematureConfirmation, messageOf, RyokanError } from '@ryokan/api/err
 import type { Method } from '@ryokan/api/method.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import type { AuditEvent, AuditResult } from '../access/audit/audit-record.ts';
+import { hideCredentials } from '../util/url-credentials.ts';
 import type { RequestHead } from './request.ts';
 
 /** Details that the dispatcher collects while it handles a call. */
@@ -141,7 +142,7 @@ const sanitize = (text: string, length: number): string =>
 function reasonOf(error: unknown): string | undefined {
   if (error === undefined) return undefined;
   const reason = error instanceof RyokanError ? error.context.reason : undefined;
-  return sanitize(typeof reason === 'string' ? reason : messageOf(error), maxReasonLength);
+  return sanitize(hideCredentials(typeof reason === 'string' ? reason : messageOf(error)), maxReasonLength);
 }
 
 function pathOf(url: string): string {
@@ -190,10 +191,7 @@ function digestOf(value: unknown, key: Buffer): string {
 
 function shortened(value: unknown): unknown {
   if (typeof value === 'number' || typeof value === 'boolean' || value === null) return value;
-  // URLs can contain a password, and their query string can contain a signature.
-  const safe = textOf(value)
-    .replace(/:\/\/[^/\s@]+@/g, `://${hidden}@`)
-    .replace(/(:\/\/[^\s?]+\?)\S+/g, `$1${hidden}`);
+  const safe = hideCredentials(textOf(value));
   return safe.length > maxValueLength
     ? `${safe.slice(0, maxValueLength)}… (${safe.length} characters)`
     : safe;

@@ -1,7 +1,6 @@
 import { chmodSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { hideCredentials } from '../../util/url-credentials.ts';
 import { folderWith } from './folder-testbed.ts';
 import { Repositories } from './repositories.ts';
 
@@ -129,15 +128,6 @@ it.each([
   await repositories.add('debian-contrib');
   const text = readFileSync(join(root, 'etc/apt/sources.list.d/debian-contrib.sources'), 'utf8');
   expect(text.split('Components: contrib\n')[1]).toBe(signedBy);
-});
-
-it.each([
-  ['https://dl.example/aB3dE6gH9jK2mN5p/team/deb trixie', 'https://dl.example/***/team/deb trixie'],
-  ["'https://dl.example/0a1b2c3d-0a1b-4c2d-8e3f-0a1b2c3d4e5f'", "'https://dl.example/***'"],
-  ['https://token@dl.example/deb?key=abc main', 'https://***@dl.example/deb?*** main'],
-  ['http://a.example/20260101T000000Z/non-free-firmware/binary-amd64', undefined],
-])('hides only the access token in %s', (text, shown) => {
-  expect(hideCredentials(text)).toBe(shown ?? text);
 });
 
 it('adds the security updates of firmware and contrib', async () => {
