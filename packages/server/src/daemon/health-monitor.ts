@@ -109,7 +109,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     bootLoadersCheck(() =>
       services.tasks.list({ source: 'active', limit: 1000 }).rows.some(({ type }) => type === 'diskreplace'),
     ),
-    { id: 'ups', run: () => services.ups.findings(), canCheck: () => services.ups.canResolve() },
+    { id: 'ups', run: () => services.ups.findings(), canCheck: ({ id }) => services.ups.canResolve(id) },
     bondsCheck(),
     uplinksCheck(() => guestsByBridge(store, resources.own())),
     dataFolderCheck(paths.root),

@@ -1,9 +1,11 @@
 /** Derives the health findings of a UPS. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, textNumber } from '../../host/health-check.ts';
+import { fullChargePercent } from './nut.ts';
 import { hasFlag, isSilent, minOutageSeconds, stateOf, type UpsSettings, type UpsUnit } from './unit.ts';
 
-const fullChargePercent = 95;
+export const isFindingOf = ({ source }: UpsUnit, id: string): boolean =>
+  id.endsWith(`-${textNumber(source)}`);
 
 export function upsFindings(unit: UpsUnit, settings: UpsSettings, now: number): Finding[] {
   const { source, reading, failure, onBatterySince = now } = unit;

@@ -12,13 +12,17 @@ export interface UpsReading {
   readonly runtimeSeconds?: number | undefined;
 }
 
+export const fullChargePercent = 95;
+
 const defaultPort = '3493';
 const timeoutMs = 8000;
 const maxResponseLength = 256 * 1024;
 
 /** `source` is NAME@HOST[:PORT]. */
-export async function readUps(source: string): Promise<UpsReading> {
-  const response = await listVariables(source);
+export const readUps = async (source: string): Promise<UpsReading> =>
+  parseReading(await listVariables(source));
+
+export function parseReading(response: string): UpsReading {
   const lines = [...response.matchAll(/^VAR \S+ (\S+) "(.{0,256})"$/gm)];
   const values = new Map(lines.map(([, name, value = '']) => [name, value.replace(/\\(.)/g, '$1').trim()]));
   const flags = values.get('ups.status')?.split(/ +/) ?? [];
@@ -29,10 +33,14 @@ export async function readUps(source: string): Promise<UpsReading> {
     const value = Number.parseFloat(values.get(name) ?? '');
     return Number.isFinite(value) && value >= 0 ? value : undefined;
   };
+  const chargePercent = number('battery.charge');
+  // CyberPower's UT series reports OL DISCHRG during an outage. Some APC models do so on mains power with a full battery.
+  const isUnreportedOutage =
+    flags.includes('DISCHRG') && number('input.voltage') === 0 && (chargePercent ?? 100) < fullChargePercent;
   return {
-    flags,
+    flags: isUnreportedOutage ? flags.map((flag) => (flag === 'OL' ? 'OB' : flag)) : flags,
     model: [values.get('ups.mfr'), values.get('ups.model')].filter(Boolean).join(' '),
-    chargePercent: number('battery.charge'),
+    chargePercent,
     loadPercent: number('ups.load'),
     // Some models without an estimate always report 0. An empty battery also sets LB.
     runtimeSeconds: number('battery.runtime') || undefined,

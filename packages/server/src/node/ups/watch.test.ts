@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { textNumber } from '../../host/health-check.ts';
+import { parseReading } from './nut.ts';
 import { parseUpsSettings, shutdownCommand } from './service.ts';
 import { type UpsParts, UpsWatch } from './watch.ts';
 
@@ -28,7 +30,7 @@ async function simulate(option: string, script: Script, parts: Partial<UpsParts>
   });
   for (; now < 1200 && !shutdown; now += 5) await watch.round();
   const findings = (await watch.findings()).map(({ id, severity }) => `${id.split('-')[1]} ${severity}`);
-  return { shutdown, findings };
+  return { shutdown, findings, watch };
 }
 
 const draining: Script = (now) => ['OB', 900 - now];
@@ -83,7 +85,7 @@ it.each<[string, string, Script, string[]]>([
     ['battery warning', 'output warning', 'runtime info'],
   ],
 ])('keeps running when %s', async (_title, option, script, findings) => {
-  expect(await simulate(option, script)).toEqual({ shutdown: '', findings });
+  expect(await simulate(option, script)).toMatchObject({ shutdown: '', findings });
 });
 
 it('forces no health round for a NUT server that starts late, a worn battery or a self-test', async () => {
@@ -125,4 +127,23 @@ it('shuts down the remaining guests at once if the shutdown of a node is overdue
 
 it.each(['ups', 'a b@h', 'a@h\nFSD a', 'a@h;', 'a@h,timeout=0'])('rejects the option %j', (option) => {
   expect(() => parseUpsSettings(option)).toThrow();
+});
+
+it('resolves the outage of one UPS while the other cannot be read', async () => {
+  const { watch } = await simulate('a@h;b@h', (_, source) => (source === 'a@h' ? ['OL'] : undefined));
+  expect(['a@h', 'b@h'].map((source) => watch.canResolve(`ups-power-${textNumber(source)}`))).toEqual([
+    true,
+    false,
+  ]);
+});
+
+it.each([
+  ['OL DISCHRG', '0.0', '80', 'OB'],
+  ['OL DISCHRG', '232.0', '80', 'OL'],
+  ['OL DISCHRG', '', '80', 'OL'],
+  ['OL DISCHRG', '0.0', '100', 'OL'],
+  ['OL CHRG', '0.0', '80', 'OL'],
+])('reads %s with input voltage %j and charge %s as %s', (status, volts, charge, flag) => {
+  const response = `VAR a ups.status "${status}"\nVAR a input.voltage "${volts}"\nVAR a battery.charge "${charge}"\n`;
+  expect(parseReading(response).flags[0]).toBe(flag);
 });

@@ -4,7 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeUps } from '@ryokan/api/methods/node/sensors.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { Finding } from '../../host/health-check.ts';
-import { upsFindings } from './findings.ts';
+import { isFindingOf, upsFindings } from './findings.ts';
 import type { UpsReading } from './nut.ts';
 import {
   guestSeconds,
@@ -69,8 +69,10 @@ export class UpsWatch {
   }
 
   /** Findings take a while to reappear after a restart, so only a reading on mains power can resolve them. */
-  canResolve(): boolean {
-    return this.units.every(({ reading, onBatterySince }) => reading && onBatterySince === undefined);
+  canResolve(id: string): boolean {
+    return this.units
+      .filter((unit) => isFindingOf(unit, id))
+      .every(({ reading, onBatterySince }) => reading && onBatterySince === undefined);
   }
 
   async status(): Promise<ResultOf<typeof nodeUps>> {
