@@ -21,7 +21,11 @@ import { certificateCheck } from '../node/certificates/health.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
 import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
-import { notificationDeliveryCheck, notificationTargetsCheck } from '../notifications/health.ts';
+import {
+  notificationDeliveryCheck,
+  notificationLoginsCheck,
+  notificationTargetsCheck,
+} from '../notifications/health.ts';
 import { systemMailCheck } from '../notifications/mail/system-mail.ts';
 import { templatesCheck } from '../notifications/templates/message-templates.ts';
 import { storageUsageCheck } from '../storage/health.ts';
@@ -71,6 +75,7 @@ export function healthChecksOf(
     templatesCheck(store),
     systemMailCheck(store),
     notificationTargetsCheck(store),
+    notificationLoginsCheck(store),
     notificationDeliveryCheck(store, paths.root),
   ];
 }

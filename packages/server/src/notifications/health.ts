@@ -1,12 +1,15 @@
 /** Health checks for notifications that cannot be, or have not been, delivered. */
+import { textOf } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import { type Section, sectionValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
-import { isEnabled, notificationSections } from './config.ts';
+import { isEnabled, notificationSecrets, notificationSections, notificationsCfg } from './config.ts';
+import { DeliveryError } from './delivery-error.ts';
 import { skippedUsers } from './email.ts';
 import { type Delivery, listDeliveries } from './history.ts';
 import { ruleProblems } from './impossible-rules.ts';
+import { currentTokens, oauthClientOf, oauthProblem } from './mail/oauth.ts';
 import { unknownNames } from './match-fields.ts';
 import { targetProblem } from './send.ts';
 
@@ -30,6 +33,43 @@ export const notificationDeliveryCheck = (store: ConfigStore, root: string, now 
   run: async () => deliveryFindings(store, await listDeliveries(root), now() / 1000),
 });
 
+const targetRemedy = msg(
+  'notification.targetRemedy',
+)`Under Datacenter → Notifications, add a mail server or a webhook, and correct or disable the targets that do not work.`;
+const targetUnusable = (name: string) =>
+  msg('notification.targetUnusable')`Notifications cannot be sent to the target '${name}'.`;
+
+/** Client secrets expire and logins get revoked. Without this check, the next alert would be the first to fail. */
+export function notificationLoginsCheck(store: ConfigStore): HealthCheck {
+  let refusals: Finding[] = [];
+  let unanswered: string[] = [];
+  return {
+    id: 'notification-logins',
+    scope: 'cluster',
+    intervalMs: 3600_000,
+    inputs: () => [notificationsCfg, notificationSecrets].map((path) => store.get(path)?.revision).join(),
+    canCheck: ({ id }) => !unanswered.includes(id),
+    async run() {
+      const [refused, skipped]: [Finding[], string[]] = [[], []];
+      for (const target of notificationSections(store, 'smtp').filter(isEnabled)) {
+        const client = oauthClientOf(store, target);
+        if (!client || oauthProblem(client)) continue;
+        const id = `notification-login-${target.id}`;
+        await currentTokens(store, client).catch((error: unknown) => {
+          const details = { evidence: textOf(error), remedy: targetRemedy };
+          if (error instanceof DeliveryError && error.failure.isPermanent)
+            refused.push(finding(id, 'warning', targetUnusable(target.id), details));
+          else skipped.push(id);
+        });
+      }
+      // A provider that cannot be reached neither raises nor resolves a finding.
+      unanswered = skipped;
+      refusals = [...refused, ...refusals.filter(({ id }) => skipped.includes(id))];
+      return refusals;
+    },
+  };
+}
+
 const targetsIn = (store: ConfigStore): Section[] =>
   notificationSections(store).filter(({ type }) => type !== 'matcher');
 
@@ -42,9 +82,7 @@ function targetFindings(store: ConfigStore): Finding[] {
   const routes = notificationSections(store, 'matcher')
     .filter(isEnabled)
     .map((matcher) => sectionValues(matcher, 'target'));
-  const remedy = msg(
-    'notification.targetRemedy',
-  )`Under Datacenter → Notifications, add a mail server or a webhook, and correct or disable the targets that do not work.`;
+  const remedy = targetRemedy;
   const findings = [...new Set(routes.flat())].flatMap((name) => {
     const evidence = targets.some(({ id }) => id === name)
       ? problems.get(name)
@@ -55,7 +93,7 @@ function targetFindings(store: ConfigStore): Finding[] {
         .flatMap((target) => skippedUserFindings(store, target));
     // Nothing is lost if every matcher that names the target also names one that works.
     const isCovered = routes.every((names) => !names.includes(name) || names.some(works));
-    const text = msg('notification.targetUnusable')`Notifications cannot be sent to the target '${name}'.`;
+    const text = targetUnusable(name);
     return [
       finding(`notification-target-${name}`, isCovered ? 'info' : 'warning', text, {
         evidence,

@@ -19,7 +19,7 @@ export function ruleProblems(matcher: Section): Text[] {
 }
 
 /** Tries one event for each combination of the values that the rules can tell apart. */
-function canMatch(matcher: Section): boolean {
+export function canMatch(matcher: Section, types = eventTypes): boolean {
   const rules = fieldRulesOf(matcher);
   // The host names and job IDs that a pattern accepts cannot be listed.
   if (rules.some(({ field, values }) => field !== 'type' && !values)) return true;
@@ -30,9 +30,8 @@ function canMatch(matcher: Section): boolean {
     ),
   ];
   const [hosts, jobs, times] = [samplesOf('hostname'), samplesOf('job-id'), sampleTimes(matcher)];
-  if (severities.length * eventTypes.length * hosts.length * jobs.length * times.length > maxSamples)
-    return true;
-  const fieldSets = eventTypes.flatMap((type) =>
+  if (severities.length * types.length * hosts.length * jobs.length * times.length > maxSamples) return true;
+  const fieldSets = types.flatMap((type) =>
     hosts.flatMap((host) => jobs.map((job) => ({ type, ...host, ...job }))),
   );
   return fieldSets.some((fields) =>

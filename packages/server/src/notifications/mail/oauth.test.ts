@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { notificationsCfg, requireSection, secretsOf } from '../config.ts';
+import { notificationLoginsCheck } from '../health.ts';
 import { httpReceiver, mailReceiver, notificationTestbed } from '../notification-testbed.ts';
 import { providers } from './oauth.ts';
 import { completeLogin, loginUrl, renewRefreshToken } from './oauth-login.ts';
@@ -85,4 +86,16 @@ test('discards the OAuth 2 secrets when the target changes to a password', async
   expect(secretsOf(bed.store, requireSection(bed.store, 'smtp', 'office')).lines).toEqual([
     ['password', 'word'],
   ]);
+});
+
+test('reports an expired client secret before a delivery fails, until a login succeeds', async () => {
+  const { bed, http } = await setUp('microsoft-oauth2');
+  const check = notificationLoginsCheck(bed.store);
+  const counts: number[] = [];
+  for (const status of [503, 401, 503, 200]) {
+    const body = status === 200 ? '{"access_token":"access"}' : '{"error":"invalid_client"}';
+    Object.assign(http.reply, { status, body });
+    counts.push((await check.run()).length);
+  }
+  expect(counts).toEqual([0, 1, 1, 0]);
 });

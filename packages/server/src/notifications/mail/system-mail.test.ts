@@ -1,9 +1,10 @@
 import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { parseSections } from '../../config-store/documents/section-document.ts';
 import { mailReceiver, notificationTestbed } from '../notification-testbed.ts';
 import { parseMail } from './mime.ts';
-import { forwardNewMail } from './system-mail.ts';
+import { asksForSystemMail, forwardNewMail } from './system-mail.ts';
 
 const message = (id: string, rest = '\ntext') =>
   `From root@one  Thu Jan  1 10:00:00 2026\nMessage-Id: <${id}>\nSubject: ${id}\n${rest}\n\n`;
@@ -42,4 +43,10 @@ test.each([
 ])('decodes the email %j', (raw) => {
   const { subject, text } = parseMail(Buffer.from(raw).toString('latin1'));
   expect([subject, text.trim()]).toEqual(['旅館', '旅館']);
+});
+
+test('expects no mail system for a matcher that excludes system mail', () => {
+  const rule = '\tmatch-field exact:type=system-mail\n';
+  const matchers = parseSections(`matcher: only\n${rule}\nmatcher: others\n${rule}\tinvert-match 1\n`);
+  expect(matchers.map(asksForSystemMail)).toEqual([true, false]);
 });

@@ -7,6 +7,7 @@ import { basename, join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
+import type { Section } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { every } from '../../host/every.ts';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -18,6 +19,7 @@ import { defineStateFile } from '../../host/records/state-file.ts';
 import { systemFile } from '../../host/system-files.ts';
 import { isEnabled, notificationSections } from '../config.ts';
 import { ownMailHeader, sendmailPath } from '../email.ts';
+import { canMatch } from '../impossible-rules.ts';
 import { fieldRulesOf } from '../match-fields.ts';
 import { notify } from '../outbox.ts';
 import { truncate } from '../template-helpers.ts';
@@ -113,14 +115,16 @@ export function startSystemMail(
   return every('the forwarding of system mail', 15_000, forward, { immediately: true, log }).stop;
 }
 
+/** A matcher can also name the type in order to exclude it. */
+export const asksForSystemMail = (matcher: Section): boolean =>
+  fieldRulesOf(matcher).some(({ field, values }) => field === 'type' && values?.includes('system-mail')) &&
+  canMatch(matcher, ['system-mail']);
+
 /** Reports a matcher that waits for system mail which cannot arrive. */
 export const systemMailCheck = (store: ConfigStore): HealthCheck => ({
   id: 'system-mail',
   run() {
-    const isExpected = notificationSections(store, 'matcher')
-      .filter(isEnabled)
-      .flatMap(fieldRulesOf)
-      .some(({ field, values }) => field === 'type' && values?.includes('system-mail'));
+    const isExpected = notificationSections(store, 'matcher').filter(isEnabled).some(asksForSystemMail);
     const remedy = isExpected && deliveryRemedy();
     if (!remedy) return [];
     const text = msg(

@@ -48,7 +48,7 @@ const checksByImpact = [
     'bonds',
   ],
   'cluster-links',
-  ...['fail2ban', 'notification-templates', 'system-mail'],
+  ...['fail2ban', 'notification-logins', 'notification-templates', 'system-mail'],
   ...['firewall', 'initial-password', 'notification-delivery', 'notification-targets', 'certificates'],
 ];
 const severities = ['danger', 'warning', 'unknown', 'info'];

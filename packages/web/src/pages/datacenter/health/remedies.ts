@@ -49,6 +49,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'cluster-update': updates,
   'unexpected-errors': ['remedy.logs', 'logs'],
   'metric-servers': ['remedy.metrics', '/datacenter/metrics'],
+  'notification-logins': ['remedy.notifications', '/datacenter/notifications'],
   'notification-targets': ['remedy.notifications', '/datacenter/notifications'],
   'notification-templates': ['remedy.notifications', '/datacenter/notifications'],
   'notification-delivery': ['remedy.notificationHistory', '/datacenter/notifications?part=history'],
