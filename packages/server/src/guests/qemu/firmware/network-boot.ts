@@ -1,13 +1,13 @@
 /** OVMF 2024.05 and later, as in Debian 13, offers network boot only if the VM has a source of random numbers. */
 import { hasCreationDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
-import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
+import { type QemuConfig, qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { bootIndexes } from '../command-line/boot-order.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
-import { newVolumeRequest, parseDrive } from '../drive-value.ts';
+import { isCloudInit, newVolumeRequest, parseDrive } from '../drive-value.ts';
 import { cpuFacts } from '../qemu-facts.ts';
 import { hasLegacyFirmware } from './efi-disk.ts';
 
@@ -23,14 +23,19 @@ function devicesBeforeNetwork(config: QemuConfig): string[] | undefined {
   return position < 0 ? undefined : order.slice(0, position);
 }
 
-/** Returns true if a new VM will boot from the network, because only empty disks precede it, and has no random source. */
+/** Returns true if a new VM will boot from the network, because only empty drives precede it, and has no random source. */
 export function needsRandomSource(requested: ConfigProperties, boot: string): boolean {
   const earlier = devicesBeforeNetwork(readQemuConfig({ ...requested, boot }).config);
-  if (earlier === undefined) return false;
-  return earlier.every((key) => {
-    const drive = parseDrive(key, requested[key] ?? '');
-    return newVolumeRequest(drive) !== undefined && drive['import-from'] === undefined;
-  });
+  return earlier?.every((key) => hasNothingToBoot(key, requested[key])) ?? false;
+}
+
+function hasNothingToBoot(key: string, text: string | undefined): boolean {
+  // The boot order of a new VM may list a device that the VM does not have.
+  if (text === undefined) return true;
+  if (!qemuDriveKeys.some((driveKey) => driveKey === key)) return false;
+  const drive = parseDrive(key, text);
+  if (drive.file === 'none' || isCloudInit(drive)) return true;
+  return newVolumeRequest(drive) !== undefined && drive['import-from'] === undefined;
 }
 
 /**
