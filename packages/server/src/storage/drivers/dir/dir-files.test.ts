@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs';
 import {
   chmod,
+  chown,
   link,
   mkdir,
   mkdtemp,
@@ -60,6 +61,25 @@ describe('files of a dir storage', () => {
       await driver.prepare?.(await driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
       const found = await stat(folder);
       expect([found.uid, found.gid, found.mode & 0o777]).toEqual([0, kvmGroupId, mode | 0o010]);
+    },
+  );
+
+  it.skipIf(process.getuid?.() !== 0).each([
+    ['Proxmox VE', 0, 993],
+    ['an earlier release', 4712, 993],
+    ['the administrator', 50, 50],
+  ])(
+    "prepares a linked clone whose template's folder got its group from %s",
+    async (_origin, gid, expected) => {
+      const group = vi.spyOn(users, 'guestGroupId').mockReturnValue(993);
+      onTestFinished(() => group.mockRestore());
+      const base = await driver.makeBase(await driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
+      const folder = join(path, 'images/100');
+      await chown(driver.path(base), 0, 0);
+      await chown(folder, 0, gid);
+      await chmod(folder, 0o750);
+      await driver.prepare?.(await driver.linkedClone(base, 101));
+      expect([(await stat(folder)).gid, (await stat(driver.path(base))).uid]).toEqual([expected, 4711]);
     },
   );
 

@@ -254,6 +254,8 @@ class DirDriver implements StorageDriver {
   async prepare(name: string): Promise<void> {
     const { volume, path } = this.layout.locate(name);
     if (volume.kind !== 'image' || volume.format === 'subvol' || !this.owner) return;
+    // The loop below stops at an image that the guest user already owns, such as a new linked clone.
+    if (volume.base) await this.prepare(formatImageName(volume.base));
     const isInside = (file: string) =>
       statInside(this.layout.folder('images'), file, name).then(
         () => true,
