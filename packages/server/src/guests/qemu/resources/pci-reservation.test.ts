@@ -56,3 +56,13 @@ test('releases a storage controller without giving its disks to the node', () =>
   expect(written).toEqual([]);
   expect(reservedPci(paths, 100)).toEqual({});
 });
+
+test('returns a storage controller to the node if vfio-pci did not bind to it', () => {
+  const paths = dataPaths(root);
+  const written: string[] = [];
+  writeFileSync(join(sys, 'bus/pci/devices/0000:02:00.0/class'), '0x010700\n');
+  rmSync(join(sys, 'bus/pci/devices/0000:02:00.0/driver'));
+  reservePci(paths, 100, { '0000:02:00.0': 'mpt3sas' });
+  releasePci(paths, 100, { sys, loadDriver: async () => {}, write: (path) => void written.push(path) });
+  expect(written).toContain(join(sys, 'bus/pci/drivers_probe'));
+});

@@ -6,7 +6,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { recreateFile } from '../../../host/files.ts';
 import { pciDevice } from '../../../host/hardware/pci.ts';
-import { type PciHost, realPciHost, restoreDriver } from '../../../host/hardware/pci-binding.ts';
+import { type PciHost, realPciHost, restoreDriver, vfioDriver } from '../../../host/hardware/pci-binding.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
 import { qemuRunPaths } from '../run-paths.ts';
@@ -42,7 +42,9 @@ const storageClass = '0x01';
  */
 export function releasePci(paths: DataPaths, vmid: number, host: PciHost = realPciHost): void {
   for (const [address, driver] of Object.entries(reservedPci(paths, vmid))) {
-    if (driver === null || pciDevice(address, host.sys)?.class.startsWith(storageClass)) continue;
+    if (driver === null) continue;
+    const device = pciDevice(address, host.sys);
+    if (device?.driver === vfioDriver && device.class.startsWith(storageClass)) continue;
     try {
       restoreDriver(address, driver, host);
     } catch {
