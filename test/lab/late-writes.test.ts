@@ -89,6 +89,9 @@ beforeAll(async () => {
     // The guard would restart a heartbeat process that closes its input, so descriptor 3 keeps it open.
     `(ryokan-guard serve /guard /dev/watchdog 600000 ${watchdogSeconds} /sys/fs/cgroup -- sh -c 'cat 3<&0 <> /heartbeat' &)`,
   );
+  // A new server opens no files during its grace period.
+  await node.sh('(echo ready > /nas/ready && sync && touch /ready &)');
+  await vi.waitFor(() => node.sh('ls /ready'), { timeout: 240_000, interval: 1000 });
 }, 600_000);
 
 afterAll(async () => {
@@ -102,6 +105,10 @@ const waitForPhase = (phase: string) =>
 /** Replaces NOW with the node's monotonic clock in nanoseconds. */
 const report = (line: string) =>
   node.sh(`echo ${line.replace('NOW', '$(cut -d. -f1 /proc/uptime)000000000')} > /heartbeat`);
+const waitForPages = (counter: string, count: number) =>
+  eventually(async () =>
+    expect(await node.sh(`grep -w ${counter} /proc/vmstat`)).toBe(`${counter} ${count}`),
+  );
 const readDisks = (vmid: number) => nas.sh(`echo $(cat /nas/${vmid}-socket /nas/${vmid}-cache)`);
 
 /**
@@ -121,10 +128,10 @@ async function runOutage(vmid: number, method: 'freeze' | 'hold'): Promise<void>
     `mkdir ${group} && rm -f /flush`,
     `(ryokan-guard enter /guard ${vmid} ${group} -- sh -c '${guest}' &)`,
   );
-  await eventually(() => node.sh("grep '^nr_dirty 2$' /proc/vmstat"));
+  await waitForPages('nr_dirty', 2);
   await nas.qemu.command('set_link', { name: 'nic', up: false });
   await node.sh('touch /flush');
-  await eventually(() => node.sh("grep '^nr_writeback 1$' /proc/vmstat"));
+  await waitForPages('nr_writeback', 1);
   await report('limit NOW 1');
   await waitForPhase('frozen');
   if (method === 'hold') await eventually(() => node.sh('nft list table inet ryokan-hold'));
