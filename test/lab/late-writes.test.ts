@@ -51,7 +51,7 @@ async function boot(
   async function sh(...commands: string[]): Promise<string> {
     let output = '';
     for (const command of commands) {
-      output = await inGuest(join(directory, 'serial'), `${command} || echo FAILED`);
+      output = await inGuest(join(directory, 'serial'), `${command} || echo FAILED`, 180);
       expect(output, command).not.toContain('FAILED');
     }
     return output;

@@ -39,12 +39,12 @@ export const waitForTinyGuestBoot = (path: string): Promise<unknown> =>
 let count = 0;
 
 /** Runs a command in the guest's shell and returns its output. */
-export async function inGuest(path: string, command: string): Promise<string> {
+export async function inGuest(path: string, command: string, timeoutSeconds = 30): Promise<string> {
   const number = ++count;
   // The markers are split with quotes so that the terminal's echo of the command does not match the pattern.
   const send = `echo "beg""in-${number}"; ${command}; echo "done""-${number}"\n`;
   const pattern = new RegExp(`begin-${number}\\r?\\n([^]*?)done-${number}\\r?\\n`);
-  const [, printed = ''] = await waitForSerialOutput(path, pattern, { send, timeout: 30 });
+  const [, printed = ''] = await waitForSerialOutput(path, pattern, { send, timeout: timeoutSeconds });
   return stripGuestStatusLines(printed.replaceAll('\r', '')).trim();
 }
 
