@@ -125,3 +125,12 @@ test('lets only the connections continue that were open when the firewall was sw
   const ackRules = loaded.split('\n').filter((line) => line.includes('ct state new tcp flags'));
   expect(ackRules).toEqual(Array(4).fill(expect.stringContaining('@open-connections-')));
 });
+
+test('admits the local network if the rules are loaded before the switch has booted', async () => {
+  await lab.addNamespace('early');
+  await lab.inside('early', 'ip', 'link', 'add', 'eth0', 'up', 'type', 'veth', 'peer', 'name', 'port');
+  await lab.inside('early', 'ip', 'address', 'add', '203.0.113.2/24', 'dev', 'eth0');
+  await write('firewall/cluster.fw', '[OPTIONS]\nenable: 1\n');
+  await lab.call('early', 'applyFirewall');
+  expect(await lab.inside('early', 'nft', 'list', 'ruleset')).toContain('203.0.113.0/24');
+});

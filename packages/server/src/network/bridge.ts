@@ -119,6 +119,13 @@ export async function routes(): Promise<Route[]> {
     .map((route) => ({ destination: route.dst, device: route.dev, gateway: route.gateway }));
 }
 
+/** Returns the addresses of the enabled interfaces. `os.networkInterfaces` omits them while their switch reboots. */
+export async function interfaceAddresses(): Promise<{ device: string; address: string; prefix: number }[]> {
+  return (await ipJson<IpLink>(['address', 'show', 'up'])).flatMap(({ ifname, addr_info: addresses = [] }) =>
+    addresses.map(({ local, prefixlen }) => ({ device: ifname, address: local, prefix: prefixlen })),
+  );
+}
+
 function readLinks(): Promise<IpLink[]> {
   return ipJson<IpLink>(['-details', 'address', 'show']);
 }

@@ -1,12 +1,11 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 
 import { readdirSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
-import { isBridge, routes } from '../bridge.ts';
+import { interfaceAddresses, isBridge, routes } from '../bridge.ts';
 import { natBridge } from '../nat-bridge.ts';
 import { cephPeers } from './ceph-peers.ts';
 import type { FirewallNode, Peer } from './compile-host.ts';
@@ -48,12 +47,10 @@ async function localNetworks(nat: string | undefined): Promise<string[]> {
   const uplinks = (await routes())
     .filter((route) => route.destination === 'default')
     .map((route) => route.device);
-  const networks = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) => {
-    const counts = uplinks.length > 0 ? uplinks.includes(name) : name !== nat;
-    return counts ? addresses.filter((info) => !info.internal && !isLinkLocal(info.address)) : [];
-  });
-  const known = networks.flatMap(({ cidr }) => {
-    const range = cidr === null ? undefined : parseRange(cidr);
+  const counts = (device: string) =>
+    device !== 'lo' && (uplinks.length > 0 ? uplinks.includes(device) : device !== nat);
+  const known = (await interfaceAddresses()).flatMap(({ device, address, prefix }) => {
+    const range = counts(device) && !isLinkLocal(address) ? parseRange(`${address}/${prefix}`) : undefined;
     return range ? [formatRange(range)] : [];
   });
   // Sort IPv4 first, because the local_network alias uses only the first network.

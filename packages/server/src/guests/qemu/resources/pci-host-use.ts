@@ -1,12 +1,12 @@
 /** Finds out what the node would lose if a PCI device were taken from its driver. */
 import { type Dirent, existsSync, readdirSync, readlinkSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode, readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { deviceFolder, linkTargetName } from '../../../host/hardware/pci.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
+import { interfaceAddresses } from '../../../network/bridge.ts';
 import { isHeldExclusively } from '../../../storage/disks/read.ts';
 import { runningVms, vmProcess } from '../lifecycle/process.ts';
 
@@ -15,7 +15,7 @@ export async function hostUses(paths: DataPaths, address: string, sys: string): 
   const uses: (Text | undefined)[] = [];
   for (const folder of foldersBelow(deviceFolder(address, sys))) {
     const [parent, name] = [basename(dirname(folder)), basename(folder)];
-    if (parent === 'net') uses.push(interfaceUse(folder));
+    if (parent === 'net') uses.push(await interfaceUse(folder));
     else if (parent === 'block' || /^nvme\d+n\d+$/.test(name)) uses.push(await diskUse(paths, folder));
     // With NVMe multipathing, the controller has only a hidden path, and the disk belongs to the subsystem.
     else if (/^nvme\d+c\d+n\d+$/.test(name))
@@ -41,12 +41,14 @@ const foldersBelow = (folder: string): string[] =>
 
 const usedBy = (name: string, user: string): Text => msg('pci.usedBy')`${name} is used by ${user}`;
 
-function interfaceUse(folder: string): Text | undefined {
+async function interfaceUse(folder: string): Promise<Text | undefined> {
   const name = basename(folder);
   const upper = readdirSync(folder).find((entry) => entry.startsWith('upper_'));
   const user = linkTargetName(join(folder, 'master')) ?? upper?.slice('upper_'.length);
   if (user !== undefined) return usedBy(name, user);
-  const assigned = networkInterfaces()[name]?.find(({ address }) => !/^(?:fe80:|169\.254\.)/.test(address));
+  const assigned = (await interfaceAddresses()).find(
+    ({ device, address }) => device === name && !/^(?:fe80:|169\.254\.)/.test(address),
+  );
   return assigned && msg('pci.hasAddress')`${name} has the address ${assigned.address}`;
 }
 
