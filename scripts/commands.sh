@@ -74,10 +74,11 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan upgrade-shell [--data DIR]
                              Used by the node shell for cmd=upgrade: lists the updates, installs them after a
                              confirmation, and starts a shell
-  sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS]
+  sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
                              Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
                              are still running after the timeout (120 s). When power returns, the cluster starts by
-                             itself
+                             itself. With --resume-on-mains, the guests start again instead if the UPS has mains power
+                             by then
   sudo ./ryokan cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]
                         [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
                              Shows a plan, then updates one node at a time: migrates its guests, installs the updates,
