@@ -18,6 +18,7 @@ const results: Readonly<Record<string, unknown>> = {
 it.each<[string, string[], string[] | undefined, string[]]>([
   ['replaces the selected disks', [], ['2', '1', 'yes'], ['md/md0/missing1 /dev/sdc']],
   ['completes an interrupted replacement', [], ['1', 'yes'], ['md/md0/sda3 /dev/sda']],
+  ['completes it for a given member', ['md/md0/sda3', '--yes'], undefined, ['md/md0/sda3 /dev/sda']],
   ['asks nothing with --yes', ['md/md0/sdb3', '/dev/sdd', '--yes'], undefined, ['md/md0/sdb3 /dev/sdd']],
   ['changes nothing without a confirmation', [], ['2', '1', ''], []],
   ['changes nothing without a terminal', ['md/md0/sdb3', '/dev/sdd'], undefined, []],

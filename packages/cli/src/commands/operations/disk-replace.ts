@@ -29,8 +29,9 @@ async function choose(
   return row;
 }
 
-async function chooseMember(session: Session, base: string): Promise<Row> {
+async function chooseMember(session: Session, base: string, member: string | undefined): Promise<Row> {
   const members = listOf((await session.api.call('GET', `${base}/members`, {})).data).filter(isRecord);
+  if (member !== undefined) return members.find((row) => row.member === member) ?? { member };
   if (members.length === 0) throw new LocalError('The node has no md array, btrfs mirror or ZFS pool');
   return choose(session, 'Disk to replace:', members, (row) => [row.array, row.state, row.disk, row.label]);
 }
@@ -73,10 +74,10 @@ export const diskReplaceCommand: LocalCommand = {
     const node = singleParam(parsed, 'node') ?? 'localhost';
     const base = `/nodes/${encodeURIComponent(node === 'localhost' ? session.localNode : node)}/disks`;
     const member = singleParam(parsed, 'member');
-    const old: Row = member === undefined ? await chooseMember(session, base) : { member };
+    const newDisk = singleParam(parsed, 'disk');
+    const old: Row = member && newDisk ? { member } : await chooseMember(session, base, member);
     const isUnfinished = old.state === 'rebuilding' || old.state === 'unbootable';
-    const disk =
-      singleParam(parsed, 'disk') ?? (isUnfinished ? String(old.disk) : await chooseDisk(session, base));
+    const disk = newDisk ?? (isUnfinished ? String(old.disk) : await chooseDisk(session, base));
     const params = { member: String(old.member), disk };
     const { data: plan } = await api.call('GET', `${base}/replace`, params);
     if (singleParam(parsed, 'dry-run') === '1') {
