@@ -1,6 +1,6 @@
 /**
  * Installs a small Debian 13 on each of the installer's mirrors and replaces its disks, both on User-Mode Linux. An
- * emulated machine then boots from the newest disk alone. ZFS needs the emulated machine throughout.
+ * emulated machine then boots from the newest disk alone. ZFS and unplugging need the emulated machine throughout.
  */
 import { mkdtempSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -85,7 +85,7 @@ umount --recursive /mnt`;
   });
 });
 
-it('replaces the disks of a ZFS mirror', { timeout }, async () => {
+it('replaces the disks of a ZFS pool, and unplugged disks of md and btrfs', { timeout }, async () => {
   const modules = await zfsModules((await readFile(join(imageFolder, 'release'), 'utf8')).trim());
   const files = join(folder, 'files');
   await mkdir(files, { recursive: true });
@@ -102,18 +102,18 @@ cd /mnt
 insmod spl.ko
 insmod zfs.ko
 /lib/systemd/systemd-udevd --daemon
-LD_PRELOAD=/mnt/${basename(quickFork)} ./${basename(process.execPath)} ${basename(program)} pool:
+LD_PRELOAD=/mnt/${basename(quickFork)} ./${basename(process.execPath)} ${basename(program)} data:
 busybox poweroff -f`;
   await writeFile(join(files, 'run'), script);
   await run('mke2fs', ['-q', '-F', '-t', 'ext4', '-d', files, `${files}.ext4`, '512M']);
   const disks = [
     join(imageFolder, 'root.ext4'),
     `${files}.ext4`,
-    ...(await emptyDisks('256M', 'a', 'b', 'c', 'd')),
+    ...(await emptyDisks('512M', ...'cdefghijklm')),
   ];
   const output = await emulate(disks, [
     ...['-kernel', join(imageFolder, 'kernel'), '-initrd', join(imageFolder, 'initrd'), '-append'],
     'root=/dev/vda rw quiet console=ttyS0 panic=1 mitigations=off norandmaps init=/bin/sh -- -c "mount /dev/vdb /mnt; . /mnt/run"',
   ]);
-  expect(output).toContain('1 passed, 0 failed');
+  expect(output).toContain('3 passed, 0 failed');
 });

@@ -34,6 +34,11 @@ const states = async () => (await listMembers()).map(({ disk = '-', state }) => 
 const memberOn = async (disk?: string) =>
   (await listMembers()).find((row) => row.disk === disk)?.member ?? '';
 
+async function waitForState(state: string): Promise<void> {
+  await waitUntil(async () => (await states()).includes(state), { intervalMs: 3000, timeoutMs: 200_000 });
+  expect(await states()).toContain(state);
+}
+
 /** Fails on a warning. With `stopsAt`, it is interrupted at the first line of its log that contains the text. */
 function replace(member: string, disk: string, stopsAt?: string): Promise<void> {
   const fail = (line: unknown) => {
@@ -56,7 +61,17 @@ function smallPlan(kind: 'md' | 'btrfs'): Plan {
   const sizeBytes = (kind === 'md' ? 160 : 3000) * MiB;
   return {
     ...plan,
-    boot: { ...plan.boot, kernelArguments: [...plan.boot.kernelArguments, 'console=ttyS0', 'init=/report'] },
+    boot: {
+      ...plan.boot,
+      kernelArguments: [
+        ...plan.boot.kernelArguments,
+        'console=ttyS0',
+        'mitigations=off',
+        'norandmaps',
+        'panic=1',
+        'init=/report',
+      ],
+    },
     disks: plan.disks.map((disk) => ({
       ...disk,
       partitions: disk.partitions.map((part) => (part.purpose === 'system' ? { ...part, sizeBytes } : part)),
@@ -117,6 +132,8 @@ const [survivor, second, third, small] = ['/dev/xvdb', '/dev/xvdc', '/dev/xvdd',
 async function expectBootsFrom(...disks: string[]): Promise<void> {
   expect(await states()).toEqual(disks.map((disk) => `${disk} ok`));
   const uuids = await shell(`blkid -p -s UUID -o value ${disks.map((disk) => `${disk}2`).join(' ')}`);
+  const types = await shell(`lsblk -dno FSTYPE ${disks.map((disk) => `${disk}3`).join(' ')}`);
+  expect(types.split('\n')).toHaveLength(disks.length);
   expect(readBootPartitions()).toEqual(uuids.split('\n'));
   expect(await shell('findmnt -no SOURCE /boot/efi')).toBe(`${disks[1]}2`);
   const answer = await shell('echo get grub-pc/install_devices | debconf-communicate');
@@ -138,10 +155,7 @@ it('mirror: reports and completes the interrupted replacement of a missing disk'
   await expect(replace(await memberOn(undefined), second, 'rebuild continues')).rejects.toThrow(
     'interrupted',
   );
-  await waitUntil(async () => (await states()).includes(`${second} unbootable`), {
-    intervalMs: 3000,
-    timeoutMs: 200_000,
-  });
+  await waitForState(`${second} unbootable`);
   const check = bootLoadersCheck(() => false);
   expect(await check.run()).toMatchObject([{ id: 'boot-loader-missing', evidence: second }]);
   await replace(await memberOn(second), second);
@@ -156,14 +170,55 @@ it('mirror: replaces a disk that still works', async () => {
   expect(await shell(`wipefs --no-act ${second}3`)).toBe('');
 });
 
-it('pool: replaces a faulted and then a working disk', async () => {
+it('data: replaces a faulted and then a working disk of a ZFS pool', async () => {
   await shell(
     'zpool create -m /run/tank tank mirror vdc vdd; echo kept >/run/tank/file; zpool offline -f tank vdc',
   );
-  expect(await states()).toEqual(['- failed', '/dev/vdd ok']);
-  await replace(await memberOn(undefined), '/dev/vde');
-  await replace(await memberOn('/dev/vdd'), '/dev/vdf');
-  expect(await states()).toEqual(['/dev/vde ok', '/dev/vdf ok']);
-  await shell('zpool export tank; zpool import -d /dev/vdf1 tank');
-  expect(readFileSync('/run/tank/file', 'utf8')).toBe('kept\n');
+  try {
+    expect(await states()).toEqual(['- failed', '/dev/vdd ok']);
+    await replace(await memberOn(undefined), '/dev/vde');
+    await replace(await memberOn('/dev/vdd'), '/dev/vdf');
+    expect(await states()).toEqual(['/dev/vde ok', '/dev/vdf ok']);
+    await shell('zpool export tank; zpool import -d /dev/vdf1 tank');
+    expect(readFileSync('/run/tank/file', 'utf8')).toBe('kept\n');
+  } finally {
+    await shell('zpool export -a');
+  }
+});
+
+const unplug = (name: string) => writeFileSync(`/sys/block/${name}/device/../remove`, '1');
+
+it('data: replaces an unplugged md disk, and warns of an old disk that is still marked', async () => {
+  await shell(`modprobe raid1
+mdadm --create /dev/md0 --run --level=1 --bitmap=none --size=16M --assume-clean --raid-devices=2 /dev/vdg /dev/vdh`);
+  try {
+    unplug('vdg');
+    await shell('echo kept | dd of=/dev/md0 conv=fsync; udevadm settle');
+    await replace(await memberOn(undefined), '/dev/vdi');
+    expect(await states()).toEqual(['/dev/vdh ok', '/dev/vdi ok']);
+    await expect(replace('md/md0/vdh', '/dev/vdj', 'rebuild continues')).rejects.toThrow('interrupted');
+    await expect(replace('md/md0/vdj', '/dev/vdj')).rejects.toThrow('/dev/vdh is still marked');
+    expect(await shell('head -n 1 /dev/md0')).toBe('kept');
+  } finally {
+    await shell('udevadm settle; mdadm --stop /dev/md0');
+  }
+});
+
+it('data: replaces an unplugged btrfs disk, and recognizes the running copy', async () => {
+  await shell(`modprobe btrfs; mkfs.btrfs -d raid1 /dev/vdk /dev/vdl; mount /dev/vdk /srv
+head -c 40M /dev/zero >/srv/file; sync
+echo 256k | tee /sys/fs/btrfs/*/devinfo/*/scrub_speed_max`);
+  unplug('vdk');
+  expect(await states()).toEqual(['- missing', '/dev/vdl ok']);
+  await expect(replace(await memberOn(undefined), '/dev/vdm', 'rebuild continues')).rejects.toThrow(
+    'interrupted',
+  );
+  await waitForState('/dev/vdm rebuilding');
+  const { steps } = await planReplacement({ member: await memberOn('/dev/vdm'), disk: '/dev/vdm' });
+  expect(steps).toHaveLength(1);
+  await shell('echo 0 | tee /sys/fs/btrfs/*/devinfo/*/scrub_speed_max || true');
+  await waitForState('/dev/vdm ok');
+  await replace(await memberOn('/dev/vdm'), '/dev/vdm');
+  expect(await states()).toEqual(['/dev/vdl ok', '/dev/vdm ok']);
+  expect(await shell('btrfs scrub start -B /dev/vdm')).toContain('no errors found');
 });

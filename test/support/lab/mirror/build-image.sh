@@ -23,7 +23,7 @@ cp -r /mnt/node/etc/initramfs-tools /etc
 release=$(ls /usr/lib/modules)
 echo "$release" >release
 echo MODULES=list >/etc/initramfs-tools/conf.d/modules
-printf '%s\n' virtio_pci virtio_blk crc32c_generic ext4 >>/etc/initramfs-tools/modules
+printf '%s\n' virtio_pci virtio_blk crc32c_generic ext4 btrfs >>/etc/initramfs-tools/modules
 mkinitramfs -o "/boot/initrd.img-$release" "$release"
 cp "/boot/vmlinuz-$release" kernel
 cp "/boot/initrd.img-$release" initrd

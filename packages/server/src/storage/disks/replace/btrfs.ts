@@ -52,7 +52,10 @@ function arrayOf(uuid: string, mountPoint: string, listing: string): DiskArray {
       // -r reads from the old disk only what no other disk has.
       await run('btrfs', ['replace', 'start', '-r', old.id, device, mountPoint]);
     },
-    async finishRebuild(_device, _old, task) {
+    async finishRebuild(device, _old, task) {
+      // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
+      // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
+      await run('udevadm', ['trigger', '--settle', device]);
       const status = (await readStatus()).trim();
       if (/ [1-9]\d* (?:write|uncorr\. read) errs/.test(status))
         task.warn(

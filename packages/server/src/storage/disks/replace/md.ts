@@ -71,15 +71,22 @@ async function detachFailed(name: string, device: string, old: Member | undefine
   if (sysfsValue(folderOf(name), 'degraded') !== '0') return;
   for (const member of attachedMembers(name).filter(({ state }) => state === 'failed')) {
     await mdadm(name, '--remove', member.id);
-    if (member.id !== old?.id || !member.device) continue;
     const path = member.device;
+    if (!path || (member.id === old?.id && (await eraseSuperblock(path, task)))) continue;
     // GRUB does not compare the event counters of members, so it could load an outdated kernel from this disk.
-    await runTool('mdadm', ['--zero-superblock', path], { timeout: 60_000 }).catch((error: unknown) =>
-      task.warn(
-        msg(
-          'disk.staleMember',
-        )`${path} is still marked as a member. Disconnect it before the next boot. The cause: ${textOf(error)}`,
-      ),
+    task.warn(
+      msg('disk.staleMember')`${path} is still marked as a member. Disconnect it before the next boot.`,
     );
+  }
+}
+
+/** Returns false if that fails, as it does on a dead disk. */
+async function eraseSuperblock(path: string, task: ReplaceTask): Promise<boolean> {
+  try {
+    await runTool('mdadm', ['--zero-superblock', path], { timeout: 60_000 });
+    return true;
+  } catch (error) {
+    task.log(textOf(error));
+    return false;
   }
 }
