@@ -24,7 +24,6 @@ import { pinMachine } from '../command-line/machine-pin.ts';
 import { volumeOf } from '../config-change.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, newVolumeRequest, parseDrive } from '../drive-value.ts';
-import { needsRandomSource } from '../firmware/network-boot.ts';
 import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
@@ -52,7 +51,7 @@ export async function createVm(
     context.signal.throwIfAborted();
   }
   values.boot ??= defaultBoot(values);
-  if (needsRandomSource(given, values.boot)) recordCreationDefault(services.store, values, 'rdrand');
+  if (values.bios === 'ovmf') recordCreationDefault(services.store, values, 'rdrand');
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
 }
