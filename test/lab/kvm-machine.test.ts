@@ -54,8 +54,7 @@ test('a qcow2 image named .img becomes a template whose clone boots and answers 
 });
 
 test('ryokan selftest passes with KVM and skips only the migration', async () => {
-  // The emulator (QEMU 10.0) died while the nested VM of win11 was booting its UEFI firmware.
-  await machine.run('ryokan selftest --yes --presets l26,win10,win8,win7,other');
+  await machine.run('ryokan selftest --yes');
   const report = await machine.run('ryokan selftest --last --output-format json');
   const { checks } = JSON.parse(report) as { checks: { check: string; outcome: string }[] };
   expect(checks).toContainEqual(expect.objectContaining({ check: 'kvm', outcome: 'passed' }));
