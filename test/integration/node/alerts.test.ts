@@ -97,7 +97,7 @@ test(
 );
 
 test(
-  'keeps every finding open across a restart, and tells a crash in the meantime from an orderly exit',
+  'keeps every finding open across a restart, and reports the VMs that were killed in the meantime',
   async () => {
     for (const vmid of [130, 131])
       await lab.admin.run('POST', `${lab.node.path}/qemu`, { vmid, memory: 32, freeze: 1, start: 1 });
@@ -107,7 +107,10 @@ test(
     await lab.node.up();
     lab.admin = await lab.node.admin();
     await expectState(allIds(), []);
-    expect(await openIds(['guest-state-130', 'guest-state-131'])).toEqual(['guest-state-130']);
+    expect(await openIds(['guest-state-130', 'guest-state-131'])).toEqual([
+      'guest-state-130',
+      'guest-state-131',
+    ]);
   },
   timeoutMs,
 );

@@ -31,6 +31,10 @@ export interface QemuRunPaths extends GuestRunPaths {
   readonly diskSwitch: string;
   /** Exists if QEMU has dirty bitmaps to save before it exits. See saved-bitmaps/exit-hold.ts. */
   readonly bitmaps: string;
+  /** Exists if Ryokan itself has sent SIGTERM to QEMU. See monitor/signals.ts. */
+  readonly terminated: string;
+  /** JSON file with the open I/O errors that QEMU has reported to the guest. */
+  readonly ioErrors: string;
   /** JSON files that record the VM's reserved PCI functions and allocated huge pages. */
   readonly hostpci: string;
   readonly hugepages: string;
@@ -51,6 +55,8 @@ export function qemuRunPaths(paths: DataPaths, vmid: number): QemuRunPaths {
     waiting: join(paths.qemuRun, `${vmid}.waiting`),
     diskSwitch: join(paths.qemuRun, `${vmid}.disk-switch`),
     bitmaps: join(paths.qemuRun, `${vmid}.bitmaps`),
+    terminated: join(paths.qemuRun, `${vmid}.terminated`),
+    ioErrors: join(paths.qemuRun, `${vmid}.io-errors`),
     hostpci: join(paths.qemuRun, `${vmid}.hostpci`),
     hugepages: join(paths.qemuRun, `${vmid}.hugepages`),
   };

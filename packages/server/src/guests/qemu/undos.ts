@@ -9,6 +9,7 @@ import { mirrorUndos } from './copy/copy-undos.ts';
 import { undoPlug } from './hotplug/unplug-undo.ts';
 import { killOrphanedProcesses, signalProcess, waitForExit } from './lifecycle/process.ts';
 import { vmRuntime } from './lifecycle/runtime.ts';
+import { terminateOnPurpose } from './monitor/signals.ts';
 import { settleSuspend } from './saved-state/suspend.ts';
 import { settleWake } from './saved-state/wake.ts';
 import { abandonMemory, abandonSaving } from './snapshot/snapshot.ts';
@@ -46,7 +47,7 @@ export function vmUndos(undos: UndoTable, services: GuestServices): void {
     // Match the start time too, because the PID may have been reused after a power failure.
     const target = { pid: Number(args.pid), startTime: Number(args.startTime) };
     // Try SIGTERM first, because a QEMU that exits without a shutdown event is treated as crashed.
-    signalProcess(target, 'SIGTERM');
+    terminateOnPurpose(services.paths, target);
     if (await waitForExit(target, 2000)) return;
     signalProcess(target, 'SIGKILL');
     await waitForExit(target, 5000);

@@ -17,13 +17,14 @@ import { handleGuestExit } from '../../core/on-exit.ts';
 import { endOutage } from '../../core/outages.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
+import { terminateOnPurpose } from '../monitor/signals.ts';
 import { connectQmp, type ExecuteOptions, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
 import { endMigration, settledStatus } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { hasBitmapsToSave } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { assertDiskSwitchRecorded } from './pause.ts';
-import { isRunning, signalProcess, vmProcess } from './process.ts';
+import { isRunning, vmProcess } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 import { qmpWaiting } from './timeouts.ts';
 
@@ -160,7 +161,7 @@ async function askToQuit(
     // QEMU closes the connection when it exits, which may happen before it sends the response.
     if (!isAlive(target.pid, target.startTime)) return quitTimeoutMs;
     task.log(textOf(error));
-    signalProcess(target, 'SIGTERM');
+    terminateOnPurpose(services.paths, target);
     return signalTimeoutMs;
   }
 }

@@ -72,6 +72,8 @@ export async function cleanUpAfter({ paths, settings, locks }: GuestServices, vm
     run.waiting,
     run.diskSwitch,
     run.bitmaps,
+    run.terminated,
+    run.ioErrors,
     ...[0, 1, 2, 3].map((n) => run.serial(n)),
   ]);
   removePidFile(run.pid);

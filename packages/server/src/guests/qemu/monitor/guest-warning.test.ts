@@ -20,12 +20,13 @@ const full = {
   reason: 'full',
 };
 
-test('keeps a pausing disk error until the VM resumes, and expires other disk errors after a while', () => {
-  const errors = new BlockErrors();
+test('keeps a pausing disk error until the VM resumes, and expires the errors of a removed disk', () => {
+  const errors = new BlockErrors('/nonexistent/errors');
   errors.record(event(full));
   errors.record(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
   errors.record(event({ ...full, 'node-name': 'drive-ide2', action: 'report' }, Date.now() - 11 * 60_000));
   errors.record(event({ 'node-name': '#block123' }));
+  errors.reconcile([]);
   expect([...errors.current().keys()]).toEqual(['scsi0', 'virtio1']);
   errors.resumed();
   expect([...errors.current().keys()]).toEqual(['virtio1']);

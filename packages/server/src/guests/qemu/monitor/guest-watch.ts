@@ -8,10 +8,11 @@ import { handleDeviceDeleted } from '../hotplug/follow-up.ts';
 import { assertDiskSwitchRecorded } from '../lifecycle/pause.ts';
 import { vmProcess } from '../lifecycle/process.ts';
 import type { QmpClient, QmpEvent } from '../qmp/client.ts';
+import { qemuRunPaths } from '../run-paths.ts';
 import { hasBitmapsToSave, holdExit, isFleecing, releaseExit } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { failingDiskText, stateText, unresponsiveQemuText } from './guest-warning.ts';
-import { BlockErrors, canResumeAfterNoSpace, failingDisks } from './io-errors.ts';
+import { type BlockCounters, BlockErrors, canResumeAfterNoSpace, failingDisks } from './io-errors.ts';
 
 /** Events that indicate a change of run state or a disk error. */
 const stateEvents: ReadonlySet<string> = new Set([
@@ -48,7 +49,7 @@ export class GuestWatch {
   ending = false;
   /** True from the end of an outgoing migration until the guest resumes here. The migration kills this QEMU. */
   hasMigrated = false;
-  private readonly errors = new BlockErrors();
+  private readonly errors: BlockErrors;
   private refreshing: Promise<void> | undefined;
   private refreshAgain = false;
   private poweringOff: Promise<void> | undefined;
@@ -60,6 +61,7 @@ export class GuestWatch {
     readonly qmp: QmpClient,
     private readonly onChange: () => void,
   ) {
+    this.errors = new BlockErrors(qemuRunPaths(services.paths, vmid).ioErrors);
     qmp.onEvent((event) => this.handleEvent(event));
   }
 
@@ -211,6 +213,8 @@ export class GuestWatch {
   }
 
   private async diagnose(): Promise<AnyText | undefined> {
+    if ([...this.errors.current().values()].some(({ paused }) => !paused))
+      this.errors.reconcile(await this.qmp.execute<BlockCounters[]>('query-blockstats'));
     const errors = this.errors.current();
     if (this.qmpstatus !== 'io-error' && errors.size === 0) return stateText(this.qmpstatus);
     const disks = await failingDisks(this.services, this.vmid, this.qmp, errors);

@@ -1,4 +1,7 @@
 /** Tracks the I/O errors of a running VM's disks and checks whether a full storage has free space again. */
+import { Type } from '@ryokan/api/schema/types.ts';
+import { readTextIfPresent, recreateFile } from '../../../host/files.ts';
+import { inspectJson } from '../../../host/records/json-record.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
 import { refersToVolume, salvageDrive } from '../drive-value.ts';
@@ -13,14 +16,40 @@ export interface BlockError {
   readonly paused: boolean;
   /** Milliseconds since the epoch. */
   readonly time: number;
+  /** The number of successful operations of the same kind, as first seen after the error. */
+  readonly successes?: number;
 }
 
-/** How long to keep showing an error that was reported to the guest and did not pause the VM. */
+/** Minimum time to show an error that was reported to the guest and did not pause the VM. */
 const reportedErrorTtlMs = 10 * 60_000;
+
+const savedSchema = Type.Array(
+  Type.Object({ key: Type.String(), operation: Type.String(), reason: Type.String() }),
+);
+type SavedError = Pick<BlockError, 'operation' | 'reason' | 'noSpace'> & { readonly key: string };
+
+/** An entry returned by `query-blockstats`. The counters exclude failed operations. */
+export interface BlockCounters {
+  readonly qdev?: string;
+  readonly 'node-name'?: string;
+  readonly stats: { readonly rd_operations: number; readonly wr_operations: number };
+}
 
 /** Records the most recent error event of each disk. */
 export class BlockErrors {
   private readonly byKey = new Map<string, BlockError>();
+  private saved = '[]';
+
+  /** `file` keeps the errors that did not pause the VM across a restart of the daemon. */
+  constructor(private readonly file: string) {
+    try {
+      this.saved = readTextIfPresent(file) ?? '[]';
+    } catch {
+      // The VM must be monitored even if the system disk fails.
+    }
+    for (const { key, ...error } of inspectJson<SavedError[]>(savedSchema, this.saved).value ?? [])
+      this.byKey.set(key, { ...error, paused: false, time: Date.now() });
+  }
 
   record({ data, time }: QmpEvent): void {
     const key = keyOfNode(data['node-name']) ?? keyOfDevice(data['qom-path']);
@@ -42,12 +71,40 @@ export class BlockErrors {
     for (const [key, error] of this.byKey) if (error.paused) this.byKey.delete(key);
   }
 
-  /** Returns the errors that have not expired. */
-  current(): ReadonlyMap<string, BlockError> {
-    for (const [key, { paused, time }] of this.byKey) {
-      if (!paused && Date.now() - time > reportedErrorTtlMs) this.byKey.delete(key);
+  /**
+   * Clears the old errors of disks that have worked since or are gone, and saves the rest. Time alone proves
+   * nothing, because a guest stops using a disk that has failed.
+   */
+  reconcile(drives: readonly BlockCounters[]): void {
+    for (const [key, error] of this.byKey) {
+      if (error.paused) continue;
+      const drive = drives.find(
+        ({ 'node-name': node, qdev }) => node && (keyOfNode(node) ?? keyOfDevice(qdev)) === key,
+      );
+      const count = drive?.stats[error.operation === 'read' ? 'rd_operations' : 'wr_operations'];
+      const successes = error.successes ?? count ?? 0;
+      if (count !== successes && Date.now() - error.time > reportedErrorTtlMs) this.byKey.delete(key);
+      else this.byKey.set(key, { ...error, successes });
     }
+    this.save();
+  }
+
+  current(): ReadonlyMap<string, BlockError> {
     return this.byKey;
+  }
+
+  private save(): void {
+    const text = JSON.stringify(
+      [...this.byKey]
+        .filter(([, { paused }]) => !paused)
+        .map(([key, { operation, reason, noSpace }]) => ({ key, operation, reason, noSpace })),
+    );
+    try {
+      if (text !== this.saved) recreateFile(this.file, text, 0o600);
+      this.saved = text;
+    } catch {
+      // The errors remain in memory, and the next call tries again.
+    }
   }
 }
 

@@ -33,6 +33,7 @@ import { watchHelpers } from '../resources/helper-watch.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { crashText, qemuUnresponsiveError, unresponsiveQemuText } from './guest-warning.ts';
 import { GuestWatch, qmpResponseTimeoutMs } from './guest-watch.ts';
+import { foreignSignal } from './signals.ts';
 
 export interface RunningGuest {
   readonly vmid: number;
@@ -302,6 +303,15 @@ export class QemuMonitor {
     this.outages.begin(vmid, text);
   }
 
+  /** Needs the guest lock. A shutdown of the host signals all processes, so an earlier boot does not count. */
+  private noteForeignSignal(vmid: number): void {
+    const { paths } = this.services;
+    if (isRunning(paths, vmid) || this.outages.reason(vmid)) return;
+    const signal = foreignSignal(paths, vmid);
+    if (signal && isSameBoot(paths) && !this.isElsewhere(vmid))
+      this.outages.begin(vmid, crashText(signal.time, signal.line));
+  }
+
   private detach(guest: RunningGuest): void {
     if (this.guests.get(guest.vmid) === guest) this.guests.delete(guest.vmid);
     if (this.closed) return;
@@ -319,6 +329,7 @@ export class QemuMonitor {
   private async cleanUp(vmid: number, ifKilled?: AnyText): Promise<void> {
     const before = async () => {
       if (ifKilled && this.wasKilled(vmid) && !this.outages.reason(vmid)) this.outages.begin(vmid, ifKilled);
+      this.noteForeignSignal(vmid);
     };
     try {
       await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000, before);
