@@ -4,12 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { httpReceiver } from '../../../packages/server/src/notifications/notification-testbed.ts';
-import { failExt4 } from '../../support/node/breakages.ts';
+import { failExt4, shutDownExt4 } from '../../support/node/breakages.ts';
 import { startNode } from '../../support/node/node.ts';
 import { SmallFileSystem } from '../../support/storage/small-file-system.ts';
-
-/** EXT4_IOC_SHUTDOWN. Reads then fail too, as they do after any error on Linux 6.12. */
-const shutDown = `import fcntl, os, sys; fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, b'\\2\\0\\0\\0')`;
 
 test('sends one alert although the data folder can be neither written nor read', async () => {
   const folder = await mkdtemp('/tmp/ry-system-');
@@ -34,7 +31,7 @@ test('sends one alert although the data folder can be neither written nor read',
   const refresh = () => admin.call('POST', '/cluster/health/refresh');
   await refresh();
   await failExt4(disk.path);
-  await run('python3', ['-c', shutDown, disk.path]);
+  await shutDownExt4(disk.path);
   const alerts = () => chat.received.filter(({ body }) => body.includes('data-folder-read-only'));
   for (let round = 0; round < 3; round++) {
     await refresh();

@@ -278,3 +278,7 @@ export function serviceBreakages(lab: ContainerLab, receiver: string): Breakage[
     },
   ];
 }
+
+/** EXT4_IOC_SHUTDOWN. Reads then fail too, as they do after any error on Linux 6.12. */
+const shutDown = `import fcntl, os, sys; fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, b'\\2\\0\\0\\0')`;
+export const shutDownExt4 = (path: string) => run('python3', ['-c', shutDown, path]);

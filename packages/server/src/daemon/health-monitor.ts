@@ -33,6 +33,7 @@ import { snapshotsCheck } from '../snapshot-jobs/health.ts';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
 import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
 import { smartCheck } from '../storage/disks/smart-health.ts';
+import { lvmDisksCheck } from '../storage/drivers/lvm/lvm-health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */
@@ -106,6 +107,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     btrfsCheck(),
     mdArraysCheck(),
     lvmRaidCheck(),
+    lvmDisksCheck(services.storage, services.settings.node),
     bootLoadersCheck(() =>
       services.tasks.list({ source: 'active', limit: 1000 }).rows.some(({ type }) => type === 'diskreplace'),
     ),

@@ -29,7 +29,7 @@ export async function refusesWrites(folder: string): Promise<boolean> {
 
 /**
  * Since Linux 6.12, a failed ext4 stays mounted as `rw`, and only a write reveals the failure. Returns undefined
- * unless there is a reason to try one: the file system has counted an error, or its device is gone.
+ * unless there is a reason to try one: the file system has counted an error or shut down, or its device is gone.
  */
 async function errorState(device: number): Promise<string | undefined> {
   // The encoding of makedev(3). Major number 0 means that there is no single block device.
@@ -38,6 +38,9 @@ async function errorState(device: number): Promise<string | undefined> {
   const link = await readlink(`/sys/dev/block/${major}:${minor}`).catch(() => undefined);
   if (link === undefined) return 'no device';
   const read = (name: string) => readFile(`/sys/fs/ext4/${basename(link)}/${name}`, 'utf8').catch(() => '0');
+  // Linux 6.15 and later list this option after a shutdown, which need not count as an error.
+  const options = await readFile(`/proc/fs/ext4/${basename(link)}/options`, 'utf8').catch(() => '');
+  if (/^shutdown$/m.test(options)) return 'shutdown';
   const count = Number(await read('errors_count'));
   return count === 0 ? undefined : `${count} ${await read('last_error_time')}`;
 }

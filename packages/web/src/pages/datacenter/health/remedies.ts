@@ -36,6 +36,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'btrfs-pools': pools,
   'md-arrays': ['remedy.disks', 'disks'],
   'lvm-raid': pools,
+  'lvm-disks': pools,
   bridge: ['remedy.network', 'network'],
   uplinks: ['remedy.network', 'network'],
   'data-folder': ['remedy.disks', 'disks'],
