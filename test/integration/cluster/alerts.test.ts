@@ -11,8 +11,8 @@ const timeoutMs = 400_000;
 const waitOptions = { timeout: 120_000, interval: 2000 };
 const nodes = clusterNodes(2);
 const [first, second] = nodes as [ClusterNode, ClusterNode];
-/** These depend on the disks and the load of the test machine, which other tests share. */
-const ofMachine = /:(?:pool-|disk-|storage-local$|etcd-)/;
+/** These describe the test machine: its shared disks, its load, and its KVM probe, which ends after the start. */
+const ofMachine = /:(?:pool-|disk-|storage-local$|etcd-|no-kvm$)/;
 let folder: string;
 
 async function problems() {
