@@ -30,10 +30,10 @@ import { haStateForFailure, witnessOf } from '../node/witness-status.ts';
 import { notify } from '../notifications/outbox.ts';
 import { replicasCheck } from '../replication/health.ts';
 import { snapshotsCheck } from '../snapshot-jobs/health.ts';
+import { lvmDisksCheck } from '../storage/disks/lvm-health.ts';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
 import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
 import { smartCheck } from '../storage/disks/smart-health.ts';
-import { lvmDisksCheck } from '../storage/drivers/lvm/lvm-health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */

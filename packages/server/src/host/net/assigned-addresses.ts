@@ -9,7 +9,7 @@ export function assignedAddresses(
   fibTrie = readTextIfPresent('/proc/net/fib_trie') ?? '',
   ifInet6 = readTextIfPresent('/proc/net/if_inet6') ?? '',
 ): string[] {
-  const ipv4 = fibTrie.match(/[\d.]+(?=(?:\n +\/.*)*\n +\/32 host LOCAL)/g) ?? [];
+  const ipv4 = fibTrie.match(/(?<=-- )[\d.]+(?=(?:\n +\/.*)*\n +\/32 host LOCAL)/g) ?? [];
   const ipv6 = ifInet6.split('\n').flatMap((line) => {
     const [hex = '', , , , flags = ''] = line.split(' ');
     const address = hex.match(/.{4}/g)?.join(':');

@@ -38,6 +38,6 @@ export const sysfsValue = (...path: string[]): string => readTextIfPresent(join(
 
 /** Reads a text such as `12.5% done`. */
 export function fractionDone(text: string): number | undefined {
-  const percent = /([\d.]+)% done/.exec(text)?.[1];
+  const percent = /([\d.]{1,8})% done/.exec(text)?.[1];
   return percent === undefined ? undefined : Number(percent) / 100;
 }

@@ -2,10 +2,10 @@
 import { readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
-import { type Finding, finding, type HealthCheck } from '../../../host/health-check.ts';
-import type { StorageConfig } from '../../driver.ts';
-import { isForNode, isOn, isShared } from '../../storage-config.ts';
-import { lvmReport } from '../../tools/lvm.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import type { StorageConfig } from '../driver.ts';
+import { isForNode, isOn, isShared } from '../storage-config.ts';
+import { lvmReport } from '../tools/lvm.ts';
 
 /** LVM names a missing disk `[unknown]`. */
 const refusesWrites = async (disk: string): Promise<boolean> =>
