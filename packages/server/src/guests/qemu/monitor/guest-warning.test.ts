@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { salvageConfigFile } from '../../core/config/config-file.ts';
 import { salvageDrive } from '../drive-value.ts';
 import { configKeyForReleasedDevice } from '../hotplug/follow-up.ts';
@@ -21,7 +24,9 @@ const full = {
 };
 
 test('keeps a pausing disk error until the VM resumes, and expires the errors of a removed disk', () => {
-  const errors = new BlockErrors('/nonexistent/errors');
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-errors-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const errors = new BlockErrors(join(folder, 'errors'));
   errors.record(event(full));
   errors.record(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
   errors.record(event({ ...full, 'node-name': 'drive-ide2', action: 'report' }, Date.now() - 11 * 60_000));
