@@ -131,3 +131,10 @@ test.each(['iscsi', 'iscsidirect'])('does not report the LUNs of %s as a full st
 test('does not report a read-only library of ISO images as full', async () => {
   expect(await findingsFor('dir', { used: 100, available: 0, readOnly: true, content: ['iso'] })).toEqual([]);
 });
+
+test('reports write-protected LUNs that hold guest disks', async () => {
+  const status = { used: 100, available: 0, readOnly: true };
+  expect(await findingsFor('iscsi', { ...status, content: ['images'] })).toMatchObject([
+    { id: expect.stringMatching(/-read-only$/), severity: 'danger' },
+  ]);
+});

@@ -52,8 +52,7 @@ export function storageUsageCheck(
     run() {
       const configs = storage
         .configs()
-        .filter((config) => isForNode(config, node) && !isOn(config.properties.disable))
-        .filter(({ type }) => !lunTypes.includes(type));
+        .filter((config) => isForNode(config, node) && !isOn(config.properties.disable));
       for (const name of measured.keys())
         if (!configs.some((config) => config.storage === name)) measured.delete(name);
       return configs.flatMap(findingsOf);
@@ -77,9 +76,13 @@ function readOnlyWarnings(
   const text = msg(
     'health.storageReadOnly',
   )`Storage '${name}' is read-only, so nothing can be written to it.`;
-  const remedy = msg(
-    'health.storageReadOnlyRemedy',
-  )`Look for disk errors with 'journalctl -k'. Repair the file system, then mount it read-write.`;
+  const remedy = lunTypes.includes(config.type)
+    ? msg(
+        'health.lunsReadOnlyRemedy',
+      )`Check the free space and the write protection of the LUNs on the server.`
+    : msg(
+        'health.storageReadOnlyRemedy',
+      )`Look for disk errors with 'journalctl -k'. Repair the file system, then mount it read-write.`;
   return [
     finding(`storage-${name}-read-only`, hasDisks ? 'danger' : 'warning', text, {
       subject: `storage/${name}`,
@@ -111,6 +114,7 @@ function usageWarnings(
   usage: Partial<Pick<StorageSummary, 'total' | 'used' | 'available' | 'metadata'>>,
   history: UsageHistory,
 ): Finding[] {
+  if (lunTypes.includes(config.type)) return [];
   const { storage: name, properties } = config;
   const { total = 0, used = 0, available = total - used, metadata = 0 } = usage;
   const ofMetadata = metadata < nearlyFull ? [] : [metadataWarning(name, metadata, properties)];

@@ -69,3 +69,10 @@ it('lists a LUN whose link has moved to the multipath device', async () => {
   await stack('mpath-36001405a');
   expect(await driver.list()).toMatchObject([{ name, size: 1024 ** 2 }]);
 });
+
+it('reports a write-protected target as read-only', async () => {
+  await link('scsi-36001405a', 'sdb');
+  expect((await driver.status()).readOnly).toBeUndefined();
+  for (const disk of ['sdb', 'sdc']) await put(`sys/class/block/${disk}/ro`, '1');
+  expect((await driver.status()).readOnly).toBe(true);
+});

@@ -59,8 +59,9 @@ class IscsiTarget implements LunBackend {
       const names = devices.flatMap((device) => links.get(device) ?? []).map((link) => `${address}.${link}`);
       const name = names.sort().at(-1);
       if (name === undefined) continue;
-      const size = Number(await text(join(this.root, blockDevices, devices[0] ?? '', 'size'))) * sectorSize;
-      luns.push({ name, size, aliases: names });
+      const attribute = (file: string) => text(join(this.root, blockDevices, devices[0] ?? '', file));
+      const size = Number(await attribute('size')) * sectorSize;
+      luns.push({ name, size, readOnly: (await attribute('ro')) === '1', aliases: names });
     }
     return luns;
   }

@@ -22,6 +22,7 @@ export interface Lun {
   readonly name: string;
   /** Size in bytes. */
   readonly size: number;
+  readonly readOnly?: boolean;
   /** All names under which a guest config may refer to the LUN. */
   readonly aliases?: readonly string[];
 }
@@ -79,8 +80,11 @@ class LunDriver implements StorageDriver {
 
   /** Reports all space as used, since no volumes can be allocated. */
   async status(): Promise<StorageStatus> {
-    const total = (await this.backend.list()).reduce((sum, { size }) => sum + size, 0);
-    return { total, used: total, available: 0, active: true };
+    const luns = await this.backend.list();
+    const total = luns.reduce((sum, { size }) => sum + size, 0);
+    // A single LUN may be write-protected on purpose, for example the export of a snapshot.
+    const readOnly = luns.length > 0 && luns.every((lun) => lun.readOnly);
+    return { total, used: total, available: 0, active: true, ...(readOnly ? { readOnly } : {}) };
   }
 
   async list({ content, vmid }: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {

@@ -29,7 +29,7 @@ case $1 in
   snap) cat snapshots 2>/dev/null || echo '[{"id":4,"name":"one"}]' ;;
   status) cat status 2>/dev/null || echo '{"watchers":[]}' ;;
   lock) cat locks 2>/dev/null || echo '[]' ;;
-  df) echo '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":4096}}]}' ;;
+  df) cat usage 2>/dev/null || echo '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":4096}}]}' ;;
   ls|trash) . ./listing ;;
   map) number=0; while [ -e dev/rbd$number ]; do number=$((number + 1)); done
     touch dev/rbd$number; mkdir $devices/$number; cd $devices/$number
@@ -211,4 +211,14 @@ it.each([
   await writeFile(join(root, `fail-${command}`), '');
   await expect(driver.seize?.(disk)).rejects.toThrow();
   expect((await calls()).match(/(?<=blocklist add ).*/g)).toEqual(expected);
+});
+
+it.each([
+  [0, 4096],
+  [1500, 500],
+  [900, 0],
+])('counts only the space below a pool quota of %i bytes as available', async (quota, available) => {
+  const stats = { stored: 1000, max_avail: 4096, quota_bytes: quota };
+  await writeFile(join(root, 'usage'), JSON.stringify({ pools: [{ name: 'guests', stats }] }));
+  expect(await (await driverOf('aaaa')).status()).toMatchObject({ used: 1000, available });
 });

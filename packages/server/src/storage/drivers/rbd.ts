@@ -71,7 +71,7 @@ interface TrashRow {
 
 interface PoolRow {
   readonly name: string;
-  readonly stats: { readonly stored: number; readonly max_avail: number };
+  readonly stats: { readonly stored: number; readonly max_avail: number; readonly quota_bytes?: number };
 }
 
 const volumeOf = (file: string, { size, parent }: ImageInfo, used: number): FlatVolume => ({
@@ -136,13 +136,15 @@ class CephPool implements FlatBackend {
   }
 
   async status(): Promise<StorageStatus> {
-    const text = await this.client.run('ceph', ['df', '--format', 'json']);
+    const text = await this.client.run('ceph', ['df', 'detail', '--format', 'json']);
     const { pools } = JSON.parse(text) as { pools: readonly PoolRow[] };
     const row = pools.find(({ name }) => name === (this.properties['data-pool'] ?? this.pool));
     if (!row) {
       throw new RyokanError('state', msg('storage.noCephPool')`The Ceph cluster has no pool '${this.pool}'.`);
     }
-    const { stored: used, max_avail: available } = row.stats;
+    const { stored: used, max_avail: free, quota_bytes: quota } = row.stats;
+    // Ceph blocks all writes to a pool that has reached its quota, but `max_avail` ignores the quota.
+    const available = quota ? Math.max(0, Math.min(free, quota - used)) : free;
     return { total: used + available, used, available, active: true };
   }
 
