@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createLogger } from '../host/log.ts';
 import { type DataPaths, dataPaths } from '../host/paths.ts';
+import { unexpectedErrors } from '../host/unexpected-errors.ts';
 import { assertConfigDbIntact, backupName, configBackups, restoreConfig } from './backup-files.ts';
 import { backUp, backUpDaily, prepareConfigDb } from './backups.ts';
 import { openSqliteStore } from './sqlite/store.ts';
@@ -158,4 +159,23 @@ test('takes only one daily backup per day', async () => {
     await expect.poll(() => configBackups(paths.configBackups).length).toBe(1);
     stop();
   }
+});
+
+function addBackupAged(days: number): void {
+  mkdirSync(paths.configBackups, { recursive: true });
+  writeFileSync(join(paths.configBackups, backupName(new Date(Date.now() - days * 86_400_000), 'daily')), '');
+}
+
+test('continues the daily backups after one that is dated in the future', async () => {
+  await write('1');
+  addBackupAged(-400);
+  await backUpDaily(paths, log)();
+  await expect.poll(() => configBackups(paths.configBackups).length).toBe(2);
+});
+
+test('reports a daily backup that has been failing for days', async () => {
+  addBackupAged(4);
+  writeFileSync(paths.configDb, 'not a database'.repeat(100));
+  await backUpDaily(paths, log)();
+  expect(unexpectedErrors().last?.where).toBe('the backup of the configuration');
 });

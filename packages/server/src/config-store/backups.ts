@@ -10,6 +10,8 @@ import { ensureDir, readTextIfPresent, writeFileAtomic } from '../host/files.ts'
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { openSqlite, sqliteCode } from '../host/sqlite.ts';
+import { recordUnexpected } from '../host/unexpected-errors.ts';
+import { isInFuture } from '../util/future-time.ts';
 import {
   assertConfigDbIntact,
   assertNewNode,
@@ -77,13 +79,19 @@ const isDamage = (error: unknown): boolean => {
 
 /** Takes a backup once a day while the node runs. Returns a function that stops the timer. */
 export function backUpDaily(paths: DataPaths, log: Logger): () => Promise<void> {
+  const name = 'the backup of the configuration';
   const backUpIfDue = async () => {
-    const newest = configBackups(paths.configBackups)[0];
-    if (newest && Date.now() - newest.time.getTime() < day) return;
-    await backUp(paths, 'daily');
+    const now = Date.now();
+    const newest = configBackups(paths.configBackups).find(({ time }) => !isInFuture(time.getTime(), now));
+    const ageMs = newest && now - newest.time.getTime();
+    if (ageMs !== undefined && ageMs < day) return;
+    await backUp(paths, 'daily').catch((error: unknown) => {
+      // A full or read-only disk has its own finding, so only a lasting failure raises another one.
+      if (ageMs === undefined || ageMs < 3 * day) throw error;
+      recordUnexpected(error, name);
+    });
   };
-  return every('the backup of the configuration', checkIntervalMs, backUpIfDue, { immediately: true, log })
-    .stop;
+  return every(name, checkIntervalMs, backUpIfDue, { immediately: true, log }).stop;
 }
 
 /**
