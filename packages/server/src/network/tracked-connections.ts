@@ -4,8 +4,9 @@
  * the guest sends a packet.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { networkInterfaces, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { assignedAddresses } from '../host/net/assigned-addresses.ts';
 import { run } from '../host/process/exec.ts';
 
 /** Runs `conntrack`. Tests substitute a version that runs in a network namespace. */
@@ -68,7 +69,7 @@ export async function trackConnections(
 export async function forgetConnections(
   addresses: readonly string[],
   conntrack: RunConntrack = runOnHost,
-  ownAddresses: readonly string[] = addressesOfNode(),
+  ownAddresses: readonly string[] = assignedAddresses(),
 ): Promise<void> {
   const nodeConnections = (await trackedConnections(addresses, conntrack)).filter((line) =>
     ownAddresses.some((address) => line.includes(` ${address} `)),
@@ -78,6 +79,3 @@ export async function forgetConnections(
     for (const end of ['--src', '--dst']) await conntrack(['--delete', end, address]).catch(() => {});
   await trackConnections(nodeConnections, conntrack);
 }
-
-const addressesOfNode = (): string[] =>
-  Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));

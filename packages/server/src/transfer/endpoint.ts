@@ -1,10 +1,11 @@
 /** The address at which the target node of a transfer listens. */
-import { networkInterfaces } from 'node:os';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { workingAddress } from '../cluster/links/working-address.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { assignedAddresses } from '../host/net/assigned-addresses.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 
 /** Sent by the target node as soon as it is listening. */
@@ -35,12 +36,11 @@ export async function migrationAddress(
 ): Promise<string> {
   if (network === undefined) return workingAddress(store, settings.node, peer);
   const wanted = parseNetwork(network);
-  const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const found = own.find(({ address }) => {
+  const found = assignedAddresses().find((address) => {
     const ip = parseIp(address);
     return wanted && ip && contains(wanted, ip);
   });
-  if (found) return found.address;
+  if (found) return found;
   throw new RyokanError(
     'state',
     msg(

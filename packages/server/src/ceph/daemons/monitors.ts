@@ -2,7 +2,6 @@
 import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { scopeOf } from '@ryokan/api/ip-address.ts';
@@ -10,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { update } from '../../config-store/store.ts';
 import { writeFileAtomic } from '../../host/files.ts';
+import { assignedAddresses } from '../../host/net/assigned-addresses.ts';
 import { run } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
@@ -114,9 +114,7 @@ async function chooseAddresses(
   { addresses = [] }: MonitorRequest,
 ): Promise<string[]> {
   const networks = cephNetworks(conf, 'public');
-  const local = Object.values(networkInterfaces()).flatMap(
-    (list) => list?.map(({ address }) => address) ?? [],
-  );
+  const local = assignedAddresses();
   if (addresses.length > 0 || networks.length > 0)
     return chooseMonitorAddresses({ networks, local, requested: addresses });
   const main =

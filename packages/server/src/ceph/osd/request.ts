@@ -1,9 +1,9 @@
 /** Converts the API parameters for a new OSD into a request, and checks what does not depend on the disks. */
 import { realpath } from 'node:fs/promises';
 import { BlockList, isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assignedAddresses } from '../../host/net/assigned-addresses.ts';
 import { type CephOptions, cephQuery } from '../command.ts';
 import type { CephConf } from '../config/ceph-conf.ts';
 import { cephNetworks } from '../config/documents.ts';
@@ -84,11 +84,8 @@ function parseSize(text: string): number {
   return Number(number) * 1024 ** ['', 'K', 'M', 'G', 'T'].indexOf(unit);
 }
 
-const ownAddresses = (): string[] =>
-  Object.values(networkInterfaces()).flatMap((entries = []) => entries.map(({ address }) => address));
-
 /** An OSD exits at its start if the node has no address in one of Ceph's networks. */
-export function assertInCephNetworks(conf: CephConf, addresses = ownAddresses()): void {
+export function assertInCephNetworks(conf: CephConf, addresses = assignedAddresses()): void {
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
   for (const kind of ['public', 'cluster'] as const) {
     const networks = cephNetworks(conf, kind);
