@@ -134,7 +134,7 @@ export interface NodeReadiness {
   readonly texts?: TextsByProperty;
   /** The running HA guests that cannot be frozen, by VMID. Absent on earlier releases, which freeze none. */
   readonly unfreezable?: Readonly<Record<string, FenceMethod>>;
-  /** Seconds that multiple-mount protection adds to the failover of this node's guests, by VMID. */
+  /** Additional failover time of this node's guests due to ext4's multiple-mount protection, in seconds by VMID. */
   readonly recoveryDelays?: Readonly<Record<string, number>>;
   /** Total memory in bytes. */
   readonly memory: number;

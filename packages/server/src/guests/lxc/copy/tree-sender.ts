@@ -15,8 +15,8 @@ import { findLargeFiles, nulTerminated } from './tree-files.ts';
 import type { ReceiverResponses } from './tree-receiver.ts';
 
 /**
- * What the other node has of a tree: an earlier state from this time (seconds since the epoch) or later, 0 for no files,
- * or 'unrelated' for a state from which the tree may not descend, as after a rollback.
+ * The state of the receiver's copy. A time (seconds since the epoch) means that the copy has all changes up to then,
+ * and 0 that it is empty. 'unrelated' means that file times cannot be compared, for example after a rollback.
  */
 export type TreeBaseline = number | 'unrelated';
 

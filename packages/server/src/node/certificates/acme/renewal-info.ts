@@ -1,5 +1,5 @@
 /**
- * What the certificate authority has said about the time of the next order: the renewal window of a certificate
+ * Stores the certificate authority's advice on when to order next: the renewal window of a certificate
  * (RFC 9773), which it moves forward before a revocation, and the end of a rate limit. Times are in ms since the epoch.
  */
 import type { X509Certificate } from 'node:crypto';
