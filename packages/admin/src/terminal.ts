@@ -2,6 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { normalizeFlags } from '@ryokan/api/schema/flags.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
 
 /** An error that the user can act on. The message is a single line. */
@@ -64,8 +65,9 @@ export function parseOptions<const T extends OptionSpecs>(
   options: T,
   allowPositionals = false,
 ) {
+  const flags = Object.keys(options).filter((name) => options[name]?.type === 'boolean');
   try {
-    return parseArgs({ args: [...args], options, strict: true, allowPositionals });
+    return parseArgs({ args: normalizeFlags(args, flags), options, strict: true, allowPositionals });
   } catch (error) {
     const text = error instanceof Error ? error.message.split('. ')[0] : String(error);
     throw new Problem(`${text}; 'ryokan help' lists the options`, 2);

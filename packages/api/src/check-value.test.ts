@@ -1,6 +1,8 @@
 import type { Static } from '@sinclair/typebox';
 import { describe, expect, test } from 'vitest';
 import { inEnglish } from './errors.ts';
+import { selftestPlan } from './methods/cluster/selftest.ts';
+import { upsFields } from './methods/node/sensors.ts';
 import { checkFormat } from './schema/formats.ts';
 import {
   formatPropertyString,
@@ -45,8 +47,8 @@ describe('validate', () => {
     [{ ratio: 'NaN' }, 'ratio', "type check ('number') failed - got 'NaN'"],
     [{ name: 'x' }, 'name', 'value must be at least 2 characters long'],
     [{ name: 'xxxxx' }, 'name', 'value may only be 4 characters long'],
-    [{ name: 'a1' }, 'name', 'value does not match the regex pattern'],
-    [{ name: 'ab\n' }, 'name', 'value does not match the regex pattern'],
+    [{ name: 'a1' }, 'name', 'value does not match the regex pattern - expected: [a-z]+'],
+    [{ name: 'ab\n' }, 'name', 'value does not match the regex pattern - expected: [a-z]+'],
     [{ kind: 'c' }, 'kind', "value 'c' does not have a value in the enumeration 'a, b'"],
     [{ list: 'a,-b' }, 'list', 'invalid format - value does not look like a valid node name\n'],
     [{ name: { a: 1 } }, 'name', "type check ('string') failed - got '{\"a\":1}'"],
@@ -142,4 +144,11 @@ test('UPIDs round-trip with special characters escaped, and malformed UPIDs are 
     'UPID:../x:00000001:00000001:00000001:t::u@r:',
   ])
     expect(parseUpid(bad)).toBeUndefined();
+});
+
+test('describes the expected value if a pattern does not match', () => {
+  expect(String(validate(selftestPlan.params, { checks: 'kmv' }).errors?.checks)).toContain(
+    'commas: latency, iommu, kvm',
+  );
+  expect(String(validate(upsFields, { source: 'ups' }).errors?.source)).toContain('NAME@HOST[:PORT]');
 });

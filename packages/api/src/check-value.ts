@@ -102,7 +102,9 @@ function stringError(schema: TSchema, text: string, { isStored = false }: CheckO
     )`value '${text}' does not have a value in the enumeration '${(schema.enum as string[]).join(', ')}'`;
   }
   if (schema.pattern !== undefined && !anchored(schema.pattern as string).test(text)) {
-    return msg('parameter.pattern')`value does not match the regex pattern`;
+    return msg(
+      'parameter.pattern',
+    )`value does not match the regex pattern - expected: ${expectedValue(schema)}`;
   }
   if (schema.propertyString) {
     const { errors } = parseProperties(schema.propertyString, text, checkField, isStored);
@@ -113,6 +115,16 @@ function stringError(schema: TSchema, text: string, { isStored = false }: CheckO
     if (problem !== undefined) return msg('parameter.format')`invalid format - ${problem}\n`;
   }
   return undefined;
+}
+
+/** A longer regular expression does not help a reader. */
+const maxShownPatternLength = 60;
+
+/** Describes a valid value. The rejected value is not repeated, because it may be a secret. */
+function expectedValue({ description, pattern }: TSchema): string {
+  const regex = String(pattern);
+  if (!description) return regex;
+  return regex.length > maxShownPatternLength ? description : `${description} Pattern: ${regex}`;
 }
 
 const compiled = new Map<string, RegExp>();

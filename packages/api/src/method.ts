@@ -77,6 +77,8 @@ export interface CliCommand {
   readonly aliases?: readonly string[];
   /** Columns of a list result in text output, in order. */
   readonly columns?: readonly string[];
+  /** What a user at a terminal is told if the list is empty. */
+  readonly ifEmpty?: string;
 }
 
 export interface Method<P extends TObject = TObject, R extends TSchema = TSchema> {

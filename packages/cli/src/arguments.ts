@@ -6,6 +6,7 @@
  */
 
 import { nearest } from '@ryokan/api/nearest.ts';
+import { flagValue } from '@ryokan/api/schema/flags.ts';
 import type { CommandSpec, CommonOption } from './command.ts';
 import { commonOptions, shortOptions } from './command.ts';
 import { UsageError } from './errors.ts';
@@ -28,17 +29,6 @@ interface ResolvedOption {
   readonly common: boolean;
   readonly negated?: boolean;
 }
-
-const booleanValues: Readonly<Record<string, string>> = {
-  '1': '1',
-  true: '1',
-  yes: '1',
-  on: '1',
-  '0': '0',
-  false: '0',
-  no: '0',
-  off: '0',
-};
 
 /** Returns true for parameters whose values should stay out of the shell history. */
 export const isSecret = (name: string): boolean =>
@@ -96,12 +86,7 @@ class ArgumentReader implements ParsedArguments {
       if (attached !== undefined) throw new UsageError(`option '${word}' takes no value`, this.spec.words);
       this.set(found, '0');
     } else if (found.def.type === 'boolean') {
-      this.set(
-        found,
-        attached === undefined
-          ? this.followingBoolean()
-          : (booleanValues[attached.toLowerCase()] ?? attached),
-      );
+      this.set(found, attached === undefined ? this.followingBoolean() : (flagValue(attached) ?? attached));
     } else if (attached !== undefined) this.set(found, attached);
     else this.valueOf(found, word);
   }
@@ -117,8 +102,7 @@ class ArgumentReader implements ParsedArguments {
   }
 
   private followingBoolean(): string {
-    const next = this.argv[this.position];
-    const value = next === undefined ? undefined : booleanValues[next.toLowerCase()];
+    const value = flagValue(this.argv[this.position]);
     if (value === undefined) return '1';
     this.position++;
     return value;

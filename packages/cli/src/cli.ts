@@ -1,6 +1,7 @@
 /** Dispatches a command line to the matching command and returns its exit code. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
+import { normalizeFlags } from '@ryokan/api/schema/flags.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
 import { expandCommandWords } from './command-prefix.ts';
@@ -57,8 +58,8 @@ async function dispatch(argv: readonly string[], system: System): Promise<number
   if (isHelp(first) || (first === undefined && !isCommand(manifest, name))) {
     return showHelp(system, name, words.slice(1), first !== undefined);
   }
+  if (name === 'pvesh') return pvesh(system, normalizeFlags(words, ['noproxy']), globals);
   const expanded = name === 'ryokan' ? words : expandAbbreviations(manifest, name, words);
-  if (name === 'pvesh') return pvesh(system, expanded, globals);
   const found = findCommand(manifest, name, normalizeAgentCommand(name, expanded));
   return runCommand(system, name, found, [...found.rest, ...globals]).catch((error: unknown) => {
     if (found.local?.errorExitCode === undefined) throw error;
@@ -185,7 +186,11 @@ function openSession(system: System, parsed: ParsedArguments, border: boolean): 
 }
 
 async function pvesh(system: System, words: readonly string[], globals: readonly string[]): Promise<number> {
-  const [verb = '', path, ...rest] = words.filter((word) => word !== '--noproxy');
+  const [verb = '', path, ...rest] = expandAbbreviations(
+    system.manifest(),
+    'pvesh',
+    words.filter((word) => word !== '--noproxy'),
+  );
   const argv = [...rest, ...globals];
   if (path !== undefined && isHelp(path)) return showHelp(system, 'pvesh', [verb], true);
   const command = pveshCommands.find((candidate) => candidate.spec.words === `pvesh ${verb}`);

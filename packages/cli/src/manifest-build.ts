@@ -66,6 +66,7 @@ function cliMethod(method: Method, shared: SharedDefs): CliMethod {
     ...(cli ? { command: cli.command } : {}),
     ...(cli?.args?.length ? { args: [...cli.args] } : {}),
     ...(cli?.aliases?.length ? { aliases: [...cli.aliases] } : {}),
+    ...(cli?.ifEmpty ? { ifEmpty: cli.ifEmpty } : {}),
     ...(cli?.columns?.length ? { columns: [...cli.columns] } : {}),
   };
 }

@@ -49,6 +49,7 @@ export interface CliMethod {
   readonly args?: readonly string[];
   readonly aliases?: readonly string[];
   readonly columns?: readonly string[];
+  readonly ifEmpty?: string;
 }
 
 export interface CliManifest {

@@ -214,6 +214,14 @@ export async function showResponse(
   const text =
     presenter?.(data, { session, params, method }) ?? resultText(data, method.result, method.columns, output);
   if (text !== '') system.out(text);
+  // Scripts count the lines, so only a terminal gets a notice.
+  else if (
+    system.stdoutIsTerminal &&
+    method.verb === 'GET' &&
+    Array.isArray(response) &&
+    response.length === 0
+  )
+    system.err(`${method.ifEmpty ?? 'No entries.'}\n`);
   return exitCode.ok;
 }
 

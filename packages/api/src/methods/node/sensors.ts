@@ -75,6 +75,7 @@ export const nodeUps = defineMethod({
   cli: {
     command: 'pvenode ups',
     columns: ['source', 'state', 'charge', 'runtime', 'load', 'model', 'error'],
+    ifEmpty: "No UPS is configured. Add one with 'pvenode config set --ups NAME@HOST'.",
   },
 });
 
@@ -96,5 +97,9 @@ export const nodeTemperatures = defineMethod({
   ),
   permission,
   proxyTo: 'node',
-  cli: { command: 'pvenode temperatures', columns: ['chip', 'sensor', 'celsius', 'high', 'critical'] },
+  cli: {
+    command: 'pvenode temperatures',
+    columns: ['chip', 'sensor', 'celsius', 'high', 'critical'],
+    ifEmpty: 'The kernel reports no temperature sensors on this node.',
+  },
 });

@@ -30,7 +30,11 @@ export const disksMembers = defineMethod({
   ),
   permission: audit,
   proxyTo: 'node',
-  cli: { command: 'pvenode disk members', columns: ['member', 'state', 'disk', 'label'] },
+  cli: {
+    command: 'pvenode disk members',
+    columns: ['member', 'state', 'disk', 'label'],
+    ifEmpty: 'No members of md arrays, btrfs file systems or ZFS pools were found.',
+  },
 });
 
 const params = Type.Object({
