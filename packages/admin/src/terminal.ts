@@ -1,8 +1,8 @@
 /** Output and error reporting for commands. Errors are printed as a single line. */
 import { createInterface } from 'node:readline/promises';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { normalizeFlags } from '@ryokan/api/schema/flags.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
 
 /** An error that the user can act on. The message is a single line. */

@@ -5,8 +5,8 @@
  * that.
  */
 
+import { flagValue } from '@ryokan/api/command-line/flags.ts';
 import { nearest } from '@ryokan/api/nearest.ts';
-import { flagValue } from '@ryokan/api/schema/flags.ts';
 import type { CommandSpec, CommonOption } from './command.ts';
 import { commonOptions, shortOptions } from './command.ts';
 import { UsageError } from './errors.ts';

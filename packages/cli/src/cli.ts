@@ -1,7 +1,7 @@
 /** Dispatches a command line to the matching command and returns its exit code. */
 
+import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
 import { nearest } from '@ryokan/api/nearest.ts';
-import { normalizeFlags } from '@ryokan/api/schema/flags.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
 import { expandCommandWords } from './command-prefix.ts';
