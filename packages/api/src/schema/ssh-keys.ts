@@ -14,7 +14,7 @@ export type SshKeys =
  * invalid.
  */
 export function readSshKeys(text: string): SshKeys {
-  if (/-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|^PuTTY-User-Key-File-\d/m.test(text)) {
+  if (hasPrivateKey(text)) {
     return {
       problem: msg(
         'sshKeys.private',
@@ -23,6 +23,10 @@ export function readSshKeys(text: string): SshKeys {
   }
   const plain = text
     .replace(/\r\n?/g, '\n')
+    // Editors add a byte order mark, and mail programs add indentation.
+    .split('\n')
+    .map((line) => line.trim())
+    .join('\n')
     .replace(
       /^---- BEGIN SSH2 PUBLIC KEY ----$(.*?)^---- END SSH2 PUBLIC KEY ----$/gms,
       (_block, body: string) => rfc4716BlockToLine(body),
@@ -40,6 +44,10 @@ export function readSshKeys(text: string): SshKeys {
   };
 }
 
+/** Recognizes the formats of OpenSSH, PEM, ssh.com and PuTTY, also if they are URL-encoded. */
+export const hasPrivateKey = (text: string): boolean =>
+  /PRIVATE KEY ?----|PuTTY-User-Key-File-\d/.test(text.replace(/%20|\+/g, ' '));
+
 /** Returns the keys in a request parameter, one per line. Throws `ParameterError` if the text is invalid. */
 export function requireSshKeys(parameter: string, text: string): string {
   const { lines, problem } = readSshKeys(text);
@@ -47,11 +55,17 @@ export function requireSshKeys(parameter: string, text: string): string {
   return lines.join('\n');
 }
 
-/** Checks whether a line has the sshd(8) key format `[options] type base64 [comment]`. */
-export const isSshKey = (line: string): boolean =>
-  /(?:^|\s)(?:ssh-(?:rsa|dss|ed25519)|ecdsa-sha2-nistp\d+|sk-[a-z0-9-]+@openssh\.com)(?:-cert-v01@openssh\.com)?\s+AAAA[0-9A-Za-z+/]*=*(?:\s|$)/.test(
-    line,
-  );
+/** The sshd(8) key format: `[options] type base64 [comment]`. */
+const keyLine =
+  /(?:^|\s)((?:ssh-(?:rsa|dss|ed25519)|ecdsa-sha2-nistp\d+|sk-[a-z0-9-]+@openssh\.com)(?:-cert-v01@openssh\.com)?)\s+(AAAA[0-9A-Za-z+/]*=*)(?:\s(.*)|$)/;
+
+export const isSshKey = (line: string): boolean => keyLine.test(line);
+
+/** Splits an `authorized_keys` line. All parts are empty if the line has no key. */
+export function sshKeyParts(line: string): { type: string; data: string; comment: string } {
+  const [, type = '', data = '', comment = ''] = keyLine.exec(line) ?? [];
+  return { type, data, comment: comment.trim() };
+}
 
 /**
  * Converts the body of an RFC 4716 block to an `authorized_keys` line. The body consists of `Name: value`

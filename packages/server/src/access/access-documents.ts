@@ -22,10 +22,14 @@ export const userCfg = catalog.users.path();
 export const shadowCfg = catalog.passwords.path();
 export const tokenCfg = catalog.tokenSecrets.path();
 export const tfaCfg = catalog.secondFactors.path();
+export const sshKeysCfg = catalog.sshKeys.path();
 export { sessionsCfg };
 
 /** Password hashes of the pve realm, by user name without the realm. */
 export type Shadow = Map<string, string>;
+
+/** Saved `authorized_keys` lines by user ID. */
+export type SavedKeys = Map<string, string[]>;
 
 /** The text of a document together with its parsed value. */
 interface ParsedDocument<T> {
@@ -122,10 +126,11 @@ export interface AccessState {
   /** Two-factor authentication config. */
   readonly tfa: TfaConfig;
   readonly sessions: EndedSessions;
+  readonly sshKeys: SavedKeys;
 }
 
 /** Document paths, in the order that `parseState` and `textsOf` use. */
-const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg];
+const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg, sshKeysCfg];
 
 /**
  * The document texts from this process's last write. They are cached because formatting thousands of users is
@@ -164,6 +169,9 @@ async function tryEditAccess<T>(
     const before = texts.every((text, i) => text === own?.[i]) ? texts : textsOf(state);
     const result = edit(state);
     logOut(state.before, shadow, state);
+    // A new user must not inherit the keys of a namesake whom an older node or an edit of user.cfg has removed.
+    for (const id of state.sshKeys.keys())
+      if (state.before.users.has(id) !== state.config.users.has(id)) state.sshKeys.delete(id);
     const after = textsOf(state);
     const writes = docs.flatMap(({ path }, i) =>
       after[i] === before[i] ? [] : [{ path, text: after[i] as string }],
@@ -190,7 +198,7 @@ export function copyOfAccess(store: ConfigStore): AccessState {
 
 function parseState(
   store: ConfigStore,
-  [user = '', shadow = '', tokens = '', tfa = '', sessions = '']: readonly string[],
+  [user = '', shadow = '', tokens = '', tfa = '', sessions = '', sshKeys = '']: readonly string[],
 ): AccessState {
   const before = userConfigOf(store, user);
   return {
@@ -200,6 +208,7 @@ function parseState(
     secrets: parseTokenSecrets(tokens),
     tfa: parseTfaConfig(tfa),
     sessions: parseEndedSessions(sessions),
+    sshKeys: parseSavedKeys(sshKeys),
   };
 }
 
@@ -210,6 +219,7 @@ function textsOf(state: AccessState): string[] {
     formatTokenSecrets(state.secrets),
     formatTfaConfig(state.tfa),
     formatEndedSessions(state.sessions),
+    formatSavedKeys(state.sshKeys),
   ];
 }
 
@@ -237,3 +247,16 @@ export function formatShadow(shadow: Shadow): string {
   const lines = [...shadow].sort(([a], [b]) => (a < b ? -1 : 1)).map(([user, hash]) => `${user}:${hash}:\n`);
   return lines.join('');
 }
+
+/** Parses lines of the form `<user> <key>`. */
+export function parseSavedKeys(text: string): SavedKeys {
+  const keys: SavedKeys = new Map();
+  for (const line of text.split('\n')) {
+    const [, user, key] = /^(\S+) (.+)$/s.exec(line) ?? [];
+    if (user && key) keys.set(user, [...(keys.get(user) ?? []), key]);
+  }
+  return keys;
+}
+
+export const formatSavedKeys = (keys: SavedKeys): string =>
+  [...keys].flatMap(([user, lines]) => lines.map((line) => `${user} ${line}\n`)).join('');

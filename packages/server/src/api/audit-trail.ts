@@ -6,6 +6,7 @@ import { createHmac } from 'node:crypto';
 import { auditedAs } from '@ryokan/api/audited.ts';
 import { isPrematureConfirmation, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
+import { hasPrivateKey } from '@ryokan/api/schema/ssh-keys.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import type { AuditEvent, AuditResult } from '../access/audit/audit-record.ts';
 import { hideCredentials } from '../util/url-credentials.ts';
@@ -170,7 +171,10 @@ export function withoutSecrets(
     .slice(0, 100)
     .map(([name, value]) => {
       const schema = Object.hasOwn(properties, name) ? properties[name] : undefined;
-      const kind = !schema || isSecretParameter(name, schema) ? 'hidden' : auditedAs(name, schema);
+      // Users paste a private key instead of the public one by mistake, and refused requests are logged too.
+      const isPrivateKey = typeof value === 'string' && hasPrivateKey(value);
+      const kind =
+        !schema || isSecretParameter(name, schema) || isPrivateKey ? 'hidden' : auditedAs(name, schema);
       const shown = kind === 'hidden' ? hidden : kind === 'digest' ? digestOf(value, key) : shortened(value);
       return [sanitize(name, 64), shown] as const;
     });

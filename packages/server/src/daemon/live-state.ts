@@ -16,6 +16,7 @@ import { GuestIndex } from '../guests/guest-index.ts';
 import { containerInterfaces } from '../guests/lxc/interfaces.ts';
 import { containerRuntime } from '../guests/lxc/lifecycle/runtime.ts';
 import { LxcMonitor } from '../guests/lxc/monitor.ts';
+import { findGuestAddresses } from '../guests/network/addresses.ts';
 import { withGuestAgent } from '../guests/qemu/agent/agent.ts';
 import { Balancer } from '../guests/qemu/balloon/balancer.ts';
 import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
@@ -111,7 +112,11 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     (vmid) => {
       const guest = guests.get(vmid);
       if (guest?.type === 'lxc') return containerInterfaces(services.paths, vmid);
-      return guest?.agent ? agentInterfaces(services, monitor, vmid) : undefined;
+      const withoutAgent = async (): Promise<readonly InterfaceAddresses[]> =>
+        (await findGuestAddresses(services, vmid)).map(({ address }) => ({
+          'ip-addresses': [{ 'ip-address': address }],
+        }));
+      return guest?.agent ? agentInterfaces(services, monitor, vmid).catch(withoutAgent) : withoutAgent();
     },
     (vmid) => resources.updateGuest(vmid),
   );

@@ -19,6 +19,7 @@ import { membersPath } from '../cluster/members-document.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
 import { recordExistingUses } from '../guests/legacy-approvals.ts';
+import { watchPortForwards } from '../guests/network/port-forwards.ts';
 import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
 import { openSavedBitmaps } from '../guests/qemu/saved-bitmaps/records.ts';
 import { haPaths } from '../ha/configuration.ts';
@@ -161,6 +162,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a
     // guest starts.
     fromComponent('firewall', daemon.firewall),
+    fromStarter('port forwarding', () => watchPortForwards(services)),
     fromStarter('Ceph', () => followCephConfig(services)),
     // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover
     // file.

@@ -1,6 +1,6 @@
 /**
  * Caches the IP address of each running guest for guest lists. Lookups run only while a client is watching
- * the lists, because each one costs a guest agent command or, for a container, a process on the node.
+ * the lists, because each one costs a guest agent command or a process on the node.
  */
 import { scopeOf } from '@ryokan/api/ip-address.ts';
 import type { GuestMonitor } from './core/running-guests.ts';
@@ -62,7 +62,7 @@ export class GuestAddresses {
   }
 
   private async refresh(vmid: number, pid: number, at: number): Promise<void> {
-    // If the guest has no agent or the agent is busy, the list shows no address.
+    // If the lookup fails, the list shows no address.
     const interfaces = (await this.lookUp(vmid)?.catch(() => undefined)) ?? [];
     const before = this.get(vmid);
     this.known.set(vmid, { pid, address: mainAddress(interfaces), at });

@@ -95,6 +95,16 @@ export function bridgePorts(name: string): string[] {
   return isBridge(name) ? readdirSync(`/sys/class/net/${name}/brif`) : [];
 }
 
+/** An entry of the ARP or NDP table. `lladdr` is missing while the address does not respond. */
+export interface Neighbor {
+  readonly dst: string;
+  readonly dev: string;
+  readonly lladdr?: string;
+  readonly state?: readonly string[];
+}
+
+export const neighbors = (): Promise<Neighbor[]> => ipJson<Neighbor>(['neighbor', 'show']);
+
 export interface Route {
   /** `default`, an address or `address/prefix`. */
   readonly destination: string;

@@ -30,6 +30,7 @@ import {
   startDhcp,
   stopDhcp,
 } from './dhcp-server.ts';
+import { loadPortRules } from './nat-ports.ts';
 import * as nat from './nat-rules.ts';
 
 export interface NatBridge {
@@ -178,6 +179,7 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
   const server = serverOf(host, stored);
   await stopDhcp(server);
   for (const file of [server.pidFile, server.leaseFile, server.logFile]) rmSync(file, { force: true });
+  await loadPortRules(stored, []);
   await nat.removeRules(stored.name);
   if (!(await nat.otherRulesExist())) {
     for (const uplink of stored.forwardingEnabled) nat.setForwarding(uplink, false);

@@ -46,6 +46,7 @@ ${table} {
     iifname "${bridge}" oifname "${bridge}" accept
     ct state established,related accept
     iifname "${bridge}" ip saddr != ${subnet} drop
+    oifname "${bridge}" ct status dnat accept
     oifname "${bridge}" iifname != "${bridge}" drop
     ${guards.join('\n    ')}
   }

@@ -16,6 +16,7 @@ export const accessDocuments = {
   passwords: defineDocument({ path: 'priv/shadow.cfg', ...secret, onJoin: 'merge' }),
   tokenSecrets: defineDocument({ path: 'priv/token.cfg', ...secret, onJoin: 'merge' }),
   secondFactors: defineDocument({ path: 'priv/tfa.cfg', ...secret, onJoin: 'merge' }),
+  sshKeys: defineDocument({ path: 'priv/ssh-keys.cfg', ...secret, onJoin: 'merge' }),
   /** A join ends all sessions, because it replaces the signing key. */
   endedSessions: defineDocument({
     path: 'priv/sessions.cfg',

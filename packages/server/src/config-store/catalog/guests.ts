@@ -1,15 +1,36 @@
 /** Guests and the resources that their configs refer to. */
+
+import { Type } from '@ryokan/api/schema/types.ts';
 import { defineDocument } from './define.ts';
 import { ofGuest, setting } from './policies.ts';
 
 const config = { ...ofGuest, onRestore: 'revise', shown: { to: ['VM.Audit'] } } as const;
 const resource = { ...setting, onJoin: 'merge', shown: { to: ['Mapping.Audit'], everywhere: true } } as const;
 
+const port = Type.Integer({ minimum: 1, maximum: 65_535 });
+
 export const guestDocuments = {
   guestClaim: defineDocument({ path: 'vmlist/{vmid}', ...ofGuest, inJoinPreview: true, file: 'hidden' }),
   vmConfig: defineDocument({ path: 'nodes/{node}/qemu-server/{vmid}.conf', ...config }),
   containerConfig: defineDocument({ path: 'nodes/{node}/lxc/{vmid}.conf', ...config }),
   guestFirewall: defineDocument({ path: 'firewall/{vmid}.fw', ...ofGuest, shown: { to: ['VM.Audit'] } }),
+  portForwards: defineDocument({
+    path: 'port-forwards/{vmid}.json',
+    ...ofGuest,
+    shown: { to: ['VM.Audit'] },
+    schema: Type.Object({
+      forwards: Type.Array(
+        Type.Object({
+          node: Type.String(),
+          proto: Type.String({ pattern: '^(tcp|udp)$' }),
+          port,
+          guestPort: port,
+          uid: Type.Optional(Type.String()),
+        }),
+      ),
+    }),
+    onDamage: 'refuse',
+  }),
   remoteMigration: defineDocument({ path: 'remote-migration/{vmid}', ...ofGuest }),
   usedGuestIds: defineDocument({ path: 'virtual-guest/used-guest-ids', ...setting, onJoin: 'merge' }),
   cpuModels: defineDocument({ path: 'virtual-guest/cpu-models.conf', ...resource }),

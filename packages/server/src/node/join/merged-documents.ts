@@ -3,7 +3,13 @@
  * at any time.
  */
 
-import { formatShadow, parseShadow } from '../../access/access-documents.ts';
+import {
+  formatSavedKeys,
+  formatShadow,
+  parseSavedKeys,
+  parseShadow,
+  sshKeysCfg,
+} from '../../access/access-documents.ts';
 import { formatTokenSecrets, parseTokenSecrets } from '../../access/auth/token-secrets.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { formatTfaConfig, parseTfaConfig } from '../../access/second-factor/tfa-config.ts';
@@ -189,6 +195,8 @@ export function mergeAccess(parts: Parts, renames: Renames): [path: string, text
     all.pools.set(id, pool);
   }
   const isAdded = new Set(added.map(([id]) => id));
+  const sshKeys = parseSavedKeys(text(cluster, sshKeysCfg));
+  for (const [id, keys] of parseSavedKeys(text(own, sshKeysCfg))) if (isAdded.has(id)) sshKeys.set(id, keys);
   const shadow = parseShadow(text(cluster, 'priv/shadow.cfg'));
   const ownShadow = parseShadow(text(own, 'priv/shadow.cfg'));
   const secrets = parseTokenSecrets(text(cluster, 'priv/token.cfg'));
@@ -230,6 +238,7 @@ export function mergeAccess(parts: Parts, renames: Renames): [path: string, text
     return [];
   return [
     ['user.cfg', formatUserConfig(all)],
+    [sshKeysCfg, formatSavedKeys(sshKeys)],
     ['priv/shadow.cfg', formatShadow(shadow)],
     ['priv/token.cfg', formatTokenSecrets(secrets)],
     ...(Object.keys(factors.users).length === 0

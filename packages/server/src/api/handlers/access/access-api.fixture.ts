@@ -17,6 +17,7 @@ import { accessRealmHandlers } from './access-realms.ts';
 import { sessionHandlers } from './access-sessions.ts';
 import { secondFactorHandlers } from './access-tfa.ts';
 import { accessUserHandlers } from './access-users.ts';
+import { sshKeyHandlers } from './ssh-keys.ts';
 
 export interface AccessApi {
   readonly store: ConfigStore;
@@ -51,6 +52,7 @@ export function accessApi(
   accessPermissionHandlers(table, services);
   secondFactorHandlers(table, services);
   sessionHandlers(table, services);
+  sshKeyHandlers(table, services);
   return {
     store,
     access,

@@ -79,6 +79,7 @@ const mergeRules: Partial<Record<DocumentName, MergeRule>> = {
   passwords: access,
   tokenSecrets: access,
   secondFactors: access,
+  sshKeys: access,
   realms: { writes: mergeRealms },
   realmPassword: realmSecret,
   realmKey: realmSecret,

@@ -144,4 +144,10 @@ export const network = {
   'network.guestReconnected': '{0} を {1} に接続し直しました',
   'network.guestNotReconnected': '{0} は接続されていません: {1}',
   'network.vlanReconnected': '{1} の VLAN {0} を {2} に接続しました',
+  'network.forwardNotOnNat':
+    'ゲスト {0} はノード {1} の NAT ブリッジに接続されていません。先にネットワークデバイスを NAT ブリッジに接続してください。',
+  'network.forwardPortOfNode': 'ポート {0} はノード自身が使用します。別のポートを指定してください。',
+  'network.forwardPortTaken':
+    'ポート {0} はすでにゲスト {1} に転送されています。別のポートを指定してください。',
+  'network.forwardMissing': 'ノード {2} のポート {0}/{1} は転送されていません。',
 };

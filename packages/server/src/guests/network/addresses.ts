@@ -1,0 +1,87 @@
+/** Finds the IP addresses of a local guest without its cooperation, and without sending a packet. */
+import { scopeOf } from '@ryokan/api/ip-address.ts';
+import { type Neighbor, neighbors } from '../../network/bridge.ts';
+import type { Lease } from '../../network/dhcp-server.ts';
+import { type NatHost, natBridge, natLeases } from '../../network/nat-bridge.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { loadGuest } from '../guest.ts';
+import { type NetDevice, netDevicesOf } from './net-devices.ts';
+
+export interface GuestAddress {
+  readonly address: string;
+  readonly device: string;
+  readonly bridge: string;
+  readonly source: 'config' | 'lease' | 'neighbor';
+}
+
+export interface AddressTables {
+  /** Unexpired leases by bridge. */
+  readonly leases: ReadonlyMap<string, readonly Lease[]>;
+  readonly neighbors: readonly Neighbor[];
+}
+
+export async function readAddressTables(host: NatHost): Promise<AddressTables> {
+  const leases = new Map<string, Lease[]>();
+  const bridge = natBridge(host);
+  if (bridge)
+    leases.set(
+      bridge.name,
+      natLeases(host).filter(({ expires }) => expires * 1000 > Date.now()),
+    );
+  return { leases, neighbors: await neighbors() };
+}
+
+/** Returns the most likely address first. A stopped guest has only its static addresses. */
+export async function findGuestAddresses(
+  services: Pick<GuestServices, 'store' | 'paths'>,
+  vmid: number,
+): Promise<GuestAddress[]> {
+  const guest = loadGuest(services, vmid);
+  const devices = netDevicesOf(guest.config.properties);
+  const isConnected = devices.length > 0 && guest.isRunning();
+  return addressesIn(
+    isConnected ? await readAddressTables(services) : { leases: new Map(), neighbors: [] },
+    devices,
+  );
+}
+
+export const addressesIn = (tables: AddressTables, devices: readonly NetDevice[]): GuestAddress[] =>
+  devices
+    .flatMap((device) => addressesOfDevice(tables, device))
+    .sort((a, b) => Number(a.address.includes(':')) - Number(b.address.includes(':')));
+
+function addressesOfDevice(
+  tables: AddressTables,
+  { key, bridge, mac, addresses }: NetDevice,
+): GuestAddress[] {
+  if (bridge === undefined || mac === undefined) return [];
+  const isOwn = (other: string | undefined) => other?.toLowerCase() === mac.toLowerCase();
+  // The node reaches a VLAN through an interface such as vmbr0.5 or vmbr0v5.
+  const entries = tables.neighbors.filter(
+    ({ dev }) => dev === bridge || dev.replace(/[.v]\d+$/, '') === bridge,
+  );
+  const leases = (tables.leases.get(bridge) ?? [])
+    .filter((lease) => isOwn(lease.mac))
+    .sort((a, b) => b.expires - a.expires);
+  const from = (source: GuestAddress['source'], address: string): GuestAddress => ({
+    address,
+    device: key,
+    bridge,
+    source,
+  });
+  // Each source can be outdated: a guest can ignore its config, and leases and neighbor entries outlive a change.
+  const rank = ({ address, source }: GuestAddress): number => {
+    const entry = entries.find(({ dst }) => dst === address);
+    if (source === 'neighbor') return entry?.state?.includes('REACHABLE') ? 1 : 3;
+    if (!entry) return 2;
+    return isOwn(entry.lladdr) ? 0 : 4;
+  };
+  return [
+    ...addresses.map((address) => from('config', address)),
+    ...leases.map(({ address }) => from('lease', address)),
+    ...entries.filter(({ lladdr }) => isOwn(lladdr)).map(({ dst }) => from('neighbor', dst)),
+  ]
+    .filter(({ address }, index, all) => all.findIndex((other) => other.address === address) === index)
+    .filter(({ address }) => scopeOf(address) === 'global')
+    .sort((a, b) => rank(a) - rank(b));
+}
