@@ -4,11 +4,13 @@ import { createRoot } from 'react-dom/client';
 import { keepSessionAlive } from './api/session.ts';
 import { App } from './app.tsx';
 import { switchLanguage } from './i18n/index.ts';
+import { ignoreCompositionKeys } from './util/composition-keys.ts';
 import { preferences, watchOtherTabs, watchSystemTheme } from './util/preferences.ts';
 import { reloadAfterUpgrade } from './util/reload-after-upgrade.ts';
 
 // Vite reports a script or stylesheet that failed to load with this event.
 window.addEventListener('vite:preloadError', () => void reloadAfterUpgrade());
+ignoreCompositionKeys();
 watchSystemTheme();
 watchOtherTabs(switchLanguage);
 keepSessionAlive();
