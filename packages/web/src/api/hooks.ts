@@ -1,7 +1,7 @@
 /** Hooks for the lists that the app shell always keeps loaded and for queries that many pages share. */
-import { clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
+import { clusterNextid, clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import type { UseQueryResult } from '@tanstack/react-query';
-import { useMemo } from 'react';
+import { useEffect, useMemo, useState } from 'react';
 import { type GuestRef, kindOf } from './guest-kinds.ts';
 import { useCall } from './query.ts';
 import { type Guest, isGuest, type Resource, type Task } from './rows.ts';
@@ -25,6 +25,22 @@ export function useGuest(vmid: number): { guest: Guest | undefined; loaded: bool
     [rows, vmid],
   );
   return { guest, loaded };
+}
+
+/**
+ * Returns a free VMID to propose, never one from the cache. It is polled, because no event reports a guest that
+ * the user may not see. Set `isInUse` while the guest is being created, so that the form keeps showing its VMID.
+ */
+export function useNextVmid(isInUse = false): number | undefined {
+  const options = { enabled: !isInUse, staleTime: 0, everyMs: 5_000 };
+  const { data, isSuccess, isFetchedAfterMount, refetch } = useCall(clusterNextid, {}, options);
+  const [vmid, setVmid] = useState<number>();
+  if (!isInUse && isSuccess && isFetchedAfterMount && !Object.is(vmid, Number(data))) setVmid(Number(data));
+  const isTaken = useGuest(vmid ?? 0).guest !== undefined && !isInUse;
+  useEffect(() => {
+    if (isTaken) void refetch();
+  }, [isTaken, refetch]);
+  return vmid;
 }
 
 /** Returns the node names, online nodes first. */

@@ -26,6 +26,20 @@ export function isGranted(table: PermissionTable, path: string, privilege: strin
   return false;
 }
 
+/** Returns undefined while the permissions are loading, and for root@pam, who needs none. */
+function usePermissionTable(): PermissionTable | undefined {
+  const isRoot = session()?.username === 'root@pam';
+  const { data } = useCall(accessPermissions, {}, { enabled: !isRoot, staleTime: 60_000 });
+  return isRoot ? undefined : data;
+}
+
+/** Returns the paths that are listed with the privilege, including those of objects that the user may not audit. */
+export function usePathsWith(privilege: string): string[] {
+  return Object.entries(usePermissionTable() ?? {}).flatMap(([path, held]) =>
+    privilege in held ? path : [],
+  );
+}
+
 export type Can = (path: string, privilege: string) => boolean;
 
 /**
@@ -33,12 +47,8 @@ export type Can = (path: string, privilege: string) => boolean;
  * appear late.
  */
 export function useCan(): Can {
-  const isRoot = session()?.username === 'root@pam';
-  const { data } = useCall(accessPermissions, {}, { enabled: !isRoot, staleTime: 60_000 });
-  return useCallback(
-    (path, privilege) => isRoot || data === undefined || isGranted(data, path, privilege),
-    [isRoot, data],
-  );
+  const data = usePermissionTable();
+  return useCallback((path, privilege) => data === undefined || isGranted(data, path, privilege), [data]);
 }
 
 /** Checks a privilege on the guest or on its pool. */

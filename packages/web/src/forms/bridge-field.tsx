@@ -3,6 +3,7 @@ import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { useCall } from '../api/query.ts';
 import { hasAreaPrivilege } from '../api/session.ts';
+import { useUnseen } from '../api/visibility.ts';
 import { useT } from '../i18n/index.ts';
 import { SelectField } from './fields.tsx';
 import { NatBridgeDialog } from './nat-bridge-dialog.tsx';
@@ -31,10 +32,11 @@ export function BridgeField(props: {
   problem?: string | undefined;
 }) {
   const t = useT();
+  const unseenBridges = useUnseen('bridges');
   const { bridges, loaded, refetch } = useBridges(props.node);
   const [offering, setOffering] = useState(false);
   const { bridgesOnly = false } = props;
-  const none = loaded && bridges.length === 0 ? t('hardware.noBridge') : undefined;
+  const none = loaded && bridges.length === 0 ? (unseenBridges?.text ?? t('hardware.noBridge')) : undefined;
   const listed = props.value === '' || bridges.includes(props.value);
   return (
     <>
@@ -43,7 +45,13 @@ export function BridgeField(props: {
         label={t('hardware.bridge')}
         value={props.value}
         onChange={props.onChange}
-        help={bridgesOnly ? none : props.value === '' ? t('hardware.userNetHelp') : undefined}
+        help={
+          bridgesOnly || (none && unseenBridges)
+            ? none
+            : props.value === ''
+              ? t('hardware.userNetHelp')
+              : undefined
+        }
         // If the node has no bridge, show the no-bridge hint instead of the less helpful empty-field error.
         problem={props.problem && ((bridgesOnly ? none : undefined) ?? props.problem)}
         choices={[
@@ -56,7 +64,7 @@ export function BridgeField(props: {
             : [{ value: '', label: t('hardware.userNet') }]),
         ]}
       >
-        {loaded && bridges.length === 0 && hasAreaPrivilege('nodes', 'Sys.Modify') ? (
+        {loaded && bridges.length === 0 && !unseenBridges && hasAreaPrivilege('nodes', 'Sys.Modify') ? (
           <Button variant="secondary" onClick={() => setOffering(true)}>
             {t('natBridge.offer')}
           </Button>

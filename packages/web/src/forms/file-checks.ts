@@ -2,6 +2,7 @@
 import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import type { FileContent } from '@ryokan/api/schema/volume-id.ts';
 import { useCall } from '../api/query.ts';
+import { useUnseen } from '../api/visibility.ts';
 import { type Translate, useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
 import type { Check } from './core/checks.tsx';
@@ -37,8 +38,13 @@ export function useVolumeExists(destination: Destination, volid: string): boolea
   return data.some((volume) => volume.volid === volid);
 }
 
-export const storageChecks = (node: string, storage: string, t: Translate): Check[] =>
-  storage === '' ? [{ state: 'error', text: t('check.noStorage', { node }) }] : [];
+export function useStorageChecks(node: string, storage: string): Check[] {
+  const t = useT();
+  const unseenStorages = useUnseen('storages');
+  return storage === ''
+    ? [{ state: 'error', text: unseenStorages?.text ?? t('check.noStorage', { node }) }]
+    : [];
+}
 
 /** Checks that a file fits on the storage. If not, offers one of `storages` that has room. */
 export function useSpaceChecks(

@@ -6,6 +6,7 @@ import { trackTask } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
+import { toastError } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { type Check, Checks, type Remedy } from './core/checks.tsx';
 import { FormContext, type Rules, useFormState } from './core/form-state.ts';
@@ -97,6 +98,7 @@ export function FormDialog(props: FormDialogProps) {
   const isIdle = end === undefined && busy === undefined;
   /** Whether the user closed the dialog during the call. A second `onClose` would close the next dialog. */
   const wasClosed = useRef(false);
+  const isTaskTracked = useRef(false);
   const call = async (button: string, work: () => Promise<unknown>) => {
     wasClosed.current = false;
     setBusy(button);
@@ -107,6 +109,7 @@ export function FormDialog(props: FormDialogProps) {
       trackTask(result);
       if (result !== stayOpen && !wasClosed.current) props.onClose();
     } catch (failure) {
+      if (wasClosed.current && !isTaskTracked.current) toastError(props.title, failure);
       const needsNotice = props.endedBy?.(failure) !== undefined || props.remedyFor?.(failure) !== undefined;
       setError(failure);
       setNotice(needsNotice ? failure : state.reject(failure));
@@ -130,6 +133,7 @@ export function FormDialog(props: FormDialogProps) {
   const mustStayOpen = Boolean(props.returnsSecret) && busy === props.submit;
   const close = () => {
     wasClosed.current = true;
+    isTaskTracked.current = task !== undefined;
     // Track the task so that a toast reports its result.
     if (busy !== undefined) trackTask(task);
     props.onClose();
@@ -139,6 +143,7 @@ export function FormDialog(props: FormDialogProps) {
       title={props.title}
       size={props.wide ? 'medium' : 'small'}
       danger={props.danger ?? false}
+      isSubmitted={busy === props.submit || end !== undefined}
       {...(mustStayOpen ? {} : { onClose: close })}
       // Focus the first field, or the Cancel button if there are no fields.
       focus={`[id="${form}"] ${fields}, [id="${cancel}"]`}

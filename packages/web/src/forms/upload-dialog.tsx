@@ -1,23 +1,25 @@
 import { Button, Form } from '@patternfly/react-core';
 import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { sanitizeFileName } from '@ryokan/api/schema/volume-id.ts';
-import { type DragEvent, type ReactNode, useRef, useState } from 'react';
+import { type DragEvent, type ReactNode, useEffect, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
 import { waitForTaskSuccess } from '../api/run.ts';
 import { api } from '../api/session.ts';
-import { type SpeedSample, upload } from '../api/upload.ts';
+import { upload } from '../api/upload.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { Alert } from '../components/feedback/alert.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
+import { toast, toastError } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
 import { type Check, Checks } from './core/checks.tsx';
 import { FormContext, useFormState } from './core/form-state.ts';
 import { useChoice, useShownState } from './core/shown-state.ts';
 import { type Choice, SelectField, TextField } from './fields.tsx';
-import { checksumProblem, storageChecks, useSpaceChecks, useVolumeExists } from './file-checks.ts';
+import { checksumProblem, useSpaceChecks, useStorageChecks, useVolumeExists } from './file-checks.ts';
 import { fileNameHelp, isFileName } from './file-name.ts';
-import { UploadProgress } from './upload-progress.tsx';
+import { runUpload, useRunningUploads } from './upload/running-uploads.ts';
+import { UploadProgress } from './upload/upload-progress.tsx';
 
 export interface UploadDialogProps {
   readonly node: string;
@@ -27,7 +29,7 @@ export interface UploadDialogProps {
   readonly onClose: () => void;
   /** Content shown above the form, such as a switch between related dialogs. */
   readonly header?: ReactNode;
-  /** Called with the volume ID once the file is stored. */
+  /** Called with the volume ID once the file is stored, unless the dialog has been closed. */
   readonly onDone?: (volid: string) => void;
 }
 
@@ -41,10 +43,9 @@ const accepted = {
 /** Suggests a name that the server accepts unchanged. */
 const sanitized = (name: string): string => name.replace(/[^-a-zA-Z0-9_.]/g, '_');
 
-type Phase = 'choose' | 'sending' | 'storing';
-
 /**
  * Upload dialog with progress, speed and an optional checksum. A file can be dropped anywhere on the dialog.
+ * The upload continues if the dialog is closed.
  */
 export function UploadDialog(props: UploadDialogProps) {
   const { node, storages, content, header, onClose, onDone } = props;
@@ -54,23 +55,32 @@ export function UploadDialog(props: UploadDialogProps) {
   const [storage, setStorage] = useChoice(storages);
   const [algorithm, setAlgorithm] = useState('');
   const [checksum, setChecksum] = useShownState(algorithm !== '', '');
-  const [phase, setPhase] = useState<Phase>('choose');
-  const [samples, setSamples] = useState<readonly SpeedSample[]>([]);
+  const [isStarted, setStarted] = useState(false);
   const [error, setError] = useState<unknown>();
   /** ID of a volume that was found to exist only when the upload was about to start. */
   const [askedVolid, setAskedVolid] = useState<string>();
   const volid = `${storage}:${content}/${sanitizeFileName(filename)}`;
   const [dragOver, setDragOver] = useState(false);
-  const abort = useRef<AbortController>(undefined);
+  const id = `${node}/${volid}`;
+  const running = useRunningUploads().find((other) => other.id === id);
+  const phase = isStarted ? (running?.phase ?? 'sending') : 'choose';
+  const isOpen = useRef(true);
+  useEffect(() => {
+    isOpen.current = true;
+    return () => {
+      isOpen.current = false;
+    };
+  }, []);
   const picker = useRef<HTMLInputElement>(null);
   const replaces = useVolumeExists({ node, storage, content }, volid) || askedVolid === volid;
   const spaceChecks = useSpaceChecks({ node, storage, content }, file?.size ?? 0, storages, setStorage);
   const isReady =
     file !== undefined && isFileName(content, filename) && !checksumProblem(algorithm, checksum.trim(), t);
   const form = useFormState(isReady);
-  const checks: Check[] = [...storageChecks(node, storage, t), ...spaceChecks];
+  const checks: Check[] = [...useStorageChecks(node, storage), ...spaceChecks];
   if (!file && form.context.isRevealed) checks.push({ state: 'error', text: t('check.noFile') });
   if (file?.size === 0) checks.push({ state: 'warning', text: t('check.emptyFile') });
+  if (running) checks.push({ state: 'error', text: t('upload.alreadyRunning', { name: filename }) });
   const isBlocked = checks.some(({ state }) => state === 'error');
 
   const choose = (next: File | undefined) => {
@@ -81,49 +91,47 @@ export function UploadDialog(props: UploadDialogProps) {
   };
   const start = async () => {
     if (phase !== 'choose' || !form.check() || isBlocked || !file) return;
-    const controller = new AbortController();
-    abort.current = controller;
-    setPhase('sending');
+    setStarted(true);
     setError(undefined);
-    setSamples([{ at: performance.now(), sent: 0 }]);
+    const name = filename;
+    const exists = new Error(t('upload.exists', { name }));
     try {
-      if (
-        !replaces &&
-        (await api.call(volumeList, { node, storage, content })).some((row) => row.volid === volid)
-      ) {
-        setAskedVolid(volid);
-        return setPhase('choose');
-      }
-      controller.signal.throwIfAborted();
-      const upid = await upload({
-        node,
-        storage,
-        content,
-        file,
-        filename,
-        ...(algorithm ? { checksum: checksum.trim(), algorithm } : {}),
-        signal: controller.signal,
-        onProgress: (sent) =>
-          setSamples((before) => [...before.slice(-200), { at: performance.now(), sent }]),
-      });
-      setPhase('storing');
-      if (upid) await waitForTaskSuccess(upid, controller.signal);
+      const isStored = await runUpload(
+        { id, name, total: file.size },
+        async ({ signal, onProgress, onSent }) => {
+          const destination = { node, storage, content };
+          const present = replaces ? [] : await api.call(volumeList, destination, { signal });
+          if (present.some((row) => row.volid === volid)) throw exists;
+          signal.throwIfAborted();
+          const upid = await upload({
+            ...destination,
+            file,
+            filename,
+            checksum,
+            algorithm,
+            signal,
+            onProgress,
+          });
+          onSent();
+          if (upid) await waitForTaskSuccess(upid, signal);
+        },
+      );
+      if (!isStored) return setStarted(false);
       void invalidate(volumeList);
+      if (!isOpen.current) return void toast({ variant: 'success', title: t('upload.done', { name }) });
       onDone?.(volid);
       onClose();
     } catch (failure) {
-      setPhase('choose');
-      if (!(failure instanceof DOMException && failure.name === 'AbortError')) setError(failure);
+      setStarted(false);
+      if (!isOpen.current) toastError(t('upload.failedOf', { name }), failure);
+      else if (failure === exists) setAskedVolid(volid);
+      else setError(failure);
     }
   };
   const onDrop = (event: DragEvent) => {
     event.preventDefault();
     setDragOver(false);
     choose(event.dataTransfer.files[0]);
-  };
-  const close = () => {
-    abort.current?.abort();
-    onClose();
   };
   const algorithms: Choice[] = [
     { value: '', label: t('upload.noChecksum') },
@@ -133,21 +141,31 @@ export function UploadDialog(props: UploadDialogProps) {
     <Dialog
       size={header ? 'medium' : 'small'}
       title={t(header ? 'templates.add' : 'upload.title')}
-      onClose={close}
+      onClose={onClose}
+      isSubmitted={isStarted}
       buttons={
         <>
+          {isStarted ? (
+            <Button key="background" variant="secondary" onClick={onClose}>
+              {t('upload.background')}
+            </Button>
+          ) : (
+            <Button
+              variant={replaces ? 'danger' : 'primary'}
+              onClick={start}
+              // The button stays operable, so that it can show what is missing.
+              isAriaDisabled={!isReady || isBlocked}
+              inoperableEvents={[]}
+            >
+              {t(replaces ? 'upload.replace' : 'upload.start')}
+            </Button>
+          )}
           <Button
-            variant={replaces ? 'danger' : 'primary'}
-            onClick={start}
-            isDisabled={phase !== 'choose'}
-            // The button stays operable, so that it can show what is missing.
-            isAriaDisabled={!isReady || isBlocked}
-            inoperableEvents={[]}
+            variant="link"
+            isDisabled={phase === 'storing'}
+            onClick={isStarted ? running?.cancel : onClose}
           >
-            {t(replaces ? 'upload.replace' : 'upload.start')}
-          </Button>
-          <Button variant="link" onClick={phase === 'sending' ? () => abort.current?.abort() : close}>
-            {phase === 'sending' ? t('upload.cancel') : t('action.cancel')}
+            {t(isStarted ? 'upload.cancel' : 'action.cancel')}
           </Button>
         </>
       }
@@ -229,7 +247,12 @@ export function UploadDialog(props: UploadDialogProps) {
             {checks.length > 0 ? <Checks checks={checks} onRemedy={({ run }) => void run()} /> : null}
           </FormContext>
         ) : (
-          <UploadProgress phase={phase} samples={samples} total={file?.size ?? 0} name={filename} />
+          <UploadProgress
+            phase={phase}
+            samples={running?.samples ?? []}
+            total={file?.size ?? 0}
+            name={filename}
+          />
         )}
       </Form>
     </Dialog>

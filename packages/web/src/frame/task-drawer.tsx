@@ -3,10 +3,12 @@ import AngleUpIcon from '@patternfly/react-icons/dist/esm/icons/angle-up-icon';
 import { useState } from 'react';
 import { useTasks } from '../api/hooks.ts';
 import { outcome, type Task } from '../api/rows.ts';
+import { useUnseen } from '../api/visibility.ts';
 import { Badge } from '../components/badge.tsx';
 import { TaskState } from '../components/feedback/task-state.tsx';
 import { type Notice, useNotices } from '../components/feedback/toasts.tsx';
 import { Time } from '../components/time.tsx';
+import { UploadList } from '../forms/upload/upload-list.tsx';
 import { useT } from '../i18n/index.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { describeTask } from '../util/task-text.ts';
@@ -31,6 +33,7 @@ export function TaskDrawer() {
   const latest = tasks[0];
   return (
     <section className={drawerOpen ? 'ry-drawer ry-open' : 'ry-drawer'} aria-label={t('task.panel')}>
+      <UploadList />
       <button
         type="button"
         className="ry-drawer-bar"
@@ -62,7 +65,9 @@ export function TaskDrawer() {
 
 function DrawerTable({ tasks, notices }: { tasks: readonly Task[]; notices: readonly Notice[] }) {
   const t = useT();
-  if (tasks.length + notices.length === 0) return <p className="ry-drawer-empty">{t('task.none')}</p>;
+  const unseenTasks = useUnseen('tasks');
+  if (tasks.length + notices.length === 0)
+    return <p className="ry-drawer-empty">{unseenTasks?.title ?? t('task.none')}</p>;
   const rows = [
     ...tasks.map((task) => ({ at: task.starttime, row: <TaskRow key={task.upid} task={task} /> })),
     ...notices.map((notice) => ({ at: notice.at, row: <NoticeRow key={notice.id} notice={notice} /> })),

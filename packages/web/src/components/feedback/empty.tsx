@@ -1,5 +1,6 @@
 import { EmptyState, EmptyStateActions, EmptyStateBody, EmptyStateFooter } from '@patternfly/react-core';
 import type { ComponentType, ReactNode } from 'react';
+import { type FilteredList, useUnseen } from '../../api/visibility.ts';
 
 /** Empty state that explains what would appear here and how to get started. */
 export function Empty(props: {
@@ -9,15 +10,21 @@ export function Empty(props: {
   icon?: ComponentType;
   children?: ReactNode;
   action?: ReactNode;
+  /** Set this if the server filters the list by permissions. A user who may not see all of it is told so. */
+  of?: FilteredList | undefined;
+  /** The node, storage or guest to which the list is restricted. */
+  within?: string | number | undefined;
 }) {
+  const unseen = useUnseen(props.of, props.within);
+  const body = unseen?.advice ?? props.children;
   return (
     <EmptyState
       variant="sm"
-      titleText={props.title}
+      titleText={unseen?.title ?? props.title}
       headingLevel={props.heading ?? 'h2'}
       {...(props.icon ? { icon: props.icon } : {})}
     >
-      {props.children ? <EmptyStateBody>{props.children}</EmptyStateBody> : null}
+      {body ? <EmptyStateBody>{body}</EmptyStateBody> : null}
       {props.action ? (
         <EmptyStateFooter>
           <EmptyStateActions>{props.action}</EmptyStateActions>

@@ -11,6 +11,7 @@ export function NoGuests({ node }: { node?: string }) {
   const query = node ? `?${new URLSearchParams({ node })}` : '';
   return (
     <Empty
+      of="guests"
       title={t('summary.noGuests')}
       action={
         hasAreaPrivilege('vms', 'VM.Allocate') ? (

@@ -1,6 +1,7 @@
 import { textIn } from '@ryokan/api/text.ts';
 import { useTasks } from '../../api/hooks.ts';
 import { outcome, type Task } from '../../api/rows.ts';
+import { useUnseen } from '../../api/visibility.ts';
 import { useTaskLink } from '../../frame/task-link.ts';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
@@ -17,6 +18,7 @@ const dayInSeconds = 86_400;
 /** Lists tasks from the last 24 hours that failed or had warnings, with links to their logs. */
 export function RecentFailures({ node }: { node?: string }) {
   const t = useT();
+  const unseenFailedTasks = useUnseen('failedTasks', node);
   const now = useNow();
   const { open } = useTaskLink();
   const isRecent = (task: Task) =>
@@ -27,7 +29,7 @@ export function RecentFailures({ node }: { node?: string }) {
   return (
     <Panel title={t('summary.failures')}>
       {failed.length === 0 ? (
-        <p className="ry-subtle">{t('summary.noFailures')}</p>
+        <p className="ry-subtle">{unseenFailedTasks?.title ?? t('summary.noFailures')}</p>
       ) : (
         <ul className="ry-feed">
           {failed.map((task) => (

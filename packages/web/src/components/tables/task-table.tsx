@@ -77,7 +77,11 @@ export function TaskTable({ tasks, label }: { tasks: readonly Task[]; label: str
       ]}
       initialSort={{ key: 'started', descending: true }}
       columns={columns}
-      empty={<Empty title={t('task.none')}>{t('task.noneBody')}</Empty>}
+      empty={
+        <Empty of="tasks" title={t('task.none')}>
+          {t('task.noneBody')}
+        </Empty>
+      }
     />
   );
 }

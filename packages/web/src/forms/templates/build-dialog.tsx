@@ -8,7 +8,7 @@ import { useT } from '../../i18n/index.ts';
 import { schemaProblem } from '../core/rules.ts';
 import { useChoice } from '../core/shown-state.ts';
 import { SelectField, TextField } from '../fields.tsx';
-import { storageChecks } from '../file-checks.ts';
+import { useStorageChecks } from '../file-checks.ts';
 import { FormDialog } from '../form-dialog.tsx';
 import type { TemplateDialogProps } from './catalogue-dialog.tsx';
 
@@ -40,7 +40,7 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
       submit={t('templates.build')}
       failed={t('templates.buildFailed')}
       ready={storage !== ''}
-      checks={storageChecks(node, storage, t)}
+      checks={useStorageChecks(node, storage)}
       header={header}
       task={upid}
       onClose={onClose}

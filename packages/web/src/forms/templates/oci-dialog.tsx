@@ -10,7 +10,7 @@ import { useT } from '../../i18n/index.ts';
 import { schemaProblem } from '../core/rules.ts';
 import { useChoice } from '../core/shown-state.ts';
 import { SelectField, TextField } from '../fields.tsx';
-import { storageChecks, useVolumeExists } from '../file-checks.ts';
+import { useStorageChecks, useVolumeExists } from '../file-checks.ts';
 import { FormDialog } from '../form-dialog.tsx';
 import type { TemplateDialogProps } from './catalogue-dialog.tsx';
 import { archiveName, orderedTags, parseReference } from './oci-reference.ts';
@@ -35,7 +35,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
   const volid = `${storage}:vztmpl/${filename}`;
   const isValid = (image: string) => !schemaProblem(ociPull.params.properties.reference, image);
   const isRepositoryValid = isValid(`${repository}:latest`);
-  const checks = storageChecks(node, storage, t);
+  const checks = useStorageChecks(node, storage);
   const use = () => {
     onDone?.(volid);
     onClose();

@@ -1,9 +1,8 @@
-import { poolList } from '@ryokan/api/methods/access/pools.ts';
 import type { ReactNode } from 'react';
 import { useNodeNames, useOfflineNodeNames } from '../../api/hooks.ts';
-import { useCall } from '../../api/query.ts';
 import { useT } from '../../i18n/index.ts';
 import { CheckField, SelectField, TextField } from '../fields.tsx';
+import { usePools } from '../pool-field.tsx';
 import { VmidField } from '../vmid-field.tsx';
 import { type GuestDraft, type Problems, problemText } from './wizard-state.ts';
 
@@ -23,7 +22,7 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
   const { draft, change, problems } = wizard;
   const nodes = useNodeNames();
   const offline = useOfflineNodeNames();
-  const { data: pools = [] } = useCall(poolList, {});
+  const pools = usePools();
   return (
     <>
       {nodes.length > 1 ? (

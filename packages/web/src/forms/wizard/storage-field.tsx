@@ -1,5 +1,7 @@
 import { useEffect } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
+import { useCan } from '../../api/privileges.ts';
+import { useUnseen } from '../../api/visibility.ts';
 import { type ContentType, useStorages } from '../../api/volumes.ts';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
@@ -8,13 +10,18 @@ import { useStoragesOfNode } from './node-choices.ts';
 import { sharedFirst } from './storage-order.ts';
 import { useWizard } from './vm/vm-model.ts';
 
-/** Returns the storages of a node with the default first, which is a shared one in a cluster. */
+/** Returns the storages of a node with the default first: one that the user may write to, and shared in a cluster. */
 export function useWizardStorages(
   node: string,
   content: ContentType,
 ): Omit<ReturnType<typeof useStorages>, 'inactive'> {
   const { storages, loaded } = useStorages(node, content);
-  return { storages: useNodeNames().length > 1 ? sharedFirst(storages) : storages, loaded };
+  const can = useCan();
+  const isDisk = content === 'images' || content === 'rootdir';
+  const isReadOnly = ({ storage }: { storage: string }) =>
+    Number(!can(`/storage/${storage}`, isDisk ? 'Datastore.AllocateSpace' : 'Datastore.AllocateTemplate'));
+  const ordered = useNodeNames().length > 1 ? sharedFirst(storages) : storages;
+  return { storages: [...ordered].sort((a, b) => isReadOnly(a) - isReadOnly(b)), loaded };
 }
 
 /** Selects a storage for the given content type and shows its free space. Defaults to the first storage. */
@@ -29,6 +36,7 @@ export function StorageField(props: {
   problem?: string | undefined;
 }) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
   const format = useFormat();
   const { storages, loaded } = useWizardStorages(props.node, props.content ?? 'images');
   const first = storages[0]?.storage ?? '';
@@ -44,7 +52,9 @@ export function StorageField(props: {
       help={props.help}
       value={known ? props.value : ''}
       onChange={props.onChange}
-      problem={loaded && storages.length === 0 ? t('wizard.noStorage') : props.problem}
+      problem={
+        loaded && storages.length === 0 ? (unseenStorages?.text ?? t('wizard.noStorage')) : props.problem
+      }
       choices={[
         ...(known
           ? []

@@ -1,13 +1,13 @@
 import { Button, Form } from '@patternfly/react-core';
-import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { type ReactNode, useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { useSearchParams } from 'react-router';
-import { useNodeNames, useResources } from '../../api/hooks.ts';
-import { useCall } from '../../api/query.ts';
+import { useNextVmid, useNodeNames, useResources } from '../../api/hooks.ts';
 import { isGuest } from '../../api/rows.ts';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { FormContext, useFormState } from '../core/form-state.ts';
+import { useDefaultPool } from '../pool-field.tsx';
 import { vmidTaken } from '../problems.ts';
+import { MissingPermissions } from './missing-permissions.tsx';
 import { WizardFooter } from './wizard-footer.tsx';
 import {
   type GuestDraft,
@@ -66,7 +66,7 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
     setServerErrors({});
   }, []);
   const fill = useCallback(
-    (part: { node?: string; vmid?: string }) => setDraft((before) => ({ ...before, ...part })),
+    (part: { node?: string; vmid?: string; pool?: string }) => setDraft((before) => ({ ...before, ...part })),
     [],
   );
   useEffect(() => {
@@ -107,7 +107,7 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
   const heading = t(current?.title ?? 'wizard.confirm');
   return (
     <model.context.Provider value={state}>
-      <GuestDefaults draft={draft} taken={taken} fill={fill} />
+      <GuestDefaults draft={draft} creating={creating} fill={fill} />
       {props.defaults}
       <div className="ry-page">
         <header className="ry-page-header">
@@ -134,6 +134,14 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
             onGo={go}
           />
           <StepForm key={step} title={heading} focused={visitedSteps.size > 0} onTyped={() => setTyped(true)}>
+            {current === steps[0] ? (
+              <MissingPermissions
+                kind={model.kind}
+                node={draft.node}
+                vmid={draft.vmid.trim()}
+                pool={draft.pool}
+              />
+            ) : null}
             <FormContext value={form.context}>{current ? current.content : props.confirm}</FormContext>
           </StepForm>
           {current ? (
@@ -225,24 +233,25 @@ function StepForm(props: {
 }
 
 /**
- * Fills in the first node and a free VMID. If another guest takes the suggested VMID, a new VMID is
+ * Fills in the first node, a pool if required, and a free VMID. If another guest takes the suggested VMID, a new VMID is
  * suggested. A VMID that the user entered is never replaced.
  */
 function GuestDefaults(props: {
   draft: GuestDraft;
-  taken: boolean;
-  fill: (part: { node?: string; vmid?: string }) => void;
+  creating: boolean;
+  fill: (part: { node?: string; vmid?: string; pool?: string }) => void;
 }) {
-  const { draft, taken, fill } = props;
+  const { draft, creating, fill } = props;
   const node = useNodeNames()[0];
-  const { data: nextid, refetch } = useCall(clusterNextid, {}, { staleTime: 0 });
+  const nextid = useNextVmid(creating);
+  const pool = useDefaultPool(draft.vmid.trim());
   const isVmidAutomatic = !draft.vmidChosen;
   useEffect(() => {
     if (draft.node === '' && node) fill({ node });
   }, [draft.node, node, fill]);
   useEffect(() => {
-    if (isVmidAutomatic && taken) void refetch();
-  }, [isVmidAutomatic, taken, refetch]);
+    if (draft.pool === '' && pool) fill({ pool });
+  }, [draft.pool, pool, fill]);
   useEffect(() => {
     if (isVmidAutomatic && nextid && draft.vmid !== String(nextid)) fill({ vmid: String(nextid) });
   }, [isVmidAutomatic, nextid, draft.vmid, fill]);

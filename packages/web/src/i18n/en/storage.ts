@@ -88,7 +88,7 @@ export const storage = {
   'storage.snapshots': 'Snapshots',
   'storage.thin': 'Thin provisioning',
   'upload.badName': 'The file extension must be one of: {{endings}}',
-  'upload.cancel': 'Cancel',
+  'upload.cancel': 'Cancel upload',
   'upload.checksum': 'Checksum',
   'upload.checksumHelp': 'The upload fails if the checksum does not match.',
   'upload.choose': 'Select file',
@@ -105,4 +105,9 @@ export const storage = {
   'upload.storing': 'Verifying and storing the file…',
   'upload.title': 'Upload file',
   'templates.add': 'Add template',
+  'upload.alreadyRunning': '{{name}} is already being uploaded.',
+  'upload.background': 'Continue in background',
+  'upload.done': '{{name}} has been uploaded',
+  'upload.failedOf': 'The upload of {{name}} failed',
+  'upload.running': 'Uploading {{name}}',
 } as const;

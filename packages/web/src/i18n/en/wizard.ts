@@ -79,4 +79,10 @@ export const wizard = {
     'When Windows Setup asks for a disk, load the drivers in the folders vioscsi and NetKVM of this CD. After the installation, run virtio-win-guest-tools.exe.',
   'wizard.windowsHelp': 'Uses SATA and Intel E1000E, which Windows supports without additional drivers.',
   'wizard.createWithDefaults': 'Create with defaults',
+  'missing.title': 'You lack permissions for this guest. Ask an administrator for the following.',
+  'missing.guest': 'For the guest: {{privileges}} on {{path}}.',
+  'missing.disks': 'For its disks: Datastore.AllocateSpace on a storage of {{node}} that holds disks.',
+  'missing.source':
+    'For its operating system: Datastore.Audit on the storage of {{node}} that holds the image or template.',
+  'missing.bridge': 'For its network: SDN.Use on a bridge of {{node}}.',
 } as const;

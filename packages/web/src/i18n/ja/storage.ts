@@ -89,7 +89,7 @@ export const storage = {
   'storage.snapshots': 'スナップショット',
   'storage.thin': 'シンプロビジョニング',
   'upload.badName': 'ファイルの拡張子は次のいずれかにしてください: {{endings}}',
-  'upload.cancel': 'キャンセル',
+  'upload.cancel': 'アップロードをキャンセル',
   'upload.checksum': 'チェックサム',
   'upload.checksumHelp': 'チェックサムが一致しない場合、アップロードは失敗します。',
   'upload.choose': 'ファイルを選択',
@@ -106,4 +106,9 @@ export const storage = {
   'upload.storing': 'ファイルを検証して保存しています…',
   'upload.title': 'ファイルをアップロード',
   'templates.add': 'テンプレートを追加',
+  'upload.alreadyRunning': '{{name}} はすでにアップロード中です。',
+  'upload.background': 'バックグラウンドで続行',
+  'upload.done': '{{name}} をアップロードしました',
+  'upload.failedOf': '{{name}} のアップロードに失敗しました',
+  'upload.running': '{{name}} をアップロード中',
 } as const;

@@ -80,4 +80,9 @@ export const wizard = {
     'Windows セットアップのディスク選択画面で、この CD の vioscsi フォルダと NetKVM フォルダからドライバを読み込んでください。インストール後に virtio-win-guest-tools.exe を実行します。',
   'wizard.windowsHelp': '追加のドライバなしで Windows が対応する SATA と Intel E1000E を使用します。',
   'wizard.createWithDefaults': '既定値で作成',
+  'missing.title': 'このゲストの作成に必要な権限が不足しています。管理者に次の権限を依頼してください。',
+  'missing.guest': 'ゲスト: {{path}} に対する {{privileges}}',
+  'missing.disks': 'ディスク: {{node}} のディスク用ストレージに対する Datastore.AllocateSpace',
+  'missing.source': 'OS: イメージやテンプレートがある {{node}} のストレージに対する Datastore.Audit',
+  'missing.bridge': 'ネットワーク: {{node}} のブリッジに対する SDN.Use',
 } as const;

@@ -1,11 +1,10 @@
 import { Button, Form } from '@patternfly/react-core';
 import type { ImportMetadata } from '@ryokan/api/import-plan.ts';
-import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { useState } from 'react';
 import { useNavigate } from 'react-router';
-import { useCall } from '../../api/query.ts';
+import { useNextVmid } from '../../api/hooks.ts';
 import { trackTask } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
@@ -13,6 +12,7 @@ import { Loading } from '../../components/feedback/loading.tsx';
 import { useBridges } from '../../forms/bridge-field.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
+import { usePoolField } from '../../forms/pool-field.tsx';
 import { VmidField } from '../../forms/vmid-field.tsx';
 import { useWizardStorages } from '../../forms/wizard/storage-field.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -28,12 +28,11 @@ interface FormProps {
 
 /** Shows the import form once the data for its defaults has loaded. */
 export function ImportForm({ node, metadata }: FormProps) {
-  const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { storages, loaded } = useWizardStorages(node, 'images');
   const { bridges, loaded: bridgesLoaded } = useBridges(node);
-  if (nextid === undefined || !loaded || !bridgesLoaded) return <Loading />;
+  if (!loaded || !bridgesLoaded) return <Loading />;
   const first = {
-    vmid: String(nextid),
+    vmid: '',
     storage: storages[0]?.storage ?? '',
     bridge: bridges[0] ?? '',
   };
@@ -43,9 +42,13 @@ export function ImportForm({ node, metadata }: FormProps) {
 function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) {
   const t = useT();
   const navigate = useNavigate();
-  const [draft, setDraft] = useState(start);
+  const [entered, setDraft] = useState(start);
   const [error, setError] = useState<unknown>();
   const [busy, setBusy] = useState(false);
+  const [typedVmid, setVmid] = useState<string>();
+  const nextid = useNextVmid(busy);
+  const draft = { ...entered, vmid: typedVmid ?? String(nextid ?? '') };
+  const pool = usePoolField(undefined, draft.vmid.trim());
   const form = useFormState(true);
   const change = (part: Partial<ImportDraft>) => setDraft((before) => ({ ...before, ...part }));
   const problems = problemsOf(node, metadata, draft);
@@ -59,7 +62,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
     setBusy(true);
     setError(undefined);
     try {
-      const upid = await api.call(qemuCreate, checked.value);
+      const upid = await api.call(qemuCreate, { ...checked.value, ...pool.params });
       const page = `/qemu/${draft.vmid.trim()}/summary`;
       trackTask(upid, page);
       navigate(`${page}?task=${encodeURIComponent(upid)}`);
@@ -83,8 +86,8 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
           <VmidField
             id="vmid"
             value={draft.vmid}
-            onChange={(vmid) => change({ vmid })}
-            problem={problem('vmid')}
+            onChange={setVmid}
+            problem={typedVmid === undefined ? undefined : problem('vmid')}
           />
           <TextField
             id="name"
@@ -120,6 +123,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
               { value: 'ovmf', label: 'OVMF (UEFI)' },
             ]}
           />
+          {pool.field}
         </div>
         <DiskChoiceFields node={node} metadata={metadata} draft={draft} change={change} problem={problem} />
         <NetChoiceFields node={node} metadata={metadata} draft={draft} change={change} problem={problem} />

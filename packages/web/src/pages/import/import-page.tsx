@@ -3,11 +3,12 @@ import { importMetadata } from '@ryokan/api/methods/storage/storage-import.ts';
 import { type ImportableFormat, importableFormats, isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import { useEffect } from 'react';
 import { useSearchParams } from 'react-router';
-import { useNodeNames } from '../../api/hooks.ts';
+import { useNextVmid, useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { SelectField } from '../../forms/fields.tsx';
+import { MissingPermissions } from '../../forms/wizard/missing-permissions.tsx';
 import { useT } from '../../i18n/index.ts';
 import { ImportForm } from './import-form.tsx';
 import { SourceField } from './source-field.tsx';
@@ -21,6 +22,7 @@ export default function ImportPage() {
   const [search, setSearch] = useSearchParams();
   const nodes = useNodeNames();
   const node = search.get('node') ?? nodes[0] ?? '';
+  const nextid = useNextVmid();
   const volume = search.get('volume') ?? '';
   const format = importableFormats.find((candidate) => candidate === search.get('format'));
   useEffect(() => {
@@ -37,6 +39,7 @@ export default function ImportPage() {
       </header>
       <div className="ry-page-body ry-import">
         <Form className="ry-wizard-form" onSubmit={(event) => event.preventDefault()}>
+          <MissingPermissions kind="import" node={node} vmid={String(nextid ?? '')} />
           <SourceField node={node} volume={volume} onChange={choose} />
           {isDiskImageName(volume) ? (
             <SelectField

@@ -3,6 +3,7 @@ import UploadIcon from '@patternfly/react-icons/dist/esm/icons/upload-icon';
 import { lazy, Suspense, useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
+import { useUnseen } from '../../api/visibility.ts';
 import { useStorages, useVolumes, volumeName } from '../../api/volumes.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -19,6 +20,8 @@ export function SourceField(props: {
   onChange: (choice: { node?: string; volume: string }) => void;
 }) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
+  const unseenFiles = useUnseen('files');
   const format = useFormat();
   const { node, volume, onChange } = props;
   const nodes = useNodeNames();
@@ -26,7 +29,8 @@ export function SourceField(props: {
   const { volumes, loaded, refetch } = useVolumes(node, 'import');
   const [uploading, setUploading] = useState(false);
   const known = volumes.some((file) => file.volid === volume);
-  const empty = loaded && volumes.length === 0 ? t('import.noFiles') : t('import.choose');
+  const empty =
+    loaded && volumes.length === 0 ? (unseenFiles?.title ?? t('import.noFiles')) : t('import.choose');
   return (
     <>
       {nodes.length > 1 ? (
@@ -44,7 +48,11 @@ export function SourceField(props: {
         help={t('import.fileHelp')}
         value={loaded ? volume : ''}
         onChange={(next) => onChange({ volume: next })}
-        problem={storagesLoaded && storages.length === 0 ? t('import.noStorage') : undefined}
+        problem={
+          storagesLoaded && storages.length === 0
+            ? (unseenStorages?.text ?? t('import.noStorage'))
+            : undefined
+        }
         choices={[
           ...(known ? [] : [{ value: '', label: loaded ? empty : t('page.loading'), disabled: true }]),
           ...volumes.map((file) => ({

@@ -73,7 +73,9 @@ export default function Timeline({ guest }: { readonly guest?: { readonly vmid: 
       <Loaded answer={query}>
         {({ pages }) =>
           pages[0]?.entries.length === 0 ? (
-            <Empty title={t('logs.none')}>{t('timeline.noneBody')}</Empty>
+            <Empty of="events" title={t('logs.none')}>
+              {t('timeline.noneBody')}
+            </Empty>
           ) : (
             <ol className="ry-timeline" aria-label={t('tab.timeline')}>
               {pages.flatMap(({ entries }) => entries.map((entry) => <Entry key={entry.id} entry={entry} />))}

@@ -66,7 +66,11 @@ export default function Pools() {
               },
             ]}
             menu={{ nameOf: ({ poolid }) => poolid, entries }}
-            empty={<Empty title={t('rights.poolsNone')}>{t('rights.poolsNoneBody')}</Empty>}
+            empty={
+              <Empty of="pools" title={t('rights.poolsNone')}>
+                {t('rights.poolsNoneBody')}
+              </Empty>
+            }
             actions={
               <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
                 {t('rights.poolAdd')}

@@ -262,7 +262,11 @@ export function StorageContent({
             columns={columns}
             menu={{ nameOf: ({ volid }) => volumeName(volid), entries }}
             actions={actions}
-            empty={<Empty title={t('content.empty')}>{t(emptyTexts[content])}</Empty>}
+            empty={
+              <Empty of={kind ? 'files' : 'volumes'} within={storage} title={t('content.empty')}>
+                {t(emptyTexts[content])}
+              </Empty>
+            }
           />
         )}
       </Loaded>

@@ -1,6 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useEffect, useState } from 'react';
 import { hasAreaPrivilege } from '../../../api/session.ts';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useStorages, useVolumes, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -25,6 +26,7 @@ export function useOnlyTemplate(): void {
 
 export function TemplateStep() {
   const t = useT();
+  const unseenFiles = useUnseen('files');
   const format = useFormat();
   const { draft, change, problems } = useContainer();
   const { volumes, loaded, refetch } = useVolumes(draft.node, 'vztmpl');
@@ -33,7 +35,8 @@ export function TemplateStep() {
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
   const known = sorted.some((volume) => volume.volid === draft.template);
   const problem = problemText(problems, 'ostemplate');
-  const noTemplatesHint = loaded && sorted.length === 0 ? t('newct.noTemplate') : undefined;
+  const noTemplatesHint =
+    loaded && sorted.length === 0 ? (unseenFiles?.text ?? t('newct.noTemplate')) : undefined;
   const isTemplateMissing = loaded && draft.template !== '' && !known;
   return (
     <>

@@ -1,5 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useState } from 'react';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useVolumes, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -25,6 +26,7 @@ interface IsoFieldProps {
 /** Selects or uploads an ISO image. */
 export function IsoField({ node, value, none, help, ...field }: IsoFieldProps) {
   const t = useT();
+  const unseenFiles = useUnseen('files');
   const format = useFormat();
   const { volumes, loaded, refetch } = useVolumes(node, 'iso');
   const { storages } = useWizardStorages(node, 'iso');
@@ -35,7 +37,7 @@ export function IsoField({ node, value, none, help, ...field }: IsoFieldProps) {
       <SelectField
         {...field}
         value={loaded ? value : ''}
-        help={help ?? (loaded && sorted.length === 0 ? t('wizard.noIso') : undefined)}
+        help={help ?? (loaded && sorted.length === 0 ? (unseenFiles?.text ?? t('wizard.noIso')) : undefined)}
         choices={[
           {
             value: '',

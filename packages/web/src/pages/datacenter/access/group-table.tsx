@@ -59,7 +59,11 @@ export function GroupTable() {
                 { key: 'remove', label: t('action.remove'), danger: true, onClick: () => remove(group) },
               ],
             }}
-            empty={<Empty title={t('access.noGroups')}>{t('access.noGroupsBody')}</Empty>}
+            empty={
+              <Empty of="groups" title={t('access.noGroups')}>
+                {t('access.noGroupsBody')}
+              </Empty>
+            }
             actions={
               <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
                 {t('access.addGroup')}

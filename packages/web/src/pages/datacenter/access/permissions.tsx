@@ -95,7 +95,11 @@ function RuleTable() {
                 { key: 'remove', label: t('action.remove'), danger: true, onClick: () => setRemoving(rule) },
               ],
             }}
-            empty={<Empty title={t('access.noRules')}>{t('access.noRulesBody')}</Empty>}
+            empty={
+              <Empty of="permissions" title={t('access.noRules')}>
+                {t('access.noRulesBody')}
+              </Empty>
+            }
             actions={
               <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
                 {t('access.addPermission')}

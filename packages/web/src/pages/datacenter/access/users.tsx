@@ -209,7 +209,11 @@ function TokenTable() {
                 { key: 'remove', label: t('action.remove'), danger: true, onClick: () => remove(token) },
               ],
             }}
-            empty={<Empty title={t('access.noTokens')}>{t('access.noTokensBody')}</Empty>}
+            empty={
+              <Empty of="tokens" title={t('access.noTokens')}>
+                {t('access.noTokensBody')}
+              </Empty>
+            }
             actions={
               <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
                 {t('access.addToken')}

@@ -13,6 +13,7 @@ import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -57,6 +58,7 @@ export function BackupJobDialog(props: {
   onClose: () => void;
 }) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
   const { job, vmid, onClose } = props;
   const nodeNames = useNodeNames();
   const { rows } = useResources();
@@ -155,7 +157,11 @@ export function BackupJobDialog(props: {
       <SelectField
         id="storage"
         label={t('column.storage')}
-        problem={storage === '' && otherDestination.length === 0 ? t('backup.noStorage') : undefined}
+        problem={
+          storage === '' && otherDestination.length === 0
+            ? (unseenStorages?.text ?? t('backup.noStorage'))
+            : undefined
+        }
         warning={warning}
         value={storage}
         onChange={setStorage}

@@ -67,7 +67,11 @@ export function GuestBackups() {
       initialSort={{ key: 'findings', descending: true }}
       columns={columns}
       actions={<RecoveryKey />}
-      empty={<Empty title={t('coverage.none')}>{t('coverage.noneBody')}</Empty>}
+      empty={
+        <Empty of="guests" title={t('coverage.none')}>
+          {t('coverage.noneBody')}
+        </Empty>
+      }
     />
   );
 }

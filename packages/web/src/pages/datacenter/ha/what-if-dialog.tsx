@@ -102,7 +102,11 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                   render: (guest) => guest['outage-limit'] ?? t('ha.noOutageLimit'),
                 },
               ]}
-              empty={<Empty title={t('ha.noGuests')}>{t('ha.noGuestsBody')}</Empty>}
+              empty={
+                <Empty of="guests" title={t('ha.noGuests')}>
+                  {t('ha.noGuestsBody')}
+                </Empty>
+              }
             />
           </>
         )}

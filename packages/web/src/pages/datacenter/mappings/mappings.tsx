@@ -62,7 +62,11 @@ export default function Mappings() {
               nameOf: ({ id }) => id,
               entries: (row) => editAndRemoveEntries(t, (mode) => setOpen({ mode, row })),
             }}
-            empty={<Empty title={t('mappings.none')}>{t('mappings.noneBody')}</Empty>}
+            empty={
+              <Empty of="mappings" title={t('mappings.none')}>
+                {t('mappings.noneBody')}
+              </Empty>
+            }
             actions={
               <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ mode: 'add' })}>
                 {t('mappings.add')}

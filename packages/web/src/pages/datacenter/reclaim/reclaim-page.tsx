@@ -74,7 +74,7 @@ export default function ReclaimPage() {
                 </Button>
               }
               empty={
-                <Empty title={t(unchecked.length > 0 ? 'reclaim.noneChecked' : 'reclaim.none')}>
+                <Empty of="volumes" title={t(unchecked.length > 0 ? 'reclaim.noneChecked' : 'reclaim.none')}>
                   {t('reclaim.noneBody')}
                 </Empty>
               }

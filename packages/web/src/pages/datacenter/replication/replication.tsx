@@ -131,7 +131,11 @@ export default function Replication() {
                 </Button>
               ) : null
             }
-            empty={<Empty title={t('replication.none')}>{t('replication.noneBody')}</Empty>}
+            empty={
+              <Empty of="jobs" title={t('replication.none')}>
+                {t('replication.noneBody')}
+              </Empty>
+            }
           />
           {open?.dialog === 'add' ? <ReplicationDialog onClose={close} /> : null}
           {open?.dialog === 'edit' ? <ReplicationDialog job={open.job} onClose={close} /> : null}

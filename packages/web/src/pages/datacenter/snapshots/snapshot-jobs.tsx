@@ -69,7 +69,11 @@ export default function SnapshotJobs() {
                 </Button>
               ) : null
             }
-            empty={<Empty title={t('snapshotJob.none')}>{t('snapshotJob.noneBody')}</Empty>}
+            empty={
+              <Empty of="jobs" title={t('snapshotJob.none')}>
+                {t('snapshotJob.noneBody')}
+              </Empty>
+            }
           />
         )}
       </Loaded>

@@ -38,7 +38,7 @@ export default function DatacenterStorage() {
             rowKey={(definition) => definition.storage}
             filterBy={(definition) => [definition.storage, definition.type, definition.content]}
             initialSort={{ key: 'storage' }}
-            empty={<Empty title={t('storage.none')} />}
+            empty={<Empty of="storages" title={t('storage.none')} />}
             actions={
               mayDefine ? (
                 <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>

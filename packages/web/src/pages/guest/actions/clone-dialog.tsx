@@ -1,11 +1,9 @@
 import { Radio } from '@patternfly/react-core';
-import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { useState } from 'react';
 import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
-import { useGuestConfig, useOnlineNodeNames, useResources } from '../../../api/hooks.ts';
-import { useCall } from '../../../api/query.ts';
+import { useGuestConfig, useNextVmid, useOnlineNodeNames, useResources } from '../../../api/hooks.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { useStorages } from '../../../api/volumes.ts';
@@ -36,7 +34,7 @@ export default function CloneDialog(props: {
   const t = useT();
   const { guest, template, snapshot } = props;
   const { node, vmid } = guest;
-  const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
+  const nextid = useNextVmid();
   const { rows } = useResources();
   const nodes = useOnlineNodeNames();
   const config = useGuestConfig(guest).data;

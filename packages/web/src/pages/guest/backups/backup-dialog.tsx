@@ -6,6 +6,7 @@ import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -18,6 +19,7 @@ import { type BackupMode, backupModes, modeHelp, modeNames } from './modes.ts';
 /** Dialog for starting an immediate backup of one guest. */
 export default function BackupDialog(props: { guest: Guest; state: GuestState; onClose: () => void }) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
   const format = useFormat();
   const { guest, state, onClose } = props;
   const { node, vmid } = guest;
@@ -55,7 +57,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
         id="storage"
         remedy={hasNoStorage && hasAreaPrivilege('storage', 'Datastore.Allocate') ? openStorages : undefined}
         label={t('column.storage')}
-        problem={hasNoStorage ? t('backup.noStorage') : undefined}
+        problem={hasNoStorage ? (unseenStorages?.text ?? t('backup.noStorage')) : undefined}
         value={storage}
         onChange={setStorage}
         choices={storages.map((candidate) => ({

@@ -9,6 +9,7 @@ import { onTaskEnd } from '../../../api/live.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useStorages, type Volume, volumeName } from '../../../api/volumes.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { BootTestBadge } from '../../../components/boot-test-badge.tsx';
@@ -59,6 +60,7 @@ const isImmutable = (volume: Volume): boolean => (volume['immutable-until'] ?? 0
 /** Lists the backups of a guest across all storages of the cluster. */
 export default function Backups({ guest, state }: GuestTabProps) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
   const can = useCan();
   const { node, vmid } = guest;
   const [open, setOpen] = useState<Open>();
@@ -74,7 +76,9 @@ export default function Backups({ guest, state }: GuestTabProps) {
   const hasInactive = inactiveStorages.length > 0;
   const noStorage =
     storagesLoaded && storages.length === 0
-      ? t(hasInactive ? 'backup.noActiveStorage' : 'backup.noStorage')
+      ? hasInactive
+        ? t('backup.noActiveStorage')
+        : (unseenStorages?.text ?? t('backup.noStorage'))
       : undefined;
   const noBackupReason = reason ?? (isOffline ? t('backup.nodeOffline') : noStorage);
   const columns = useColumns(node, (volume) => setOpen({ dialog: 'result', volume }));
@@ -180,7 +184,13 @@ export default function Backups({ guest, state }: GuestTabProps) {
           hasInactive ? (
             <Empty title={t('protection.noVisibleBackup')} />
           ) : (
-            <Empty title={t('backup.none')}>{t('backup.noneBody')}</Empty>
+            <Empty
+              of={reason ? 'guestBackups' : 'backups'}
+              within={reason ? vmid : undefined}
+              title={t('backup.none')}
+            >
+              {t('backup.noneBody')}
+            </Empty>
           )
         }
       />

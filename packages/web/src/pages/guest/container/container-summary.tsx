@@ -5,6 +5,7 @@ import { featureFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { StateBadge } from '../../../components/object-icon.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -90,7 +91,9 @@ function Features({ text }: { text: string }) {
 }
 
 function Addresses({ guest }: { guest: GuestTabProps['guest'] }) {
+  const t = useT();
   const { node, vmid } = guest;
-  const { data } = useCall(lxcInterfaces, { node, vmid }, { everyMs: 15_000 });
+  const { data, error } = useCall(lxcInterfaces, { node, vmid }, { everyMs: 15_000 });
+  if (error && !data) return <span className="ry-subtle">{describeError(error, t).text}</span>;
   return <AddressList rows={addressesOf(data ?? [])} />;
 }

@@ -110,7 +110,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
           rows={data}
           rowKey={(row) => row.iface}
           columns={columns(t, typeText)}
-          empty={<Empty title={t('network.none')} />}
+          empty={<Empty of="bridges" title={t('network.none')} />}
           {...(mayChange
             ? {
                 menu: {

@@ -9,6 +9,7 @@ import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import type { Guest, Resource } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
+import { useUnseen } from '../../../api/visibility.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
@@ -56,6 +57,7 @@ export function MigrateAllDialog(props: {
 }) {
   const { node } = props;
   const t = useT();
+  const unseenGuests = useUnseen('guests');
   const format = useFormat();
   const targets = useResources()
     .rows.filter((row) => row.type === 'node' && row.status === 'online' && row.node !== node)
@@ -87,7 +89,8 @@ export function MigrateAllDialog(props: {
     if (list.length > 0) checks.push({ state, text: text(names(list)) });
   };
   if (!targetRow) checks.push({ state: 'error', text: t('system.migrateNoTarget') });
-  else if (guests.length === 0) checks.push({ state: 'error', text: t('system.migrateNoGuests') });
+  else if (guests.length === 0)
+    checks.push({ state: 'error', text: unseenGuests?.text ?? t('system.migrateNoGuests') });
   else if (found) {
     if (targetRow.maxmem && needed > freeMemory(targetRow))
       checks.push({

@@ -2,6 +2,7 @@
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useState } from 'react';
 import { hasAreaPrivilege } from '../../../../api/session.ts';
+import { useUnseen } from '../../../../api/visibility.ts';
 import { useStorages, useVolumes, volumeName } from '../../../../api/volumes.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
@@ -21,6 +22,7 @@ export const fileLabels: Readonly<Record<FileKind, PlainKey>> = {
 
 export function FilesForm(props: CloudInitFormProps) {
   const t = useT();
+  const unseenStorages = useUnseen('storages');
   const { target, row } = props;
   const [files, setFiles] = useState(() => readFiles(props.value));
   const [editing, setEditing] = useState<FileKind>();
@@ -56,7 +58,7 @@ export function FilesForm(props: CloudInitFormProps) {
     >
       <p>{t('cloudinit.filesHelp')}</p>
       {storagesLoaded && storages.length === 0 ? (
-        <p className="ry-subtle">{t('cloudinit.noSnippets')}</p>
+        <p className="ry-subtle">{unseenStorages?.text ?? t('cloudinit.noSnippets')}</p>
       ) : null}
       {fileKinds.map((kind) => {
         const value = files[kind] ?? '';

@@ -1,4 +1,5 @@
 import { useState } from 'react';
+import { useUnseen } from '../../../../api/visibility.ts';
 import { useVolumes, volumeName } from '../../../../api/volumes.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -14,6 +15,7 @@ type Medium = 'image' | 'none' | 'cdrom';
 
 export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
+  const unseenFiles = useUnseen('files');
   const format = useFormat();
   const before = row ? (readDrive(row.id, row.next[row.id] ?? row.now[row.id] ?? '')?.file ?? 'none') : '';
   const [medium, setMedium] = useState<Medium>(before === 'none' || before === 'cdrom' ? before : 'image');
@@ -49,7 +51,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
                 label={t('wizard.iso')}
                 value={iso}
                 onChange={setIso}
-                help={loaded && sorted.length === 0 ? t('wizard.noIso') : undefined}
+                help={loaded && sorted.length === 0 ? (unseenFiles?.text ?? t('wizard.noIso')) : undefined}
                 choices={[
                   { value: '', label: loaded ? t('wizard.chooseIso') : t('page.loading'), disabled: true },
                   ...sorted.map((volume) => ({

@@ -5,6 +5,7 @@ import { virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../../../api/query.ts';
+import { useUnseen } from '../../../../api/visibility.ts';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { localized } from '../../../../i18n/messages.ts';
@@ -30,6 +31,7 @@ function pathOn(node: string, map: readonly string[]): string | undefined {
 /** Dialog for sharing a host directory with the guest through virtiofs. */
 export function DirectoryDialog(props: DeviceDialogProps) {
   const t = useT();
+  const unseenMappings = useUnseen('mappings');
   const { row, entries } = props;
   const { node } = props.target;
   const key = row?.id ?? freeKey('virtiofs', new Set(entries.keys()));
@@ -56,7 +58,7 @@ export function DirectoryDialog(props: DeviceDialogProps) {
       <HostChoice
         id="directory-mapping"
         label={t('host.mapping')}
-        none={t('directory.noMapping')}
+        none={unseenMappings?.text ?? t('directory.noMapping')}
         answer={mappings}
         choice={(mapping) => {
           const path = pathOn(node, mapping.map) ?? t('directory.notHere', { node });

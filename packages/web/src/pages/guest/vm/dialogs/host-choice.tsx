@@ -1,6 +1,7 @@
 /** Form controls for selecting a host device or a cluster resource mapping for a guest. */
 import { Radio } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
+import { useUnseen } from '../../../../api/visibility.ts';
 import { ErrorNotice } from '../../../../components/feedback/error-notice.tsx';
 import type { QueryState } from '../../../../components/feedback/loaded.tsx';
 import { type Choice, SelectField } from '../../../../forms/fields.tsx';
@@ -51,11 +52,12 @@ export function MappingChoice(props: {
   onChange: (value: string) => void;
 }) {
   const t = useT();
+  const unseenMappings = useUnseen('mappings');
   return (
     <HostChoice
       {...props}
       label={t('host.mapping')}
-      none={t('host.noMapping')}
+      none={unseenMappings?.text ?? t('host.noMapping')}
       choice={({ id, description }) => ({
         value: id,
         label: [id, description].filter(Boolean).join(' – '),

@@ -5,6 +5,7 @@ import { useResources } from '../../../../api/hooks.ts';
 import { useCall } from '../../../../api/query.ts';
 import { isGuest, labelOf } from '../../../../api/rows.ts';
 import { trackTask } from '../../../../api/run.ts';
+import { useUnseen } from '../../../../api/visibility.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -17,6 +18,7 @@ import { BusField, type DiskBus, diskBuses } from './bus-field.tsx';
 /** Dialog for reassigning a disk and its data to another guest on the same node. */
 export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
+  const unseenGuests = useUnseen('guests');
   const { type, node, vmid } = target;
   const { rows } = useResources();
   const guests = rows.filter(
@@ -59,7 +61,7 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
           name="target-vmid"
           required
           label={t('disk.reassignTo')}
-          problem={guests.length === 0 ? t('disk.reassignNobody') : undefined}
+          problem={guests.length === 0 ? (unseenGuests?.text ?? t('disk.reassignNobody')) : undefined}
           value={chosen}
           onChange={setChosen}
           choices={[

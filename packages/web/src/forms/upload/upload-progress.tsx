@@ -1,7 +1,7 @@
 import { Progress } from '@patternfly/react-core';
-import { estimateUploadSpeed, type SpeedSample } from '../api/upload.ts';
-import { useT } from '../i18n/index.ts';
-import { useFormat } from '../util/use-format.ts';
+import { estimateUploadSpeed, type SpeedSample } from '../../api/upload.ts';
+import { useT } from '../../i18n/index.ts';
+import { useFormat } from '../../util/use-format.ts';
 
 export function UploadProgress(props: {
   phase: 'sending' | 'storing';
