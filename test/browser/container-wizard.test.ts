@@ -80,7 +80,7 @@ test('shows validation errors at their fields and stays on the step', async () =
     buffer: Buffer.from('-----BEGIN OPENSSH PRIVATE KEY-----\n'),
   });
   await waitForText('The passwords do not match.');
-  await waitForText(/One of the lines is not an SSH public key/);
+  await waitForText(/is not an SSH public key|is a private key/);
   await screenshot(page, 'e2e/container-1-wrong');
   expect(await accessibilityFindings(page)).toEqual([]);
   await page.getByLabel('Confirm password').fill('first-secret');

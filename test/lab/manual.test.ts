@@ -34,6 +34,8 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/remote-migrate/, 'needs another cluster: test/integration/migration/remote.test.ts'],
   [/test-watchdog/, 'restarts the machine'],
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
+  [/^ryokan port-forward /, 'needs a NAT bridge: test/integration/network/port-forwards.test.ts'],
+  [/^pveum user ssh-key add /, 'names a key file of the reader'],
   [/nat-bridge/, 'changes the network: test/integration/network/nat-bridge.test.ts'],
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
   [/^pveceph |\/ceph\/|^pvesm set ceph/, 'needs a Ceph cluster: test/ceph'],

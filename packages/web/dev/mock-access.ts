@@ -44,6 +44,7 @@ export const accessRoutes: readonly Route[] = [
     'POST /access/login-link/redeem',
     (_, __, { code }) => (code === 'used' ? fail(401, 'invalid login link') : ok(sessionOf('root@pam'))),
   ],
+  ['GET /access/users/([^/]+)/ssh-keys', () => ok([])],
   ['PUT /access/sessions/current', () => ok(sessionOf('root@pam'))],
   [
     'GET /access/users',

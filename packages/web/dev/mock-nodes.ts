@@ -205,6 +205,8 @@ export const nodeRoutes: readonly Route[] = [
         problems: [],
       }),
   ],
+  ['GET /nodes/([^/]+)/port-forwards', () => ok([])],
+  ['GET /nodes/([^/]+)/(?:qemu|lxc)/(\\d+)/addresses', () => ok({ addresses: [], forwards: [] })],
   [
     'GET /nodes/([^/]+)/network/nat-bridge',
     (data) =>

@@ -10,9 +10,6 @@ export const vmidTaken = (vmid: string): Text =>
 
 export const formProblems = {
   passwordsDiffer: msg('form.passwordsDiffer')`The passwords do not match.`,
-  notSshKey: msg(
-    'form.notSshKey',
-  )`One of the lines is not an SSH public key. Keys start with ssh-ed25519, ssh-rsa or similar.`,
   pathNotAbsolute: msg('form.pathNotAbsolute')`The path must start with /.`,
   pathTaken: msg('form.pathTaken')`Another volume is already mounted at this path.`,
   nameTaken: msg('form.nameTaken')`Another network device already has this name.`,

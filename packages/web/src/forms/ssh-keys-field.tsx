@@ -1,6 +1,12 @@
-import { Button } from '@patternfly/react-core';
+import { Button, Checkbox } from '@patternfly/react-core';
+import { sshKeyAdd, sshKeyList } from '@ryokan/api/methods/access/ssh-keys.ts';
+import { isSshKey, readSshKeys, sshKeyParts } from '@ryokan/api/schema/ssh-keys.ts';
 import { useRef } from 'react';
+import { invalidate, useCall } from '../api/query.ts';
+import { run } from '../api/run.ts';
+import { api, session } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
+import { localized } from '../i18n/messages.ts';
 import { AreaField } from './fields.tsx';
 
 /** Key files are small, so a larger file must have been selected by mistake. */
@@ -8,10 +14,13 @@ const maxKeyFileBytes = 64 * 1024;
 
 /**
  * Input for SSH public keys, one per line. Keys can be typed, pasted or loaded from files such as
- * id_ed25519.pub.
+ * id_ed25519.pub, or selected from those in the user's account.
  */
 export function SshKeysField(props: {
   id: string;
+  /** API parameter whose errors are shown at this field. Defaults to `id`. */
+  name?: string;
+  withoutSaved?: boolean;
   value: string;
   onChange: (value: string) => void;
   problem?: string | undefined;
@@ -19,6 +28,7 @@ export function SshKeysField(props: {
   const t = useT();
   const picker = useRef<HTMLInputElement>(null);
   const { value, onChange } = props;
+  const { problem } = readSshKeys(value);
   const add = async (files: readonly File[]) => {
     const texts = await Promise.all(
       files.filter((file) => file.size <= maxKeyFileBytes).map((file) => file.text()),
@@ -29,14 +39,16 @@ export function SshKeysField(props: {
     <div>
       <AreaField
         id={props.id}
+        name={props.name ?? props.id}
         label={t('newct.sshKeys')}
         help={t('newct.sshKeysHelp')}
         placeholder="ssh-ed25519 AAAA… me@laptop"
         mono
         value={value}
         onChange={onChange}
-        problem={props.problem}
+        problem={problem ? localized(problem) : props.problem}
       />
+      {props.withoutSaved ? null : <SavedKeys id={props.id} value={value} onChange={onChange} />}
       <Button variant="link" isInline size="sm" onClick={() => picker.current?.click()}>
         {t('newct.sshKeysFile')}
       </Button>
@@ -53,6 +65,66 @@ export function SshKeysField(props: {
           event.target.value = '';
         }}
       />
+    </div>
+  );
+}
+
+export const ownAccount = () => ({ userid: session()?.username ?? '' });
+
+/** Returns the `authorized_keys` lines in the user's account, or undefined until they have been loaded. */
+export function useSavedSshKeys(): string[] | undefined {
+  return useCall(sshKeyList, ownAccount()).data?.map(({ key }) => key);
+}
+
+export async function saveSshKeys(text: string): Promise<void> {
+  await api.call(sshKeyAdd, { ...ownAccount(), 'ssh-public-keys': text });
+  await invalidate(sshKeyList);
+}
+
+const isSameKey = (a: string, b: string) => !a.startsWith('#') && sshKeyParts(a).data === sshKeyParts(b).data;
+
+/** Offers each saved key as a checkbox, and offers to save the other keys in the field. */
+function SavedKeys({
+  id,
+  value,
+  onChange,
+}: {
+  id: string;
+  value: string;
+  onChange: (value: string) => void;
+}) {
+  const t = useT();
+  const saved = useSavedSshKeys();
+  if (!saved) return null;
+  const lines = readSshKeys(value).lines ?? value.split('\n');
+  const unsaved = lines.filter(
+    (line) => !line.startsWith('#') && isSshKey(line) && !saved.some((key) => isSameKey(line, key)),
+  );
+  return (
+    <div>
+      {saved.map((key, index) => {
+        const { type, data, comment } = sshKeyParts(key);
+        const others = lines.filter((line) => !isSameKey(line, key));
+        return (
+          <Checkbox
+            key={key}
+            id={`${id}-saved-${index}`}
+            label={t('account.useSshKey', { name: comment || `${type} …${data.slice(-8)}` })}
+            isChecked={others.length < lines.length}
+            onChange={(_event, isChecked) => onChange((isChecked ? [...others, key] : others).join('\n'))}
+          />
+        );
+      })}
+      {unsaved.length > 0 ? (
+        <Button
+          variant="link"
+          isInline
+          size="sm"
+          onClick={() => void run(t('account.saveSshKeysFailed'), () => saveSshKeys(unsaved.join('\n')))}
+        >
+          {t('account.saveSshKeys')}
+        </Button>
+      ) : null}
     </div>
   );
 }

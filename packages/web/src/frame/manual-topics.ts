@@ -6,6 +6,7 @@
  */
 export const manualTopics: Readonly<Record<string, string>> = {
   account: 'users#two-factor-authentication',
+  'account/ssh-keys': 'guest-access',
   'api-docs': 'api',
   'create/import': 'import',
   'create/lxc': 'containers#create',

@@ -43,8 +43,39 @@ const guestTexts = {
   log_level_out: logLevel('Log level for packets that the default outbound policy drops or rejects.'),
 };
 
+const enforcement = Type.Object(
+  {
+    state: Enum(['active', 'at-start', 'partial', 'inactive'], {
+      description: 'at-start: the guest is stopped. partial: only some network devices are filtered.',
+    }),
+    devices: Type.Array(
+      Type.Object({
+        name: Type.String(),
+        state: Enum(['on', 'off', 'not-loaded', 'no-bridge'], {
+          description:
+            'not-loaded: everything is enabled, but the current rules are not loaded for the device.',
+        }),
+      }),
+    ),
+    policy_in: Type.String(),
+    policy_out: Type.String(),
+    affected: Optional(
+      Type.Object(
+        {
+          nodes: Type.Array(Type.String()),
+          guests: Type.Array(Type.Integer()),
+          hidden: Type.Integer({ description: 'Number of further guests that the caller may not see.' }),
+        },
+        { description: 'What else enabling the datacenter firewall would filter. Requires Sys.Modify on /.' },
+      ),
+    ),
+  },
+  { description: 'Whether the rules are in effect. Missing if the guest does not exist.' },
+);
+
 function guestMethods<const T extends 'qemu' | 'lxc'>(type: T) {
   const level = guestLevel(type);
+  const program = type === 'qemu' ? 'qm' : 'pct';
   return {
     index: index(level),
     rules: ruleMethods(firewallSublevel(level, 'rules'), 'a guest'),
@@ -66,6 +97,7 @@ function guestMethods<const T extends 'qemu' | 'lxc'>(type: T) {
       returns: Type.Object({
         datacenter: Bit('The firewall is enabled for the datacenter.'),
         guest: Bit('The firewall is enabled for the guest.'),
+        enforcement: Optional(enforcement),
         cards: Type.Array(Type.String(), {
           description: 'Network devices of the running guest to which rules apply, for example net0.',
         }),
@@ -80,6 +112,30 @@ function guestMethods<const T extends 'qemu' | 'lxc'>(type: T) {
       permission: level.read,
       proxyTo: 'node',
       extension: true,
+      cli: { command: `${program} firewall status`, args: ['vmid'] },
+    }),
+    enable: defineMethod({
+      id: `${type}.firewall.enable`,
+      verb: 'POST',
+      path: `/nodes/{node}/${type}/{vmid}/firewall/enable`,
+      description:
+        'Enables the firewall for a guest and for all of its network devices that are on a bridge.',
+      params: Type.Object({
+        node: Node(),
+        vmid: Vmid(),
+        datacenter: Optional(
+          Type.Boolean({
+            default: false,
+            description:
+              'Also enable it for the datacenter, which affects nodes and other guests. Requires Sys.Modify on /.',
+          }),
+        ),
+      }),
+      returns: Null(),
+      permission: level.write,
+      proxyTo: 'node',
+      extension: true,
+      cli: { command: `${program} firewall enable`, args: ['vmid'] },
     }),
   };
 }

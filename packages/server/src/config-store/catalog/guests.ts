@@ -7,8 +7,6 @@ import { ofGuest, setting } from './policies.ts';
 const config = { ...ofGuest, onRestore: 'revise', shown: { to: ['VM.Audit'] } } as const;
 const resource = { ...setting, onJoin: 'merge', shown: { to: ['Mapping.Audit'], everywhere: true } } as const;
 
-const port = Type.Integer({ minimum: 1, maximum: 65_535 });
-
 export const guestDocuments = {
   guestClaim: defineDocument({ path: 'vmlist/{vmid}', ...ofGuest, inJoinPreview: true, file: 'hidden' }),
   vmConfig: defineDocument({ path: 'nodes/{node}/qemu-server/{vmid}.conf', ...config }),
@@ -22,9 +20,9 @@ export const guestDocuments = {
       forwards: Type.Array(
         Type.Object({
           node: Type.String(),
-          proto: Type.String({ pattern: '^(tcp|udp)$' }),
-          port,
-          guestPort: port,
+          proto: Type.String(),
+          port: Type.Integer(),
+          guestPort: Type.Integer(),
           uid: Type.Optional(Type.String()),
         }),
       ),

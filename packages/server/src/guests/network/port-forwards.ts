@@ -58,13 +58,18 @@ const documents = catalog.portForwards;
 const firstAutomaticPort = 2200;
 const checkIntervalMs = 3000;
 
+/** The document can be edited in /etc/pve, and one invalid rule would make nft reject all of them. */
+const isValid = ({ proto, port, guestPort }: Omit<PortForward, 'vmid'>): boolean =>
+  ['tcp', 'udp'].includes(proto) &&
+  [port, guestPort].every((value) => Number.isInteger(value) && value > 0 && value < 65_536);
+
 /** Skips a damaged document, which a health check reports, so that it does not affect other guests. */
 function storedForwards({ store, settings }: Host): PortForward[] {
   return documents
     .list(store)
     .flatMap(({ path, text }) =>
       (documents.inspect(text).value?.forwards ?? [])
-        .filter(({ node }) => node === settings.node)
+        .filter((forward) => forward.node === settings.node && isValid(forward))
         .map((forward) => ({ ...forward, vmid: Number(documents.match(path)?.vmid) })),
     )
     .sort((a, b) => a.port - b.port);

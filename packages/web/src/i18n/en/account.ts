@@ -72,4 +72,13 @@ export const account = {
   'account.passwordElsewhere': 'The password of this account is managed by the realm {{realm}}.',
   'account.currentPassword': 'Current password',
   'account.passwordEndsSessions': 'All other sessions of this account are ended.',
+  'account.sshKeys': 'SSH keys',
+  'account.addSshKey': 'Add SSH key',
+  'account.keyFingerprint': 'Fingerprint',
+  'account.noSshKeys': 'No saved keys. Public keys that you save here are offered when you create a guest.',
+  'account.removeSshKey': 'Remove SSH key {{name}}?',
+  'account.removeSshKeyBody': 'Guests that already have this key continue to accept it.',
+  'account.useSshKey': 'Use my key {{name}}',
+  'account.saveSshKeys': 'Add to my account',
+  'account.saveSshKeysFailed': 'Failed to save the SSH keys',
 } as const;

@@ -17,8 +17,6 @@ export const cloudinit = {
   'cloudinit.generated': 'Generated',
   'cloudinit.inImage': 'Current image',
   'cloudinit.keys': 'SSH public keys',
-  'cloudinit.keysBad': 'Not a valid SSH public key: {{line}}',
-  'cloudinit.keysHelp': 'One key per line, as in id_ed25519.pub.',
   'cloudinit.mode': 'IP addresses',
   'cloudinit.modeAuto': 'Automatic (SLAAC)',
   'cloudinit.modeDhcp': 'DHCP',

@@ -101,7 +101,7 @@ export const guest = {
   'summary.machines': 'Virtual machines',
   'summary.memoryOfNode': 'Host memory',
   'summary.network': 'Network',
-  'summary.noAgent': 'Requires the guest agent',
+  'summary.noAgent': 'Not detected yet. The guest agent can report them.',
   'summary.noGuests': 'No guests',
   'summary.ha': 'High availability',
   'summary.nodes': 'Nodes',

@@ -87,4 +87,25 @@ export const hostNetwork = {
   'hostNetwork.replacesHelp':
     'The configuration below reflects the current state of the network. {{manager}} returns if you do not keep the change.',
   'hostNetwork.return': 'Return to {{manager}}',
+  'portForward.title': 'Port forwarding',
+  'portForward.add': 'Forward a port',
+  'portForward.none':
+    'No forwarded ports. Forward a port of this node to reach a guest from other computers.',
+  'portForward.guest': 'Guest',
+  'portForward.port': 'Port on the node',
+  'portForward.guestPort': 'Port in the guest',
+  'portForward.protocol': 'Protocol',
+  'portForward.portHelp': 'Leave empty to use a free port.',
+  'portForward.badPort': 'Enter a port from 1 to 65535.',
+  'portForward.exposure':
+    'Inbound rules of the node do not apply to this port. To restrict access, use the firewall of the guest.',
+  'portForward.remove': 'Stop forwarding port {{port}}?',
+  'portForward.removeBody': 'Open TCP connections continue.',
+  'portForward.active': 'Active',
+  'portForward.pending': 'Not loaded yet',
+  'portForward.noAddress': 'The guest has no address yet',
+  'portForward.stopped': 'The guest is stopped',
+  'portForward.disconnected': 'The guest is not on this bridge',
+  'portForward.replaced': 'Another guest now has this VMID',
+  'portForward.portInUse': 'A service of the node uses this port',
 } as const;

@@ -17,8 +17,6 @@ export const cloudinit = {
   'cloudinit.generated': '自動生成',
   'cloudinit.inImage': '現在のイメージ',
   'cloudinit.keys': 'SSH 公開鍵',
-  'cloudinit.keysBad': 'SSH 公開鍵ではありません: {{line}}',
-  'cloudinit.keysHelp': 'id_ed25519.pub の形式で、1 行に 1 つずつ入力します。',
   'cloudinit.mode': 'IP アドレス',
   'cloudinit.modeAuto': '自動 (SLAAC)',
   'cloudinit.modeDhcp': 'DHCP',

@@ -102,7 +102,7 @@ export const guest = {
   'summary.machines': '仮想マシン',
   'summary.memoryOfNode': 'ホストのメモリ',
   'summary.network': 'ネットワーク',
-  'summary.noAgent': 'ゲストエージェントが必要です',
+  'summary.noAgent': '未検出です。ゲストエージェントを使うと取得できます。',
   'summary.noGuests': 'ゲストはありません',
   'summary.ha': '高可用性 (HA)',
   'summary.nodes': 'ノード',

@@ -85,4 +85,25 @@ export const hostNetwork = {
   'hostNetwork.replacesHelp':
     '以下の設定は、現在のネットワークの状態から作成されています。変更を確定しなければ {{manager}} に戻ります。',
   'hostNetwork.return': '{{manager}} に戻す',
+  'portForward.title': 'ポート転送',
+  'portForward.add': 'ポートを転送',
+  'portForward.none':
+    '転送中のポートはありません。ノードのポートを転送すると、ほかのコンピュータからゲストに接続できます。',
+  'portForward.guest': 'ゲスト',
+  'portForward.port': 'ノードのポート',
+  'portForward.guestPort': 'ゲストのポート',
+  'portForward.protocol': 'プロトコル',
+  'portForward.portHelp': '空欄にすると、空いているポートを使います。',
+  'portForward.badPort': '1 から 65535 のポート番号を入力してください。',
+  'portForward.exposure':
+    'このポートにはノードの受信ルールが適用されません。接続元を制限するには、ゲストのファイアウォールを使います。',
+  'portForward.remove': 'ポート {{port}} の転送をやめますか?',
+  'portForward.removeBody': '確立済みの TCP 接続は維持されます。',
+  'portForward.active': '転送中',
+  'portForward.pending': '適用待ち',
+  'portForward.noAddress': 'ゲストのアドレスが未検出です',
+  'portForward.stopped': 'ゲストは停止中です',
+  'portForward.disconnected': 'ゲストがこのブリッジに接続されていません',
+  'portForward.replaced': 'この VMID は別のゲストが使用しています',
+  'portForward.portInUse': 'ノードのサービスがこのポートを使用中です',
 } as const;

@@ -1,4 +1,4 @@
-/** Account page for the current user's password, second factors and sessions. */
+/** Account page for the current user's password, second factors, SSH keys and sessions. */
 import UserIcon from '@patternfly/react-icons/dist/esm/icons/user-icon';
 import type { ComponentType } from 'react';
 import { Navigate, useParams } from 'react-router';
@@ -8,10 +8,12 @@ import { useT } from '../../i18n/index.ts';
 import { Factors } from './factors.tsx';
 import { Password } from './password.tsx';
 import { Sessions } from './sessions.tsx';
+import { SshKeys } from './ssh-keys.tsx';
 
 const tabs: Readonly<Record<string, ComponentType>> = {
   password: Password,
   factors: Factors,
+  'ssh-keys': SshKeys,
   sessions: Sessions,
 };
 
@@ -29,6 +31,7 @@ export default function AccountPage() {
       tabs={[
         { key: 'password', title: t('login.password') },
         { key: 'factors', title: t('account.factors') },
+        { key: 'ssh-keys', title: t('account.sshKeys') },
         { key: 'sessions', title: t('account.sessions') },
       ]}
       tab={tab}

@@ -1,12 +1,14 @@
 /** Summary tab components shared by VMs and containers: usage, metrics, details and notes. */
 
 import type { Method } from '@ryokan/api/method.ts';
+import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { lazy, type ReactNode, Suspense } from 'react';
 import type { GuestRef } from '../../api/guest-kinds.ts';
 import { type Config, useGuestConfig } from '../../api/hooks.ts';
+import { useCall } from '../../api/query.ts';
 import type { Guest } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
@@ -60,6 +62,14 @@ export function GuestSummary(
   const running = state.status !== 'stopped' && state.status !== 'unknown';
   const metrics: GuestMetrics & { maxcpu?: number | undefined } = { ...guest, ...current };
   const count = current?.cpus ?? guest.maxcpu ?? 0;
+  const forwards = (useGuestAddresses(guest).data?.forwards ?? [])
+    .filter((forward) => forward.state === 'active')
+    .map((forward) => ({
+      address: `${guest.node}:${forward.port}`,
+      name: `→ ${forward['guest-port']}/${forward.proto}`,
+    }));
+  const forwarding: Fact =
+    forwards.length > 0 ? [t('portForward.title'), <AddressList key="f" rows={forwards} />] : undefined;
   return (
     <div className="ry-summary">
       <GuestProblemAlerts
@@ -84,7 +94,7 @@ export function GuestSummary(
         side={
           <>
             <Panel title={t('summary.details')}>
-              <Facts rows={props.facts} />
+              <Facts rows={[...props.facts, forwarding]} />
             </Panel>
             <Notes guest={guest} text={descriptionOf(config)} digest={config?.digest} />
           </>
@@ -190,6 +200,11 @@ function GuestPlots({ guest }: { guest: Guest }) {
       />
     </Suspense>
   );
+}
+
+/** Fetches the addresses and forwarded ports that the node knows without the guest agent. */
+export function useGuestAddresses({ type, node, vmid }: GuestRef) {
+  return useCall(type === 'lxc' ? lxcAddresses : qemuAddresses, { node, vmid }, { everyMs: 10_000 });
 }
 
 /** Lists IP addresses with their interface names, one per line. */

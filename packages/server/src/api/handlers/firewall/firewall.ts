@@ -19,6 +19,7 @@ import type {
 import type { TProperties } from '@ryokan/api/schema/types.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
+import { firewallEnforcement } from '../../../guests/network/firewall-enforcement.ts';
 import type { FirewallDocument } from '../../../network/firewall/document.ts';
 import {
   clusterFirewall,
@@ -48,6 +49,7 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { reachabilityCheck } from '../../policy/firewall-lockout.ts';
+import { enableGuestFirewallHandler } from './enable-guest.ts';
 
 /** Path parameters that identify the node, guest or security group. */
 type PathParams = Readonly<{ node?: string; vmid?: number; group?: string }>;
@@ -117,7 +119,11 @@ function guestHandlers(
   handlers.references(records.refs, guests);
   handlers.options(records.options, guests, guestOptions);
   table.on(records.index, () => childrenOf(records.index, 'name'));
-  table.on(records.status, ({ vmid }) => guestFirewallStatus(services, vmid));
+  table.on(records.status, ({ vmid }, call) => {
+    const enforcement = firewallEnforcement(services, vmid, call);
+    return { ...guestFirewallStatus(services, vmid), ...(enforcement ? { enforcement } : {}) };
+  });
+  enableGuestFirewallHandler(table, services, type, records);
   handlers.log(records.log, ({ vmid = 0 }) => vmid);
 }
 

@@ -81,3 +81,14 @@ test('reports permissions that will also cover guests of the cluster', async () 
   );
   expect(notes).toContain("on '/pool/web' will also cover");
 });
+
+test('brings the SSH keys of new users, but adds none to a cluster user of the same name', async () => {
+  const { written } = await joined(
+    {
+      'user.cfg': 'user:ann@pve:1:0:::::\nuser:bob@pve:1:0:::::\n',
+      'priv/ssh-keys.cfg': 'ann@pve a\nbob@pve b\n',
+    },
+    { 'user.cfg': 'user:bob@pve:1:0:::::\n' },
+  );
+  expect(written['priv/ssh-keys.cfg']).toBe('ann@pve a\n');
+});

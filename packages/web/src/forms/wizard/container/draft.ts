@@ -3,6 +3,8 @@
  * equivalent command. The module is pure so that it can be tested without a browser. Numbers are stored as
  * the strings that the user typed.
  */
+
+import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { commandLine } from '../command-line.ts';
 import type { GuestDraft } from '../wizard-state.ts';
 
@@ -189,8 +191,7 @@ export function netDeviceText(nic: NetDeviceDraft): string {
 
 /** Returns the key lines, skipping comments and blank lines. */
 export function keyLines(keys: string): string[] {
-  return keys
-    .split('\n')
+  return (readSshKeys(keys).lines ?? keys.split('\n'))
     .map((line) => line.trim())
     .filter((line) => line !== '' && !line.startsWith('#'));
 }

@@ -2,7 +2,7 @@
 import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcNetFields, mountPointFields } from '@ryokan/api/schema/lxc-config.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
-import { isSshKey } from '@ryokan/api/schema/ssh-keys.ts';
+import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { formProblems, missing, sizeProblem } from '../../problems.ts';
@@ -12,7 +12,6 @@ import {
   createParams,
   hasLogin,
   isOciTemplate,
-  keyLines,
   mountText,
   type NetDeviceDraft,
   netDeviceText,
@@ -41,12 +40,12 @@ export function problemsOf(draft: ContainerDraft, node: NodeSize = {}): Problems
 
 function loginProblems(draft: ContainerDraft): Problems {
   const { password, passwordAgain, sshKeys, template } = draft;
-  const bad = keyLines(sshKeys).find((line) => !isSshKey(line));
+  const { problem } = readSshKeys(sshKeys);
   return {
     // A system container boots to a login prompt and needs credentials. An application container does not.
     ...(hasLogin(draft) || isOciTemplate(template) ? {} : { password: formProblems.noLogin }),
     ...(password === passwordAgain ? {} : { passwordAgain: formProblems.passwordsDiffer }),
-    ...(bad === undefined ? {} : { 'ssh-public-keys': formProblems.notSshKey }),
+    ...(problem ? { 'ssh-public-keys': problem } : {}),
   };
 }
 

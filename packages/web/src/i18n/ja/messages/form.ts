@@ -3,7 +3,6 @@ export const form = {
   'form.balloonAboveMemory': '最小メモリはメモリ以下にしてください。',
   'form.nameTaken': '同じ名前のネットワークデバイスがすでにあります。',
   'form.noLogin': 'パスワードまたは SSH 公開鍵を入力してください。',
-  'form.notSshKey': 'SSH 公開鍵ではない行があります。公開鍵は ssh-ed25519、ssh-rsa などで始まります。',
   'form.passwordsDiffer': 'パスワードが一致しません。',
   'form.pathNotAbsolute': 'パスは / で始めてください。',
   'form.pathTaken': 'そのマウント先はすでに使用されています。',

@@ -14,6 +14,7 @@ import { useVisible } from '../../../util/use-visible.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { Aliases } from './aliases.tsx';
 import { DatacenterOff } from './datacenter-off.tsx';
+import { Enforcement } from './enforcement.tsx';
 import { type FirewallTarget, firewallOf } from './firewall-calls.ts';
 import { FirewallOptions } from './options.tsx';
 import { Rules } from './rules.tsx';
@@ -24,12 +25,14 @@ export default function Firewall({ guest }: GuestTabProps) {
   const can = useCan();
   const mayChange = canOnGuest(can, guest, 'VM.Config.Network');
   const target = useMemo(() => firewallOf(guest, mayChange), [guest, mayChange]);
-  const { data: status, error } = useCall(target.calls.status, target.path);
+  const visible = useVisible();
+  const { data: status, error } = useCall(target.calls.status, target.path, { everyMs: visible ? 5_000 : 0 });
   // Wait for the status, because its warnings are at the top and would shift the content down.
   if (!status && !error) return <Loading />;
   return (
     <div className="ry-firewall">
-      {status ? <Warnings status={status} /> : null}
+      {error || !status?.enforcement ? <UnknownState /> : null}
+      {status ? <Warnings target={target} status={status} /> : null}
       <Rules target={target} />
       <FirewallOptions target={target} />
       <Aliases target={target} />
@@ -39,12 +42,27 @@ export default function Firewall({ guest }: GuestTabProps) {
   );
 }
 
+function UnknownState() {
+  const t = useT();
+  return <Alert isInline variant="warning" title={t('firewall.stateUnknown')} />;
+}
+
 /** Warns about conditions that keep the rules from working as written. */
-function Warnings({ status }: { status: ResultOf<typeof guestFirewall.status> }) {
+function Warnings({
+  target,
+  status,
+}: {
+  target: FirewallTarget;
+  status: ResultOf<typeof guestFirewall.status>;
+}) {
   const t = useT();
   return (
     <div aria-live="polite">
-      {status.datacenter ? null : <DatacenterOff />}
+      {status.enforcement ? (
+        <Enforcement target={target} status={status} enforcement={status.enforcement} />
+      ) : null}
+      {/* A node with an earlier release reports no enforcement. */}
+      {status.enforcement || status.datacenter ? null : <DatacenterOff />}
       {status.problems.length > 0 ? (
         <Alert isInline variant="danger" title={t('firewall.problem')}>
           <ul>
@@ -55,11 +73,6 @@ function Warnings({ status }: { status: ResultOf<typeof guestFirewall.status> })
               ))}
           </ul>
           <p>{t('firewall.kept')}</p>
-        </Alert>
-      ) : null}
-      {status.guest && status.datacenter && status.cards.length === 0 ? (
-        <Alert isInline variant="info" title={t('firewall.noNetDevices')}>
-          {t('firewall.noNetDevicesBody')}
         </Alert>
       ) : null}
       {status.guest

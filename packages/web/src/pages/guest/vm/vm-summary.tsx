@@ -8,7 +8,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { osTypes } from '../config/option-list.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { AddressList, GuestSummary } from '../summary.tsx';
+import { AddressList, GuestSummary, useGuestAddresses } from '../summary.tsx';
 import { addressesOf } from './agent/agent-model.ts';
 
 export default function MachineSummary({ guest, state }: GuestTabProps) {
@@ -49,17 +49,22 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
 }
 
 /**
- * Shows the addresses reported by the guest agent, or a hint if the agent is disabled or does not respond.
+ * Shows the addresses reported by the guest agent, or else those that the node knows.
  */
 function Addresses({ guest, enabled }: { guest: GuestTabProps['guest']; enabled: boolean }) {
   const t = useT();
   const { node, vmid } = guest;
   const method = agentQueries['guest-network-get-interfaces'];
   const { data, error } = useCall(method, { node, vmid }, { enabled, everyMs: enabled ? 15_000 : 0 });
-  if (!enabled) return <span className="ry-subtle">{t('summary.noAgent')}</span>;
-  const addresses = data ? addressesOf(data.result) : [];
-  if (error && addresses.length === 0) return <span className="ry-subtle">{t('summary.agentSilent')}</span>;
-  return <AddressList rows={addresses} />;
+  const { data: known } = useGuestAddresses(guest);
+  const reported = enabled && data ? addressesOf(data.result) : [];
+  const rows =
+    reported.length > 0
+      ? reported
+      : (known?.addresses ?? []).map(({ device, address }) => ({ name: device, address }));
+  if (rows.length > 0 || (enabled && !error) || guest.status === 'stopped')
+    return <AddressList rows={rows} />;
+  return <span className="ry-subtle">{t(enabled ? 'summary.agentSilent' : 'summary.noAgent')}</span>;
 }
 
 /** Shows the state badge, followed by QEMU's run state if that is more specific. */

@@ -32,6 +32,7 @@ import { InterfaceDialog, type InterfaceKind } from './interface-dialog.tsx';
 import { useInterfaceType } from './interface-type.ts';
 import { NatPanel } from './nat-panel.tsx';
 import { PendingPanel } from './pending-panel.tsx';
+import { PortForwards } from './port-forwards.tsx';
 import { NetworkSetupDialog } from './setup-dialog.tsx';
 
 type Open =
@@ -130,6 +131,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
         </p>
       ) : null}
       {nat.data ? <NatPanel node={node} nat={nat.data} /> : null}
+      {nat.data?.iface ? <PortForwards node={node} /> : null}
       {open?.kind === 'add' ? (
         <InterfaceDialog node={node} type={open.type} interfaces={data} onClose={close} />
       ) : open?.kind === 'edit' ? (

@@ -1,7 +1,9 @@
 /** Edit dialogs for the cloud-init options. The module is lazy-loaded when the first dialog opens. */
 
+import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
-import { AreaField, CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
+import { CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
+import { SshKeysField } from '../../../../forms/ssh-keys-field.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
 import type { ConfigChange, DialogTarget } from '../../config/apply-change.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
@@ -102,35 +104,12 @@ function PasswordForm(props: CloudInitFormProps) {
 }
 
 function KeysForm(props: CloudInitFormProps) {
-  const t = useT();
   const [text, setText] = useState(readKeys(props.value));
-  const bad = text
-    .split('\n')
-    .find(
-      (line) =>
-        line.trim() !== '' && !/^(?:#|(?:[\w,="@. -]+\s)?(?:ssh-|ecdsa-|sk-)\S+\s+\S{16,})/.test(line.trim()),
-    );
+  const keys = readSshKeys(text).lines?.join('\n');
+  const isChanged = keys !== undefined && keys !== readKeys(props.value);
   return (
-    <Dialog
-      {...props}
-      change={
-        bad === undefined && text.trim() !== readKeys(props.value)
-          ? changeForRow(props, writeKeys(text))
-          : undefined
-      }
-    >
-      <AreaField
-        id="keys"
-        name={props.row.key}
-        label={t('cloudinit.keys')}
-        help={t('cloudinit.keysHelp')}
-        problem={bad === undefined ? undefined : t('cloudinit.keysBad', { line: bad.slice(0, 40) })}
-        mono
-        rows={8}
-        placeholder="ssh-ed25519 AAAA… name@host"
-        value={text}
-        onChange={setText}
-      />
+    <Dialog {...props} change={isChanged ? changeForRow(props, writeKeys(keys)) : undefined}>
+      <SshKeysField id="keys" name={props.row.key} value={text} onChange={setText} />
     </Dialog>
   );
 }

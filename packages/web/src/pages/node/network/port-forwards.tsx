@@ -1,0 +1,167 @@
+import { Button } from '@patternfly/react-core';
+import {
+  portForwardAdd,
+  portForwardList,
+  portForwardRemove,
+} from '@ryokan/api/methods/network/guest-network.ts';
+import { useState } from 'react';
+import { useResources } from '../../../api/hooks.ts';
+import { useCan } from '../../../api/privileges.ts';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { isGuest } from '../../../api/rows.ts';
+import { api } from '../../../api/session.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Panel } from '../../../components/facts.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+
+const states = {
+  active: 'portForward.active',
+  pending: 'portForward.pending',
+  'no-address': 'portForward.noAddress',
+  stopped: 'portForward.stopped',
+  disconnected: 'portForward.disconnected',
+  replaced: 'portForward.replaced',
+  'port-in-use': 'portForward.portInUse',
+} as const;
+
+const protocolOf = (text: string): 'tcp' | 'udp' => (text === 'udp' ? 'udp' : 'tcp');
+const refresh = () => invalidate(portForwardList);
+
+/** Lists the ports of the node that lead to guests on its NAT bridge. */
+export function PortForwards({ node }: { node: string }) {
+  const t = useT();
+  const mayChange = useCan()(`/nodes/${node}`, 'Sys.Modify');
+  const answer = useCall(portForwardList, { node }, { everyMs: 5_000 });
+  const guests = useResources()
+    .rows.filter(isGuest)
+    .filter((guest) => guest.node === node && !guest.template)
+    .map(({ vmid, name }) => ({ value: String(vmid), label: name ? `${vmid} (${name})` : String(vmid) }));
+  const [isAdding, setAdding] = useState(false);
+  const [removing, setRemoving] = useState<{ port: number; proto: 'tcp' | 'udp' }>();
+  const add = (
+    <Button size="sm" variant="secondary" onClick={() => setAdding(true)}>
+      {t('portForward.add')}
+    </Button>
+  );
+  return (
+    <Panel title={t('portForward.title')} className="ry-span" actions={mayChange ? add : null}>
+      <Loaded answer={answer}>
+        {(forwards) =>
+          forwards.length === 0 ? (
+            <p className="ry-subtle">{t('portForward.none')}</p>
+          ) : (
+            <ValueTable
+              label={t('portForward.title')}
+              name={t('portForward.port')}
+              value={t('portForward.guest')}
+            >
+              {forwards.map(({ port, proto, vmid, address, state, 'guest-port': guestPort }) => (
+                <ValueRow
+                  key={`${port}/${proto}`}
+                  name={<span className="ry-id">{`${port}/${proto}`}</span>}
+                  actions={
+                    <RowButton
+                      text={t('action.remove')}
+                      label={t('action.removeOf', { device: `${port}/${proto}` })}
+                      disabled={!mayChange}
+                      onClick={() => setRemoving({ port, proto: protocolOf(proto) })}
+                    />
+                  }
+                >
+                  {guests.find(({ value }) => value === String(vmid))?.label ?? vmid}{' '}
+                  <span className="ry-id">{`${address ?? ''}:${guestPort}`}</span>{' '}
+                  <span className="ry-subtle">{t(states[state])}</span>
+                </ValueRow>
+              ))}
+            </ValueTable>
+          )
+        }
+      </Loaded>
+      {isAdding ? <AddDialog node={node} guests={guests} onClose={() => setAdding(false)} /> : null}
+      {removing ? (
+        <ConfirmDialog
+          title={t('portForward.remove', { port: `${removing.port}/${removing.proto}` })}
+          confirm={t('action.remove')}
+          onClose={() => setRemoving(undefined)}
+          run={() => api.call(portForwardRemove, { node, ...removing }).then(refresh)}
+        >
+          <p>{t('portForward.removeBody')}</p>
+        </ConfirmDialog>
+      ) : null}
+    </Panel>
+  );
+}
+
+function AddDialog({
+  node,
+  guests,
+  onClose,
+}: {
+  node: string;
+  guests: { value: string; label: string }[];
+  onClose: () => void;
+}) {
+  const t = useT();
+  const [chosen, setChosen] = useState<string>();
+  const [guestPort, setGuestPort] = useState('22');
+  const [port, setPort] = useState('');
+  const [proto, setProto] = useState('tcp');
+  const vmid = chosen ?? guests[0]?.value ?? '';
+  const check = (text: string) =>
+    /^[1-9]\d*$/.test(text) && Number(text) < 65_536 ? undefined : t('portForward.badPort');
+  const save = () =>
+    api
+      .call(portForwardAdd, {
+        node,
+        vmid: Number(vmid),
+        'guest-port': Number(guestPort),
+        proto: protocolOf(proto),
+        ...(port.trim() ? { port: Number(port) } : {}),
+      })
+      .then(refresh);
+  return (
+    <FormDialog
+      title={t('portForward.add')}
+      submit={t('action.save')}
+      ready={vmid !== '' && guestPort !== ''}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      <SelectField
+        id="vmid"
+        label={t('portForward.guest')}
+        choices={guests}
+        value={vmid}
+        onChange={setChosen}
+      />
+      <TextField
+        id="guest-port"
+        label={t('portForward.guestPort')}
+        required
+        check={check}
+        value={guestPort}
+        onChange={setGuestPort}
+      />
+      <TextField
+        id="port"
+        label={t('portForward.port')}
+        help={t('portForward.portHelp')}
+        check={check}
+        value={port}
+        onChange={setPort}
+      />
+      <SelectField
+        id="proto"
+        label={t('portForward.protocol')}
+        choices={['tcp', 'udp'].map((value) => ({ value, label: value.toUpperCase() }))}
+        value={proto}
+        onChange={setProto}
+      />
+      <p className="ry-subtle">{t('portForward.exposure')}</p>
+    </FormDialog>
+  );
+}
