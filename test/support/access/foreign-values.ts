@@ -57,6 +57,8 @@ export const references: Readonly<Record<string, Reference>> = {
   'bulk:vms': { own: '200', foreign: ['100'] },
   pool: { own: 'mine', foreign: ['theirs'] },
   'storage:pool': notOwned,
+  'pools.provision:templates': { own: '200', foreign: ['100'] },
+  'pools.provision:group': { own: 'mine', foreign: ['theirs'] },
   poolid: { own: 'mine', foreign: ['theirs'] },
   storage,
   'import-working-storage': storage,
@@ -184,7 +186,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'a task: limited-rights.test.ts': 'upid',
   'a Ceph daemon, which administrators of the datacenter control': 'service',
   'who gets a right, not what: giving more than one has is tried in delegation.test.ts':
-    'users tokens roles roleid path groups',
+    'users tokens role roles roleid path groups',
   'root@pam founds and joins clusters; a joining node shows a token':
     'addresses clustername fingerprint authority join-token link new_node_ip public-key second-ip',
   'nodes of a cluster call each other as root@pam': 'connections offer from vmids',

@@ -66,6 +66,7 @@ export * from './node/repositories.ts';
 export * from './cluster/notification-extensions.ts';
 export * from './cluster/notifications.ts';
 export * from './access/pools.ts';
+export * from './access/quotas.ts';
 export * from './qemu/qemu.ts';
 export * from './qemu/qemu-agent.ts';
 export * from './qemu/qemu-cloudinit.ts';

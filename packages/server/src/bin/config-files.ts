@@ -11,6 +11,7 @@ import { mountFuse, serveFuse, unmountFuse } from '../config-files/fuse-mount.ts
 import { hostViews } from '../config-files/host-views.ts';
 import { refusedEditRecorder } from '../config-files/refused-edits.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
+import { withGuestHooks } from '../guests/transaction-hooks.ts';
 import { readSettings } from '../host/node-settings.ts';
 import { dataPaths } from '../host/paths.ts';
 import { defaultStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
@@ -24,7 +25,7 @@ const store = openConfigStore(paths.configDb, { node, tls: () => clusterTls(path
 const defaults = { [storageConfigPath]: defaultStorageConfig(paths) };
 const views = hostViews(store, node, paths);
 const files = new FileSystem(
-  new ConfigTree(store, node, refusal, defaults, views, refusedEditRecorder(paths.run)),
+  new ConfigTree(withGuestHooks(store), node, refusal, defaults, views, refusedEditRecorder(paths.run)),
 );
 
 const mount = mountFuse(folder);

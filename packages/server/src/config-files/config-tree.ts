@@ -148,7 +148,7 @@ export class ConfigTree {
   /** Stores an earlier content without validation, if the document is still at `revision`. Returns the new revision. */
   revert(path: string, text: string, revision: number): Promise<number> {
     const { conditions, writes } = this.planWrite(path, this.views.toDocument(path, text), revision);
-    return this.store.commit(conditions, writes, { author });
+    return this.store.commit(conditions, writes, { author, recordsFact: true });
   }
 
   /**

@@ -64,9 +64,12 @@ const stages = new AsyncLocalStorage<Stage>();
 /** Maps each dry-run-capable handle to its underlying store. */
 const engines = new WeakMap<ConfigStore, ConfigStore>();
 
-/** Wraps `engine` so that it supports dry runs. Outside a dry run, all calls pass through. */
-export function withDryRunSupport(engine: ConfigStore): ConfigStore {
-  const handle: ConfigStore = {
+/** Wraps `engine` so that it supports dry runs. Outside a dry run, all calls pass through. `decorate` applies to both. */
+export function withDryRunSupport(
+  engine: ConfigStore,
+  decorate = (store: ConfigStore) => store,
+): ConfigStore {
+  const handle = decorate({
     get(path: string): Doc | undefined {
       const stage = stages.getStore();
       return stage ? stage.get(engine, path) : engine.get(path);
@@ -84,7 +87,7 @@ export function withDryRunSupport(engine: ConfigStore): ConfigStore {
     historyIndex: engine.historyIndex,
     forgetDeleted: async (beforeMs: number) => engine.forgetDeleted?.(beforeMs),
     close: () => engine.close(),
-  };
+  });
   engines.set(handle, engine);
   return handle;
 }

@@ -66,6 +66,8 @@ export interface HistoryIndex {
 export interface CommitOptions {
   /** The user ID or subsystem name to record in the history. */
   readonly author?: string;
+  /** The writes describe what has already happened on the host, so a transaction hook must not refuse them. */
+  readonly recordsFact?: boolean;
 }
 
 export interface ConfigStore {

@@ -25,6 +25,7 @@ import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
 import { destroyHandlers } from '../api/handlers/guests/destroy.ts';
 import { guestPowerHandlers } from '../api/handlers/guests/power.ts';
+import { quotaHandlers } from '../api/handlers/guests/quotas.ts';
 import { rescanHandlers } from '../api/handlers/guests/rescan.ts';
 import { snapshotJobTaskHandlers } from '../api/handlers/guests/snapshot-jobs.ts';
 import { snapshotHandlers } from '../api/handlers/guests/snapshots.ts';
@@ -59,9 +60,11 @@ import { withDryRunSupport } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
+import { settleGuest } from '../guests/core/quota/settle.ts';
 import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
+import { withGuestHooks } from '../guests/transaction-hooks.ts';
 import { announceFenceMethod } from '../ha/runtime/fence-method.ts';
 import { createLogger, type Logger } from '../host/log.ts';
 import { type NodeSettings, readSettings } from '../host/node-settings.ts';
@@ -134,7 +137,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     tls: () => clusterTls(paths),
     refusal: () => quorumLoss(paths),
   });
-  const store = withDryRunSupport(engine);
+  const store = withDryRunSupport(engine, withGuestHooks);
   const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);
@@ -180,6 +183,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
       if (owner?.node === settings.node)
         warnOfDisksInUse(services, guestDrivers[owner.type].config, vmid, isRunning, context);
     },
+    beforeUnlock: (vmid) => settleGuest(services, vmid, () => isGuestRunning(paths, vmid)),
     beforeAttach: (vmid) => announceFenceMethod(services, vmid),
     beforeRollback: (vmid) => markRolledBack(store, vmid),
     beforeRestore: (vmid, guest, task) => preserveReplicasOfLostDisks(services, vmid, guest, task),
@@ -231,6 +235,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   cloneHandlers(table, services);
   destroyHandlers(table, services);
   rescanHandlers(table, services);
+  quotaHandlers(table, services);
   qemuTaskHandlers(table, services);
   qemuCopyHandlers(table, services);
   qemuMigrationHandlers(table, services);

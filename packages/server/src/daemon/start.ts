@@ -22,6 +22,7 @@ import { recordExistingUses } from '../guests/legacy-approvals.ts';
 import { watchPortForwards } from '../guests/network/port-forwards.ts';
 import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
 import { openSavedBitmaps } from '../guests/qemu/saved-bitmaps/records.ts';
+import { superviseQuotas } from '../guests/self-service/supervisor.ts';
 import { haPaths } from '../ha/configuration.ts';
 import { isMaintenanceRequested } from '../ha/documents.ts';
 import { isShuttingDown } from '../ha/kept-running.ts';
@@ -200,6 +201,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       ),
     ),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
+    fromStarter('quotas', () => superviseQuotas(services)),
     fromComponent('health', services.health),
     fromStarter('UPS', () => every('the UPS check', upsPollMs, () => services.ups.round(), { log }).stop),
     fromStarter('package lists', () => startDailyRefresh(services)),

@@ -88,7 +88,8 @@ function rescanGuest(
     const distinct = await withoutAliases(driver, services, guest.file, free);
     const { file, changes } = rescanned(driver, guest.file, distinct);
     for (const change of changes) task.log(msg('guest.rescanned')`${driver.label} ${vmid}: ${change}`);
-    if (!dryrun && changes.length > 0) await writeGuest(services.store, guest, file, task.user);
+    if (!dryrun && changes.length > 0)
+      await writeGuest(services.store, guest, file, task.user, { recordsFact: true });
   });
 }
 

@@ -18,6 +18,7 @@ const texts: Readonly<Record<string, Key>> = {
   resize: 'task.resize',
   qmsnapshot: 'task.qmsnapshot',
   snapshotjob: 'task.snapshotjob',
+  poolprovision: 'task.poolprovision',
   snapshotexpire: 'task.snapshotexpire',
   qmdelsnapshot: 'task.qmdelsnapshot',
   qmrollback: 'task.qmrollback',

@@ -65,7 +65,7 @@ export async function checkRestore(
     return [];
   }
   await authorizeVmidUse(services, call, vmid);
-  await claimGuest(store, type, settings.node, vmid, call.user);
+  await claimGuest(store, type, settings.node, vmid, call.user, 'create', pool);
   skipInDryRun(`restores '${archive}'`);
   return [{ name: 'guest.remove-claim', args: { vmid } }];
 }

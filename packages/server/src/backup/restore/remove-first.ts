@@ -11,6 +11,7 @@ import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
 import { withoutForeignReferences } from '../../guests/core/owned-volumes.ts';
+import { reserveReplacement } from '../../guests/core/quota/reserve.ts';
 import { run } from '../../host/process/exec.ts';
 import type { Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -119,6 +120,7 @@ async function removableVolumes(
     task,
   );
   const { replaced } = classifyOldVolumes(strategy, vmid, replacement);
+  await reserveReplacement(store, vmid, { ...backedUp, ...request.changes }, replaced);
   const onTargets = replaced.filter((volid) =>
     planned.some((volume) => volume.storage === parseVolumeId(volid).storage),
   );

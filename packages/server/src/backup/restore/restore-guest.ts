@@ -15,6 +15,7 @@ import {
 } from '../../guests/core/guest-store.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { identityOf, isSameGuest, withRestoredIdentity } from '../../guests/core/identity.ts';
+import { reserveConfig } from '../../guests/core/quota/reserve.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
 import { reuseFreedMemory } from '../../host/native/allocator.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
@@ -107,7 +108,8 @@ export function withRestoreOptions(
     const storages = targetStorages(type, properties, options);
     const limit = new RateLimit(limitFor(storages));
     if (options.changes.hookscript !== undefined) await approveScript(services, options.changes.hookscript);
-    await guestLock(services, type, vmid, task, (lock) => {
+    await guestLock(services, type, vmid, task, async (lock) => {
+      await reserveConfig(services.store, vmid, { ...properties, ...options.changes });
       const resolved = { ...options, source, limit, identity: identityOf(properties) };
       if (lockOf(services, vmid) === 'create') return work(resolved, lock);
       assertReplaceable(services, type, vmid, requireGuestOwner(services.store, vmid));
@@ -190,7 +192,9 @@ export async function commitRestore(
       storedOn: undefined,
       sameDiskOn: undefined,
     });
-  await writeGuest(store, present, { ...kept, properties }, task.user);
+  // If the replaced disks are gone already, a refusal would leave the guest without any.
+  const recordsFact = backupState(store, vmid).restoringFrom !== undefined;
+  await writeGuest(store, present, { ...kept, properties }, task.user, { recordsFact });
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.

@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { addUnused } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { recordVolumeSize } from '../../guests/core/quota/reserve.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { StorageManager } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -49,6 +50,7 @@ export async function restoreDisk(
     }
     const [restored] = await fillDisks(services, vmid, source, wanted, options, task);
     const volid = restored?.volid ?? '';
+    await recordVolumeSize(services, vmid, volid);
     await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(driver.config, file, volid));
     task.keep();
     task.log(

@@ -8,6 +8,7 @@ import { datacenterDocuments } from './datacenter.ts';
 import type { DocumentKind, Policies } from './define.ts';
 import { guestDocuments } from './guests.ts';
 import { haDocuments } from './ha.ts';
+import { quotaDocuments } from './quotas.ts';
 import { storageDocuments } from './storage.ts';
 
 export const catalog = {
@@ -17,6 +18,7 @@ export const catalog = {
   ...clusterDocuments,
   ...datacenterDocuments,
   ...guestDocuments,
+  ...quotaDocuments,
   ...haDocuments,
   ...storageDocuments,
 };

@@ -24,14 +24,22 @@ export interface GuestLock {
 
 /** The only entry to the guest lock. The guest does not have to exist. The lock is not reentrant. */
 export function guestLock<T>(
-  services: Pick<GuestServices, 'locks'>,
+  services: Pick<GuestServices, 'locks' | 'beforeUnlock'>,
   type: GuestType,
   vmid: number,
   { signal, lockTimeoutMs, onWanted, allowsBackground, reserves }: GuestLockOptions,
   work: (lock: GuestLock) => Promise<T>,
 ): Promise<T> {
   const options = { signal, timeout: lockTimeoutMs, onWanted, allowsBackground, reserves };
-  return services.locks.with(guestLockName(type, vmid), () => work({ type, vmid, [held]: true }), options);
+  const run = async () => {
+    try {
+      return await work({ type, vmid, [held]: true });
+    } finally {
+      // Another task can be at work beside a background holder.
+      if (!onWanted && !reserves) await services.beforeUnlock?.(vmid);
+    }
+  };
+  return services.locks.with(guestLockName(type, vmid), run, options);
 }
 
 /** Holds the guest lock for a config change. A replication run continues unless the change concerns a volume. */

@@ -30,6 +30,8 @@ export interface GuestServices {
    * or the `moveTarget`. HA uses this hook to choose how the guest is fenced. If it rejects, the disk must not be used.
    */
   beforeAttach?(vmid: number): Promise<void>;
+  /** Runs before the guest lock is released, and never rejects. Quotas use this hook to end reservations. */
+  beforeUnlock?(vmid: number): Promise<void>;
   /** Runs under the guest lock before a rollback changes the volumes. If it rejects, the rollback is canceled. */
   beforeRollback?(vmid: number): Promise<void>;
   /**

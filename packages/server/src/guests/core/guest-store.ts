@@ -7,7 +7,7 @@ import { configDigest } from '../../config-store/digest.ts';
 import { endGuestMutes } from '../../config-store/documents/health-mutes.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { commitWithUsedId, usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
-import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { type CommitOptions, type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import {
   type ConfigProblem,
   type ConfigProperties,
@@ -121,7 +121,10 @@ function guestDocument(store: ConfigStore, type: GuestType, node: string, vmid: 
 }
 
 /** Returns the type and node of the guest with this VMID, anywhere in the cluster. */
-export function guestOwner(store: ConfigStore, vmid: number): { type: GuestType; node: string } | undefined {
+export function guestOwner(
+  store: Pick<ConfigStore, 'get'>,
+  vmid: number,
+): { type: GuestType; node: string } | undefined {
   const [type, node] = store.get(claimPath(vmid))?.text.trim().split(' ') ?? [];
   return type && node ? { type: type === 'lxc' ? 'lxc' : 'qemu', node } : undefined;
 }
@@ -168,7 +171,7 @@ export function usedVmids(store: ConfigStore): Set<number> {
 
 /**
  * Claims a VMID by creating a locked, empty config. If several callers race, exactly one wins and the others
- * get 'exists'.
+ * get 'exists'. From now on, the guest counts toward the quota of `pool`.
  */
 export function claimGuest(
   store: ConfigStore,
@@ -177,8 +180,11 @@ export function claimGuest(
   vmid: number,
   author: string,
   lock: 'create' | 'clone' = 'create',
+  pool?: string,
 ): Promise<void> {
-  return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
+  return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author, {
+    pool,
+  });
 }
 
 /**
@@ -205,7 +211,7 @@ export async function registerGuest(
   vmid: number,
   text: string,
   author: string,
-  { isTemporary = false } = {},
+  { isTemporary = false, pool }: { readonly isTemporary?: boolean; readonly pool?: string } = {},
 ): Promise<void> {
   const path = guestPath(type, node, vmid);
   const reason = guestOwner(store, vmid)
@@ -215,6 +221,9 @@ export async function registerGuest(
   if (!guestOwner(store, vmid)) await endGuestMutes(store, vmid, author);
   // An earlier guest leaves its backup state behind if it has left the cluster with its node.
   const staleState = store.get(backupStatePath(vmid)) ? [{ path: backupStatePath(vmid), text: null }] : [];
+  const usage = store.get(catalog.poolQuotas.path())
+    ? [{ path: catalog.guestUsage.path(vmid), text: pool ? catalog.guestUsage.format({ pool }) : null }]
+    : [];
   try {
     await commitWithUsedId(
       store,
@@ -223,7 +232,7 @@ export async function registerGuest(
         { path: claimPath(vmid), revision: 0 },
         { path, revision: 0 },
       ],
-      [{ path: claimPath(vmid), text: `${type} ${node}\n` }, { path, text }, ...staleState],
+      [{ path: claimPath(vmid), text: `${type} ${node}\n` }, { path, text }, ...staleState, ...usage],
       { author, isTemporary },
     );
   } catch (error) {
@@ -269,11 +278,12 @@ export async function writeGuest(
   guest: StoredGuest,
   file: GuestConfigFile,
   author: string,
+  options: Pick<CommitOptions, 'recordsFact'> = {},
 ): Promise<StoredGuest> {
   const text = serializeConfigFile(file, parseGuestPath(guest.path)?.type);
   const digest = configDigest(text);
   if (digest === guest.digest) return { ...guest, file };
-  const revision = await commitGuests(store, [{ guest, text }], author);
+  const revision = await commitGuests(store, [{ guest, text }], { ...options, author });
   return { ...guest, file, revision, digest };
 }
 
@@ -294,14 +304,14 @@ export async function writeGuests(
     guest,
     text: serializeConfigFile(file, parseGuestPath(guest.path)?.type),
   }));
-  await commitGuests(store, texts, author);
+  await commitGuests(store, texts, { author });
 }
 
 /** Commits the configs and returns their new revision. */
 async function commitGuests(
   store: ConfigStore,
   changes: readonly { readonly guest: StoredGuest; readonly text: string }[],
-  author: string,
+  options: CommitOptions,
 ): Promise<number> {
   try {
     return await store.commit(
@@ -310,7 +320,7 @@ async function commitGuests(
         { path, text },
         ...cancelDiskExpiry(store, backupStatePath(vmid), text),
       ]),
-      { author },
+      options,
     );
   } catch (error) {
     if (error instanceof ConflictError) throw digestMismatch();
@@ -327,10 +337,11 @@ export async function updateGuestConfigFile(
   vmid: number,
   author: string,
   change: (file: GuestConfigFile) => GuestConfigFile,
+  options: Pick<CommitOptions, 'recordsFact'> = {},
 ): Promise<void> {
   const { type } = requireGuestOwner(store, vmid);
   const guest = readGuest(store, type, settings.node, vmid);
-  await writeGuest(store, guest, change(guest.file), author);
+  await writeGuest(store, guest, change(guest.file), author, options);
 }
 
 /** Returns the config without its `lock` key. */

@@ -38,7 +38,7 @@ export async function handleExitOutsideTask(
   lockTimeoutMs: number,
   before: () => Promise<void> = async () => {},
 ): Promise<void> {
-  const { locks, log, paths } = services;
+  const { log, paths } = services;
   const endLog = {
     log: (line: AnyText) => log.info({ vmid, line: String(line) }, 'guest ended'),
     warn: (line: AnyText) => log.warn({ vmid, reason: String(line) }, 'guest ended'),
@@ -47,5 +47,5 @@ export async function handleExitOutsideTask(
     await before();
     if (!runtime.isRunning(paths, vmid)) await handleGuestExit(services, runtime, vmid, endLog);
   };
-  await guestLock({ locks }, runtime.type, vmid, { lockTimeoutMs, allowsBackground: true }, work);
+  await guestLock(services, runtime.type, vmid, { lockTimeoutMs, allowsBackground: true }, work);
 }

@@ -13,6 +13,7 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { allocateWithinQuota } from '../core/quota/reserve.ts';
 import { assertSingleCloudInitDrive, createCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
@@ -145,7 +146,13 @@ async function createVolume(
         'qemu.emptyDisk',
       )`${key}: a disk of 0 GiB cannot be created; specify its size in GiB, such as ${request.storage}:32`,
     );
-  const volid = await storage.allocate(request.storage, { vmid, format, size, onStaged, onPlaced });
+  const volid = await allocateWithinQuota(services, request.storage, {
+    vmid,
+    format,
+    size,
+    onStaged,
+    onPlaced,
+  });
   return { ...withoutFormat(rest), file: volid, size: formatSize(size) };
 }
 

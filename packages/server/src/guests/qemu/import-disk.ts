@@ -39,6 +39,7 @@ import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
 import { assertStorageFreeSpace } from '../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
+import { allocateWithinQuota } from '../core/quota/reserve.ts';
 
 export interface ImportRequest {
   /** Config key of the disk, used in messages. */
@@ -97,7 +98,13 @@ async function copyToNewVolume(
   const { virtual } = origin.size;
   const isSparse = await canSkipZeros(await services.storage.driver(storage));
   await assertStorageFreeSpace(services, storage, 'the imported disk', isSparse ? origin.size.data : virtual);
-  const volid = await services.storage.allocate(storage, { vmid, format, size: virtual, onStaged, onPlaced });
+  const volid = await allocateWithinQuota(services, storage, {
+    vmid,
+    format,
+    size: virtual,
+    onStaged,
+    onPlaced,
+  });
   // Terraform takes the new volume from the only output line of `qm disk import` that contains `unused0`.
   const label = key.replace(/^unused\d+$/, 'disk');
   context.log(msg('qemu.copyingSource')`${label}: copying '${source}' (${readableSize(virtual)})`);

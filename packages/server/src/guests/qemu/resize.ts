@@ -8,6 +8,7 @@ import { formatSize, parseSize } from '../core/config/disk-size.ts';
 import { guestLock } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
+import { reserveVolumeSize } from '../core/quota/reserve.ts';
 import { assertNoWriteConflict } from '../core/snapshots/shared-disks.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
@@ -117,6 +118,7 @@ export async function resizeDisk(
     // The VM may have been hibernated while this task waited for its lock.
     if (!request.skiplock) assertGuestUnlocked(guest.file.properties);
     const running = isRunning(paths, vmid);
+    if (wanted > present) await reserveVolumeSize(store, vmid, drive.file, wanted);
     if (wanted > present) await storage.resize(drive.file, wanted, running);
     // QEMU has the image of a running VM open and must resize it itself. An interrupted resize may have grown only the
     // volume, so QEMU and the config are checked even if the volume has the size already.
@@ -136,7 +138,7 @@ export async function resizeDisk(
       ...guest.file.properties,
       [request.disk]: formatDrive(request.disk, { ...drive, size }),
     };
-    await writeGuest(store, guest, { ...guest.file, properties }, context.user);
+    await writeGuest(store, guest, { ...guest.file, properties }, context.user, { recordsFact: true });
     if (wanted === present) context.log(msg('storage.sameSize')`${request.disk} already has this size`);
     else context.log(msg('storage.resized')`new size of ${request.disk}: ${size}`);
   });

@@ -162,6 +162,7 @@ export const frame = {
   'task.ok': 'OK',
   'task.openLog': 'Show log',
   'task.prunebackups': 'Storage {{id}} – Prune backups',
+  'task.poolprovision': 'Set up pools for a group',
   'task.qmclone': 'VM {{id}} – Clone',
   'task.qmconfig': 'VM {{id}} – Edit configuration',
   'task.qmcreate': 'VM {{id}} – Create',

@@ -162,6 +162,7 @@ export const frame = {
   'task.ok': 'OK',
   'task.openLog': 'ログを表示',
   'task.prunebackups': 'ストレージ {{id}} – 古いバックアップの削除',
+  'task.poolprovision': 'グループ用プールの作成',
   'task.qmclone': 'VM {{id}} – クローン',
   'task.qmconfig': 'VM {{id}} – 設定の編集',
   'task.qmcreate': 'VM {{id}} – 作成',

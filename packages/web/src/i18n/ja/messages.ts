@@ -37,6 +37,7 @@ import { notification } from './messages/notification.ts';
 import { parameter } from './messages/parameter.ts';
 import { pci } from './messages/pci.ts';
 import { qemu } from './messages/qemu.ts';
+import { quota } from './messages/quota.ts';
 import { reclaim } from './messages/reclaim.ts';
 import { recovery } from './messages/recovery.ts';
 import { remote } from './messages/remote.ts';
@@ -93,6 +94,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...health,
   ...mapping,
   ...console,
+  ...quota,
   ...reclaim,
   ...recovery,
   ...snapshot,

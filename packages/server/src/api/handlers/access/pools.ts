@@ -18,6 +18,7 @@ import { readUserConfig } from '../../../access/access-documents.ts';
 import { changePool, createPool, removePool, requirePool } from '../../../access/pools.ts';
 import type { Pool, View } from '../../../access/user-config.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
+import { updateQuota } from '../../../guests/core/quota/quotas.ts';
 import { type ResourceRow, rowVisibleTo } from '../../../status/resources.ts';
 import { authorizePermissionChange } from '../../authorize.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -65,6 +66,7 @@ export function poolHandlers(table: HandlerTable, services: DaemonServices): voi
         (reason) => msg('access.deletePoolFailed')`delete pool failed: ${reason}`,
         () => removePool(store, poolid, existing, call.user),
       );
+      await updateQuota(store, poolid, call.user, () => ({}));
       return null;
     });
   }

@@ -26,7 +26,7 @@ export function cloneHandlers(table: HandlerTable, services: Services): void {
         authorizePoolUse(services, call, pool);
         authorizeClone(call, driver, await planClone(services, driver, params));
         await authorizeVmidUse(services, call, newid);
-        await claimGuest(store, driver.type, settings.node, newid, call.user, driver.cloning.claimLock);
+        await claimGuest(store, driver.type, settings.node, newid, call.user, driver.cloning.claimLock, pool);
         return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
       },
       async run(params, task) {

@@ -67,7 +67,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       await authorizeTemplate(services, call, ostemplate);
       authorizePoolUse(services, call, pool);
       await authorizeVmidUse(services, call, vmid);
-      await claimGuest(store, 'lxc', settings.node, vmid, call.user);
+      await claimGuest(store, 'lxc', settings.node, vmid, call.user, 'create', pool);
       return [{ name: 'guest.remove-claim', args: { vmid } }];
     },
     async run(params, task) {

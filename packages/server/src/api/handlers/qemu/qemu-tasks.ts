@@ -74,7 +74,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       authorizeAllocateSpace(call, params.storage, params['import-working-storage']);
       await assertSpaceForNewDisks(services, change.set);
       await authorizeVmidUse(services, call, params.vmid);
-      await claimGuest(store, 'qemu', settings.node, params.vmid, call.user);
+      await claimGuest(store, 'qemu', settings.node, params.vmid, call.user, 'create', params.pool);
       return [{ name: 'guest.remove-claim', args: { vmid: params.vmid } }];
     },
     async plan(params) {

@@ -17,6 +17,7 @@ import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
 import { withNewIdentity } from '../identity.ts';
 import { handOver } from '../ownership.ts';
+import { reserveConfig } from '../quota/reserve.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { assertCloneTarget } from './clone-target.ts';
@@ -65,6 +66,7 @@ export async function cloneGuest(
   const { vmid, newid } = request;
   await withCloneLock(services, driver, vmid, task, async () => {
     const plan = await planClone(services, driver, request);
+    await reserveConfig(services.store, newid, plan.properties);
     let volumes: NewVolume[];
     if (plan.full) {
       const targets = await allocateCloneTargets(services, request, plan, limitFor, task);

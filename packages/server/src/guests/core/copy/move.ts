@@ -18,6 +18,7 @@ import {
   writeGuest,
 } from '../guest-store.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
+import { recordVolumeSize, reserveDiskSpace } from '../quota/reserve.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { dropStaleEntry, findUnusedEntries } from './stale-entries.ts';
 import { awaitQuorumUndo, dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
@@ -103,6 +104,7 @@ export async function moveVolume(
   await guestLock(services, driver.type, vmid, task, async () => {
     const copy = await steps.plan();
     const source = copy.source.volid;
+    if (!request.delete) await reserveDiskSpace(services.store, vmid, copy.size);
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
     // The disk has been moved to its new volume. A later failure must not roll back the move.
     task.keep();
@@ -153,6 +155,7 @@ export async function prepareSwitch(
 ): Promise<void> {
   // No config protects the target yet, and a copy into a removed file succeeds.
   await services.storage.info(target.volid);
+  await recordVolumeSize(services, vmid, target.volid);
   const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
   moveToVolume(driver.config, guest.file, source.volid, target.volid);
   await assertGuestCurrent(services.store, guest);
@@ -171,5 +174,5 @@ export async function switchConfig(
   const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
   const size = target.size > 0 ? formatSize(target.size) : undefined;
   const file = moveToVolume(driver.config, guest.file, source.volid, target.volid, size);
-  await writeGuest(services.store, guest, file, author);
+  await writeGuest(services.store, guest, file, author, { recordsFact: true });
 }

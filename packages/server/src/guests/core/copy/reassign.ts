@@ -14,6 +14,7 @@ import { lockTwoGuests } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
 import { assertNoOtherUser } from '../owned-volumes.ts';
+import { recordVolumeSize } from '../quota/reserve.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { assertRestoreComplete } from './incomplete-disk.ts';
 import { dropStaleEntry, findUnusedEntries, withoutEntry } from './stale-entries.ts';
@@ -165,6 +166,7 @@ export async function reassignDisk(
       onPlaced: (to) => task.undo(settleRenameUndo, { from: volid, to, vmid }),
     });
     task.log(msg('storage.volumeRenamed')`renamed volume '${volid}' to '${renamed}'`);
+    await recordVolumeSize(services, targetVmid, renamed);
     const running = driver.lifecycle.isRunning(services.paths, targetVmid);
     const sourceFile = driver.volumes.afterDetach(dropVolume(driver.config, source.file, volid), disk);
     const targetFile = driver.volumes.attach(

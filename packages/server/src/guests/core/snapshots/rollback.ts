@@ -19,6 +19,7 @@ import {
   withoutConfigLock,
 } from '../guest-store.ts';
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
+import { reserveConfig } from '../quota/reserve.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
@@ -75,7 +76,15 @@ export async function rollbackGuest(
   task: TaskContext,
 ): Promise<void> {
   await assertCanRollBack(services, driver, vmid, name);
-  await guestLock(services, driver.type, vmid, task, () => driver.lifecycle.stop(services, vmid, task));
+  const reserve = () => {
+    const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+    return reserveConfig(services.store, vmid, sectionOf(file, name));
+  };
+  await guestLock(services, driver.type, vmid, task, async () => {
+    // A rollback that the quota does not allow must not stop the guest.
+    await reserve();
+    await driver.lifecycle.stop(services, vmid, task);
+  });
   await guestLock(services, driver.type, vmid, task, async () => {
     await assertCanRollBack(services, driver, vmid, name);
     // A start that was waiting for the lock may have run in between.
@@ -85,6 +94,7 @@ export async function rollbackGuest(
       services.store,
       readGuest(services.store, driver.type, services.settings.node, vmid),
     );
+    await reserve();
     await services.beforeRollback?.(vmid);
     task.undo(awaitQuorumUndo, { vmid });
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
@@ -136,7 +146,12 @@ async function applyRollback(
   const before = [file.properties, file.pending.properties].flatMap((section) =>
     volumesIn(section, driver.config),
   );
-  await updateGuestConfigFile(services, vmid, author, (now) =>
-    keepUnreferencedAsUnused(driver, vmid, before, withoutConfigLock(rolledBack(now, name, randomUUID()))),
+  await updateGuestConfigFile(
+    services,
+    vmid,
+    author,
+    (now) =>
+      keepUnreferencedAsUnused(driver, vmid, before, withoutConfigLock(rolledBack(now, name, randomUUID()))),
+    { recordsFact: true },
   );
 }

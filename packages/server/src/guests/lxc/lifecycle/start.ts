@@ -25,6 +25,7 @@ import {
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
+import { reserveStart } from '../../core/quota/reserve.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { describeIgnoredContainerMembers, featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
@@ -54,6 +55,7 @@ export async function startContainer(
 ): Promise<void> {
   assertContainerStartable(services, vmid, options.skiplock === true);
   await claimForStart(services, containerConfigRules, vmid, options.withoutQuorum === true);
+  if (!options.skiplock) await reserveStart(services.store, vmid);
   await services.beforeStart(vmid, context);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.

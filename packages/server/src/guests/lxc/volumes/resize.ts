@@ -10,6 +10,7 @@ import { formatSize, parseSize } from '../../core/config/disk-size.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../../core/guest-store.ts';
+import { reserveVolumeSize } from '../../core/quota/reserve.ts';
 import { assertNoWriteConflict } from '../../core/snapshots/shared-disks.ts';
 import { stagePath } from '../host-input.ts';
 import { isRunning, monitorProcess } from '../lifecycle/process.ts';
@@ -86,12 +87,13 @@ export async function resizeVolume(
   await guestLock(services, 'lxc', vmid, task, async () => {
     const { value, present, wanted } = await resizeTarget(services, vmid, request);
     const { store, settings, storage } = services;
+    if (wanted > present) await reserveVolumeSize(store, vmid, value.volume, wanted);
     if (wanted > present) await storage.resize(value.volume, wanted);
     const { format } = await storage.info(value.volume);
     const guest = readGuest(store, 'lxc', settings.node, vmid);
     const text = formatVolume(request.disk, { ...value, size: formatSize(wanted) });
     const file = { ...guest.file, properties: { ...guest.file.properties, [request.disk]: text } };
-    await writeGuest(store, guest, file, task.user);
+    await writeGuest(store, guest, file, task.user, { recordsFact: true });
     if (format === 'raw') await grow(services, vmid, { key: request.disk, value }, task);
     task.log(msg('storage.resized')`new size of ${request.disk}: ${formatSize(wanted)}`);
   });

@@ -15,6 +15,7 @@ import type { StorageCapabilities } from '../../../storage/driver.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { allocateWithinQuota } from '../../core/quota/reserve.ts';
 import type { ContainerTree } from '../setup/tree.ts';
 import { fileSystemOf, makeFileSystem, mountOptions } from './file-system.ts';
 import { assertNotMountedByOtherNode } from './foreign-use.ts';
@@ -112,7 +113,7 @@ async function makeVolume(
 ): Promise<VolumeValue> {
   const { storage } = services;
   const { format, size } = await planVolume(services, key, value, request);
-  const volid = await storage.allocate(request.storage, {
+  const volid = await allocateWithinQuota(services, request.storage, {
     vmid,
     format,
     size,

@@ -25,6 +25,7 @@ import { fenceBeforeStart, guardedStart, haGuests } from '../../core/ha-start.ts
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
+import { reserveStart } from '../../core/quota/reserve.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { syncGuestClock } from '../agent/clock.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
@@ -91,6 +92,7 @@ export async function startVm(
   assertVmStartable(services, vmid, options.skiplock === true);
   const { incoming } = options;
   if (!incoming) await claimForStart(services, vmConfigRules, vmid, options.withoutQuorum === true);
+  if (!incoming && !options.skiplock) await reserveStart(services.store, vmid);
   if (!incoming) await services.beforeStart(vmid, context);
   // The two steps above can change the config, so it is read after them.
   const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);

@@ -1,4 +1,6 @@
 /** Applies the `onJoin` policy of each document. The functions are pure, so a merge can be repeated at any time. */
+
+import { parseUserConfig } from '../../../access/user-config.ts';
 import { bringsCeph } from '../../../ceph/config/join.ts';
 import {
   catalog,
@@ -45,6 +47,14 @@ const each = (kind: DocumentKind, merge: (parts: Parts, path: string) => string 
 function mergeLines({ own, cluster }: Parts, path: string): string {
   const lines = [cluster, own].flatMap((store) => store.get(path)?.text.split('\n') ?? []);
   return [...new Set(lines)].map((line) => line && `${line}\n`).join('');
+}
+
+/** A pool that the cluster already has keeps its settings, so that a join never limits or stops the cluster's guests. */
+function mergeQuotas({ own, cluster }: Parts): string | undefined {
+  const { pools } = parseUserConfig(cluster.get(catalog.users.path())?.text ?? '');
+  const brought = Object.entries(catalog.poolQuotas.read(own) ?? {}).filter(([pool]) => !pools.has(pool));
+  if (brought.length === 0) return undefined;
+  return catalog.poolQuotas.format({ ...catalog.poolQuotas.read(cluster), ...Object.fromEntries(brought) });
 }
 
 const bringsStorage = ({ cluster }: Parts, { storages }: Renames, name: string): boolean =>
@@ -96,6 +106,7 @@ const mergeRules: Partial<Record<DocumentName, MergeRule>> = {
     ...each(catalog.recoveryKey, ({ own, cluster }, path) => (cluster.get(path) ?? own.get(path))?.text),
     action: ({ cluster }) => keepIf(!cluster.get(catalog.recoveryKey.path())),
   },
+  poolQuotas: each(catalog.poolQuotas, mergeQuotas),
   usedGuestIds: each(catalog.usedGuestIds, mergeLines),
   cpuModels: each(catalog.cpuModels, mergeSections),
   pciMappings: each(catalog.pciMappings, mergeMappings),

@@ -1,0 +1,55 @@
+/** Pool quotas. See guests/core/quota/README.md. */
+import { MemberPlan, quotaEnd, quotaLimits } from '@ryokan/api/schema/pools/quota.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { defineDocument } from './define.ts';
+import { ofGuest, setting, workingState } from './policies.ts';
+
+const Optional = Type.Optional;
+
+export const quotaDocuments = {
+  /** Keyed by pool ID. It exists only while a pool has an entry. */
+  poolQuotas: defineDocument({
+    path: 'pool-quotas.json',
+    ...setting,
+    onJoin: 'merge',
+    shown: { to: ['Pool.Audit'], everywhere: true },
+    schema: Type.Record(
+      Type.String(),
+      Type.Object({
+        limits: Optional(Type.Object(quotaLimits)),
+        end: quotaEnd,
+        plan: Optional(MemberPlan),
+        owner: Optional(Type.String()),
+        /** The VMID of the owner's clone of each template. */
+        clones: Optional(Type.Record(Type.String(), Type.Number())),
+      }),
+    ),
+    onDamage: 'refuse',
+    indent: 1,
+  }),
+  quotaSerial: defineDocument({ path: 'quota-state/serial', ...workingState, file: 'hidden' }),
+  guestUsage: defineDocument({
+    path: 'quota-state/{vmid}.json',
+    ...ofGuest,
+    file: 'hidden',
+    schema: Type.Object({
+      /** The pool that a new guest joins once it is complete. */
+      pool: Optional(Type.String()),
+      running: Optional(Type.Boolean()),
+      /** Bytes by volume ID, for volumes whose size is not in the config. */
+      sizes: Optional(Type.Record(Type.String(), Type.Number())),
+      /** The guest counts as at least this large while an operation is in progress. */
+      reserved: Optional(
+        Type.Object({
+          cpus: Optional(Type.Number()),
+          memory: Optional(Type.Number()),
+          disk: Type.Number(),
+          hasUnlimitedCpus: Optional(Type.Boolean()),
+          /** The reservation includes all disks that the operation is going to create. */
+          isComplete: Optional(Type.Boolean()),
+        }),
+      ),
+    }),
+    onDamage: 'reset',
+  }),
+};

@@ -1,0 +1,144 @@
+/** The transaction hook that enforces the quotas of pools. */
+import { isDeepStrictEqual } from 'node:util';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import type { StoreView, Transaction } from '../../../config-store/hooks/transaction-hooks.ts';
+import { parseGuestPath } from '../guest-store.ts';
+import { footprintOf, isUnfinished, statedSizes } from './footprint.ts';
+import { hasQuotas, quotasPath, readQuotas } from './quotas.ts';
+import { chargedGuest, joiningGuests, recordText, recordVmid, UsageView } from './usage.ts';
+
+const serialPath = catalog.quotaSerial.path();
+const sharedPaths = [catalog.users.path(), catalog.haResources.path(), quotasPath];
+
+/** These subsystems protect or recover what exists. A user ID cannot be one of them, because it contains `@`. */
+const exemptAuthors = ['ha', 'replication', 'backup', 'undo'];
+
+export function enforceQuotas(transaction: Transaction): void {
+  const { writes, options } = transaction;
+  const vmids = new Set(writes.flatMap(({ path }) => parseGuestPath(path)?.vmid ?? recordVmid(path) ?? []));
+  const isShared = writes.some(({ path }) => sharedPaths.includes(path));
+  if ((vmids.size === 0 && !isShared) || !hasQuotas(transaction.after)) return;
+  const isUnchanged = (vmid: number) =>
+    isDeepStrictEqual(chargedState(transaction.before, vmid), chargedState(transaction.after, vmid));
+  if (!isShared && [...vmids].every(isUnchanged)) return;
+
+  transaction.dependOn(serialPath);
+  transaction.write(serialPath, '\n');
+  const joining = [...joiningGuests(transaction.before), ...vmids];
+  const before = new UsageView(transaction.before, joining);
+  if (isShared) {
+    const { members, startedByHa } = new UsageView(transaction.after, []);
+    for (const vmid of [...before.members.keys(), ...members.keys()]) {
+      if (before.members.get(vmid) === members.get(vmid)) continue;
+      vmids.add(vmid);
+      const record = catalog.guestUsage.read(transaction.after, vmid);
+      if (record?.pool && members.has(vmid))
+        transaction.write(catalog.guestUsage.path(vmid), recordText({ ...record, pool: undefined }));
+    }
+    for (const vmid of startedByHa) if (!before.startedByHa.has(vmid)) vmids.add(vmid);
+  }
+  for (const vmid of vmids) {
+    const { isMigrated } = followConfig(transaction, vmid);
+    if (isMigrated) vmids.delete(vmid);
+  }
+  if (options.recordsFact || exemptAuthors.includes(options.author ?? '')) return;
+  const after = new UsageView(transaction.after, joining);
+  // An editor removes user.cfg before it writes the new one, which must not count as growth.
+  for (const pool of new Set([...vmids].flatMap((vmid) => after.poolsOf(vmid).reverse())))
+    if (before.pools.has(pool)) assertWithinQuota(transaction.after, pool, vmids, before, after);
+}
+
+/** Returns everything about a guest that can affect its usage. */
+function chargedState(store: StoreView, vmid: number): unknown {
+  const guest = chargedGuest(store, vmid);
+  return (
+    guest && [
+      footprintOf(guest.type, guest.file),
+      statedSizes(guest.file),
+      isUnfinished(guest.file),
+      guest.record,
+    ]
+  );
+}
+
+/** Keeps the size of a disk that becomes unused, and ends the reservation of a guest that is now complete. */
+function followConfig(transaction: Transaction, vmid: number): { isMigrated: boolean } {
+  const before = chargedGuest(transaction.before, vmid);
+  const after = chargedGuest(transaction.after, vmid);
+  if (!before || !after) return { isMigrated: false };
+  const isMigrated = before.node !== after.node && !isUnfinished(before.file);
+  const stated = statedSizes(before.file);
+  const sizes = { ...after.record.sizes };
+  for (const [volid, size] of statedSizes(after.file)) {
+    if (size !== undefined) continue;
+    // A migration can rename a volume, but keeps its key.
+    const [key = ''] =
+      Object.entries(after.file.properties).find(([, text]) => isMigrated && text === volid) ?? [];
+    const known = stated.get(volid) ?? after.record.sizes?.[before.file.properties[key] ?? volid];
+    if (known !== undefined) sizes[volid] = known;
+  }
+  const isCompleted = isUnfinished(before.file) && !isUnfinished(after.file);
+  const text = recordText({
+    ...after.record,
+    sizes,
+    reserved: isCompleted ? undefined : after.record.reserved,
+  });
+  if (text !== recordText(after.record)) transaction.write(catalog.guestUsage.path(vmid), text);
+  return { isMigrated };
+}
+
+function assertWithinQuota(
+  store: StoreView,
+  pool: string,
+  vmids: ReadonlySet<number>,
+  before: UsageView,
+  after: UsageView,
+): void {
+  const [from, to] = [before.ofPool(pool, vmids), after.ofPool(pool, vmids)];
+  const grown = quotaResources.filter(
+    (name) => to.used[name] > from.used[name] || to.unlimited[name] > from.unlimited[name],
+  );
+  if (grown.length === 0) return;
+  const { limits, end = Infinity } = readQuotas(store).get(pool) ?? {};
+  const refusal = (text: Text) => new RyokanError('state', text, { context: { pool } });
+  if (end * 1000 <= Date.now() && grown.includes('running-cpus'))
+    throw refusal(
+      msg(
+        'quota.ended',
+      )`Pool '${pool}' has reached its end date, so its guests cannot run. Their data is kept. Ask an administrator to change the end date`,
+    );
+  for (const resource of grown) {
+    const limit = limits?.[resource];
+    if (limit === undefined) continue;
+    if (to.unlimited[resource] > from.unlimited[resource])
+      throw refusal(
+        resource === 'disk'
+          ? msg(
+              'quota.needsSize',
+            )`The quota of pool '${pool}' limits disk space, so each volume needs a size. Specify one, on a storage that can enforce it`
+          : msg(
+              'quota.needsCores',
+            )`The quota of pool '${pool}' limits CPUs, so each container needs the option 'cores'. Set it first`,
+      );
+    const total = after.ofPool(pool).used[resource];
+    if (total > limit)
+      throw refusal(
+        msg(
+          'quota.exceeded',
+        )`The quota of pool '${pool}' limits ${resourceNames[resource]} to ${limit}, but this would need ${Math.ceil(total * 100) / 100}. Free some first, or ask an administrator to raise the limit`,
+      );
+  }
+}
+
+const resourceNames: Readonly<Record<QuotaResource, Text>> = {
+  guests: msg('quota.guests')`guests`,
+  cpus: msg('quota.cpus')`CPUs`,
+  memory: msg('quota.memory')`memory (MiB)`,
+  disk: msg('quota.disk')`disk space (GiB)`,
+  snapshots: msg('quota.snapshots')`snapshots`,
+  'running-cpus': msg('quota.runningCpus')`the CPUs of running guests`,
+  'running-memory': msg('quota.runningMemory')`the memory of running guests (MiB)`,
+};

@@ -1,0 +1,157 @@
+/** Adds up the usage of guests and pools in one state of the config store. */
+import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
+import { parseUserConfig, type UserConfigView } from '../../../access/user-config.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import { parseSections, sectionValue } from '../../../config-store/documents/section-document.ts';
+import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { type GuestConfigFile, salvageConfigFile } from '../config/config-file.ts';
+import { type GuestType, guestOwner, guestPath } from '../guest-store.ts';
+import { footprintOf } from './footprint.ts';
+import { withParents } from './quotas.ts';
+
+export type UsageRecord = NonNullable<ReturnType<typeof catalog.guestUsage.read>>;
+type Amounts = Record<QuotaResource, number>;
+
+export interface Usage {
+  readonly used: Amounts;
+  /** Number of containers or volumes that can use any amount of the resource. */
+  readonly unlimited: Amounts;
+}
+
+export interface ChargedGuest {
+  readonly type: GuestType;
+  readonly node: string;
+  readonly file: GuestConfigFile;
+  readonly record: UsageRecord;
+}
+
+const nothing = (): Amounts => ({
+  guests: 0,
+  cpus: 0,
+  memory: 0,
+  disk: 0,
+  snapshots: 0,
+  'running-cpus': 0,
+  'running-memory': 0,
+});
+
+export function chargedGuest(store: StoreView, vmid: number): ChargedGuest | undefined {
+  const owner = guestOwner(store, vmid);
+  if (!owner) return undefined;
+  const doc = store.get(guestPath(owner.type, owner.node, vmid));
+  // Another process may have stored a migration between the two reads.
+  if (!doc) return guestOwner(store, vmid)?.node === owner.node ? undefined : chargedGuest(store, vmid);
+  return {
+    ...owner,
+    file: salvageConfigFile(doc.text).file,
+    record: catalog.guestUsage.read(store, vmid) ?? {},
+  };
+}
+
+/** Returns null for a record without content. */
+export function recordText(record: UsageRecord): string | null {
+  const sizes = Object.keys(record.sizes ?? {}).length > 0 ? record.sizes : undefined;
+  const text = catalog.guestUsage.format({ ...record, sizes });
+  return text === '{}\n' ? null : text;
+}
+
+export const recordVmid = (path: string): number | undefined =>
+  Number(catalog.guestUsage.match(path)?.vmid) || undefined;
+
+/** Returns the guests that are being created for a pool. */
+export const joiningGuests = (store: Pick<ConfigStore, 'list'>): number[] =>
+  catalog.guestUsage
+    .list(store)
+    .flatMap(({ path, text }) => (text.includes('"pool"') && recordVmid(path)) || []);
+
+/** Compared by text, because `readUserConfig` can lag behind a write of another process. */
+let parsedUsers: { readonly text: string; readonly pools: UserConfigView['pools'] } | undefined;
+
+export class UsageView {
+  readonly pools: UserConfigView['pools'];
+  /** These count as running even between two starts, so that a failover never adds anything. */
+  readonly startedByHa: ReadonlySet<number>;
+  /** The pool of each guest according to user.cfg. */
+  readonly members = new Map<number, string>();
+  readonly #joining = new Map<number, string>();
+  readonly #usages = new Map<number, Usage>();
+
+  constructor(
+    private readonly store: StoreView,
+    joining: Iterable<number>,
+  ) {
+    const text = store.get(catalog.users.path())?.text ?? '';
+    if (parsedUsers?.text !== text) parsedUsers = { text, pools: parseUserConfig(text).pools };
+    this.pools = parsedUsers.pools;
+    for (const [pool, { vms }] of this.pools) for (const vmid of vms) this.members.set(vmid, pool);
+    for (const vmid of joining) {
+      const pool = catalog.guestUsage.read(store, vmid)?.pool;
+      if (pool !== undefined) this.#joining.set(vmid, pool);
+    }
+    this.startedByHa = new Set(
+      parseSections(store.get(catalog.haResources.path())?.text ?? '')
+        .filter((section) => ['started', 'enabled'].includes(sectionValue(section, 'state') ?? 'started'))
+        .map(({ id }) => Number(id)),
+    );
+  }
+
+  /** Returns the pools whose limits apply to the guest. */
+  poolsOf(vmid: number): string[] {
+    const pool = this.#joining.get(vmid) ?? this.members.get(vmid);
+    return pool === undefined ? [] : withParents(pool);
+  }
+
+  ofGuest(vmid: number): Usage {
+    const usage =
+      this.#usages.get(vmid) ?? usageOf(chargedGuest(this.store, vmid), this.startedByHa.has(vmid));
+    this.#usages.set(vmid, usage);
+    return usage;
+  }
+
+  /** Adds up those of `vmids` that are in the pool or in a nested one. */
+  ofPool(
+    pool: string,
+    vmids: ReadonlySet<number> = new Set([...this.members.keys(), ...this.#joining.keys()]),
+  ): Usage {
+    const sum = { used: nothing(), unlimited: nothing() };
+    for (const vmid of vmids) {
+      const own = this.#joining.get(vmid) ?? this.members.get(vmid);
+      if (own !== pool && !own?.startsWith(`${pool}/`)) continue;
+      const { used, unlimited } = this.ofGuest(vmid);
+      for (const resource of quotaResources) {
+        sum.used[resource] += used[resource];
+        sum.unlimited[resource] += unlimited[resource];
+      }
+    }
+    return sum;
+  }
+}
+
+function usageOf(guest: ChargedGuest | undefined, isStartedByHa: boolean): Usage {
+  if (!guest) return { used: nothing(), unlimited: nothing() };
+  const { sizes, reserved, running } = guest.record;
+  const own = footprintOf(guest.type, guest.file, sizes);
+  const cpus = Math.max(own.cpus, reserved?.cpus ?? 0);
+  const memory = Math.max(own.memory, reserved?.memory ?? 0);
+  const withoutHa = running ? own : { cpus: 0, memory: 0 };
+  // HA starts the guest after a rollback without another check.
+  const active = isStartedByHa ? { cpus, memory } : withoutHa;
+  return {
+    used: {
+      guests: 1,
+      cpus,
+      memory,
+      disk: Math.max(own.disk, reserved?.disk ?? 0),
+      snapshots: own.snapshots,
+      'running-cpus': active.cpus,
+      'running-memory': active.memory,
+    },
+    unlimited: {
+      ...nothing(),
+      cpus: Number(own.hasUnlimitedCpus || reserved?.hasUnlimitedCpus === true),
+      'running-cpus': Number(own.hasUnlimitedCpus && active.cpus > 0),
+      disk: own.unlimitedVolumes,
+    },
+  };
+}

@@ -1,0 +1,27 @@
+/** Japanese messages about the quotas of pools. */
+export const quota = {
+  'quota.cpus': 'CPU 数',
+  'quota.disk': 'ディスク容量 (GiB)',
+  'quota.ended':
+    'プール「{0}」は終了日時を過ぎているため、ゲストを実行できません。データは残っています。終了日時の変更を管理者に依頼してください',
+  'quota.exceeded':
+    'プール「{0}」のクォータを超えます。「{1}」の上限は {2} ですが、この操作には {3} が必要です。使用量を減らすか、上限の引き上げを管理者に依頼してください',
+  'quota.formerMember': '{0} はグループから外れていますが、プール「{1}」とそのアクセス権は残ります',
+  'quota.groupRequired': 'メンバーにプールを割り当てるグループを指定してください',
+  'quota.guests': 'ゲスト数',
+  'quota.incomplete':
+    '{1} 件中 {0} 件のプールが未完了です。タスクのログで原因を確認して解消し、もう一度実行してください',
+  'quota.memberFailed': '{0} のプールは未完了です: {1}',
+  'quota.memberReady': '{0}: プール「{1}」の準備ができました',
+  'quota.memory': 'メモリ (MiB)',
+  'quota.needsCores':
+    'プール「{0}」には CPU 数のクォータがあるため、コンテナにはオプション「cores」が必要です。先に設定してください',
+  'quota.needsSize':
+    'プール「{0}」にはディスク容量のクォータがあるため、ボリュームにはサイズが必要です。サイズを制限できるストレージで指定してください',
+  'quota.notTemplate': 'ゲスト {0} はテンプレートではありません。先にテンプレートに変換してください',
+  'quota.runningCpus': '実行中のゲストの CPU 数',
+  'quota.runningMemory': '実行中のゲストのメモリ (MiB)',
+  'quota.snapshots': 'スナップショット数',
+  'quota.tooDeep': '3 階層目のプールの下にはプールを作成できません',
+  'quota.unknownLimit': '「{0}」はプールの上限の名前ではありません',
+};
