@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { clientCommands } from '@ryokan/admin/client-commands.ts';
-import { helpText } from '@ryokan/admin/command.ts';
+import { commandHelpText, helpText } from '@ryokan/admin/command.ts';
 import { commandTable } from '@ryokan/admin/command-table.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
@@ -61,5 +61,17 @@ test("the launcher's generated copy of the command tables is up to date", () => 
 test('the launcher prints the help text that is generated from the command tables', () => {
   expect(execFileSync(inProject('ryokan'), ['help'], { encoding: 'utf8' })).toBe(
     `${helpText(allCommands)}\n`,
+  );
+});
+
+test.each([
+  ['test --help', 'test'],
+  ['help up', 'up'],
+  ['status -h', 'status'],
+  ['lab help', 'lab'],
+])('the launcher answers %s with the help of that command', (line, expected) => {
+  const command = allCommands.flat().find(({ name }) => name === expected);
+  expect(execFileSync(inProject('ryokan'), line.split(' '), { encoding: 'utf8' })).toBe(
+    `${command && commandHelpText(command)}\n`,
   );
 });

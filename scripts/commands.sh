@@ -3,7 +3,7 @@
 
 # Sets variables that describe the command $1. packages/admin/src/command.ts explains them.
 look_up_command() {
-  kind=client needs_root='' sets_up='' if_not_built=''
+  kind=client needs_root='' sets_up='' if_not_built='' has_subcommands=''
   case $1 in
     up) kind=product needs_root=yes sets_up='x86_64' ;;
     down) kind=product needs_root=yes if_not_built=build ;;
@@ -17,11 +17,11 @@ look_up_command() {
     take-over) kind=product needs_root=yes ;;
     shutdown-guests) kind=product needs_root=yes if_not_built=build ;;
     upgrade-shell) kind=product needs_root=yes ;;
-    cluster) kind=product needs_root=yes if_not_built=build ;;
+    cluster) kind=product needs_root=yes if_not_built=build has_subcommands=yes ;;
     witness) kind=product needs_root=yes sets_up='x86_64 aarch64' ;;
-    ha) kind=product ;;
-    installer) kind=product ;;
-    lab) kind=product needs_root=yes ;;
+    ha) kind=product has_subcommands=yes ;;
+    installer) kind=product has_subcommands=yes ;;
+    lab) kind=product needs_root=yes has_subcommands=yes ;;
     test) kind=development ;;
     check) kind=development ;;
     generate) kind=development ;;
@@ -30,6 +30,243 @@ look_up_command() {
     package) kind=development ;;
     iso) kind=development needs_root=yes ;;
     bench) kind=development ;;
+  esac
+}
+
+usages='up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
+down [--data DIR] [--guests [--timeout SECONDS]]
+status [--data DIR] [--output-format text|json]
+login-link [--data DIR] [--url URL]
+rename-node NAME [--data DIR]
+restore-config [FILE] [--data DIR] [--list] [--cluster]
+restore-node FILE [--data DIR] [--force]
+install-service [--data DIR] [options of up]
+serve [--data DIR]
+take-over
+shutdown-guests [--data DIR]
+upgrade-shell [--data DIR]
+cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
+cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never] [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
+witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME] [--detach|--service] [--data DIR]
+ha simulate DIR [--timing pve|ryokan] [--output-format text|json]
+installer validate FILE
+installer plan FILE [--hardware INVENTORY] [--output-format text|json]
+installer prepare-iso ISO --fetch-from iso|partition|http [--answer-file FILE] [--partition-label LABEL] [--url URL] [--cert-fingerprint FINGERPRINT] [--answer-auth-token-file FILE|-] [--on-first-boot SCRIPT] [--output FILE]
+installer run [--interactive]
+installer inventory
+installer first-boot [banner]
+qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|pve-network-interface-pinning|ha-manager ...
+cli help
+lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
+lab cut|heal|kill|start NODE
+test [PATH...] [-t TITLE]
+test AREA [PATH...]
+test remaining|release
+test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
+test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
+test changed|ci [--since COMMIT]
+test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
+test status [AREA|SUITE|PATH...] [--accept-skips]
+test durations
+check
+generate
+screenshots
+build [--packages]
+package [--key FILE] [--output DIR]
+iso [--output DIR] [--packages DIR] [--cache DIR]
+bench [NAME...]'
+
+print_command_help() {
+  case $1 in
+    up) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]
+                   [--config-folder DIR] [--watchdog NAME]
+                             Starts the node in the foreground; a checkout first installs missing packages and builds.
+                             DIR shows the configuration as files; default: /etc/pve if the data folder is
+                             /var/lib/ryokan. NAME selects the watchdog for high availability, such as iTCO_wdt;
+                             default: the best available
+END
+    down) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan down [--data DIR] [--guests [--timeout SECONDS]]
+                             Stops the node. Guests keep running unless you add --guests, which shuts them down first
+                             and stops those that are still running after the timeout (120 s)
+END
+    status) cat <<'END' ;;
+USAGE:
+  ./ryokan status [--data DIR] [--output-format text|json]
+                             Shows whether the node is running. Exit code: 0 if it is running, 3 if not. The command
+                             'doctor' lists the problems of all nodes, and 'selftest' tests them with temporary guests
+END
+    login-link) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan login-link [--data DIR] [--url URL]
+                             Prints a link that logs you in to the Web UI as root@pam without a password. It works once,
+                             within five minutes. URL is the address under which your browser reaches this node
+END
+    rename-node) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan rename-node NAME [--data DIR]
+                             Renames a node that is not in a cluster. Stop the node and its guests first
+END
+    restore-config) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan restore-config [FILE] [--data DIR] [--list] [--cluster]
+                             Restores a backup of the configuration, by default the newest. Stop the node first. Backups
+                             are created daily and before upgrades, in DIR/config-backups. In a cluster, the node then
+                             synchronizes with the other nodes; with --cluster, they adopt the restored configuration
+END
+    restore-node) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan restore-node FILE [--data DIR] [--force]
+                             Rebuilds a lost node from the encrypted copy next to its backups. Requires the node
+                             recovery key. --force replaces a node that has guests
+END
+    install-service) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan install-service [--data DIR] [options of up]
+                             Runs the node as a systemd service, now and at every boot, and shuts down guests with the
+                             machine. Run it again to change options. Guests keep running
+END
+    serve) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan serve [--data DIR]
+                             Used by the service: starts the existing node, and fails if the data folder is empty
+END
+    take-over) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan take-over    Used by the Debian package: removes the units and command links of a checkout
+END
+    shutdown-guests) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan shutdown-guests [--data DIR]
+                             Used by the service before the machine shuts down: applies the shutdown policy to highly
+                             available guests and shuts down all others
+END
+    upgrade-shell) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan upgrade-shell [--data DIR]
+                             Used by the node shell for cmd=upgrade: lists the updates, installs them after a
+                             confirmation, and starts a shell
+END
+    cluster) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
+                             Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
+                             are still running after the timeout (120 s). When power returns, the cluster starts by
+                             itself. With --resume-on-mains, the guests start again instead if the UPS has mains power
+                             by then
+  sudo ./ryokan cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]
+                        [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
+                             Shows a plan, then updates one node at a time: migrates its guests, installs the updates,
+                             reboots and verifies it, and migrates the guests back. Stops at the first failure
+END
+    witness) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME]
+                        [--detach|--service] [--data DIR]
+                             Adds a vote to the cluster at ADDRESS. Run it on a Debian machine that is not a node of the
+                             cluster; 'pvecm qdevice setup' prints the complete command. --service starts it at boot
+END
+    ha) cat <<'END' ;;
+USAGE:
+  ./ryokan ha simulate DIR [--timing pve|ryokan] [--output-format text|json]
+                             Runs a scenario of the Proxmox VE HA simulator and shows which services start where and
+                             when, with the intervals and timeouts of Proxmox VE or of Ryokan
+END
+    installer) cat <<'END' ;;
+USAGE:
+  ./ryokan installer validate FILE
+                             Checks an answer file for an unattended installation from the ISO
+  ./ryokan installer plan FILE [--hardware INVENTORY] [--output-format text|json]
+                             Shows what the answer file would do to this machine, or to the one that INVENTORY
+                             describes. Changes nothing
+  ./ryokan installer prepare-iso ISO --fetch-from iso|partition|http [--answer-file FILE]
+                     [--partition-label LABEL] [--url URL] [--cert-fingerprint FINGERPRINT]
+                     [--answer-auth-token-file FILE|-] [--on-first-boot SCRIPT] [--output FILE]
+                             Writes a copy of the ISO that installs without questions. The answer file is in the copy,
+                             on a partition with the label proxmox-ais, or on a server
+  ./ryokan installer run [--interactive]
+                             Used by the ISO: installs a node on this machine. Refuses to run on any other system
+  ./ryokan installer inventory
+                             Prints the disks and interfaces of this machine as JSON, for --hardware and for filters
+  ./ryokan installer first-boot [banner]
+                             Used by the services of a node from the ISO: completes the setup, and shows the address on
+                             the console
+END
+    lab) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
+                             Creates a test cluster on this machine: three nodes (or N) named pve1, pve2 and so on, in a
+                             separate network, with a shared storage. --ceph also sets up Ceph on emulated disks. Data
+                             folder: /var/lib/ryokan-lab (--data DIR)
+  sudo ./ryokan lab cut|heal|kill|start NODE
+                             cut disconnects a node from the network until heal. kill simulates a power failure: all
+                             processes and guests of the node end immediately, until start
+END
+    test) cat <<'END' ;;
+USAGE:
+  ./ryokan test [PATH...] [-t TITLE]
+                             Runs the unit tests and a selection of integration tests, in up to 10 minutes. With PATH,
+                             runs the test files whose path contains it. All but the unit tests need sudo
+  ./ryokan test AREA [PATH...]
+                             Runs the unit and integration tests of one area: access, backup, browser, ceph, clients,
+                             cluster, containers, installer, migration, network, node, storage, vm
+  ./ryokan test remaining|release
+                             remaining runs the integration tests that the default selection omits. release runs all
+                             suites, which takes hours
+  ./ryokan test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
+                             Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a
+                             throwaway system. --run runs a command or a shell there instead
+  ./ryokan test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
+                             Runs one suite. docs/testing.md describes the suites and their settings
+  ./ryokan test changed|ci [--since COMMIT]
+                             changed runs the tests that the changes since COMMIT affect; default: main. ci runs what
+                             .ci/run runs after the default selection
+  ./ryokan test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
+                             --plan only prints the selection. --resume omits what has passed on this build. --budget
+                             starts no file that would exceed the time. --shard runs one of several parts. --host does
+                             not use Debian 13
+  ./ryokan test status [AREA|SUITE|PATH...] [--accept-skips]
+                             Lists the tests that have not passed on this build
+  ./ryokan test durations    Writes the recorded durations to scripts/test/durations.json
+END
+    check) cat <<'END' ;;
+USAGE:
+  ./ryokan check             Checks types, lint, format, import rules and generated files
+END
+    generate) cat <<'END' ;;
+USAGE:
+  ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
+END
+    screenshots) cat <<'END' ;;
+USAGE:
+  ./ryokan screenshots       Writes the images of the manual to docs/guide/images/
+END
+    build) cat <<'END' ;;
+USAGE:
+  ./ryokan build [--packages]
+                             Builds dist/. With --packages, also installs the missing Debian packages of a node
+END
+    package) cat <<'END' ;;
+USAGE:
+  ./ryokan package [--key FILE] [--output DIR]
+                             Builds the Debian 13 packages and a signed apt repository in DIR; default: dist/packages.
+                             FILE is a secret OpenPGP key; default: ~/.config/ryokan/archive-key.asc, which is created
+                             if it is missing
+END
+    iso) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan iso [--output DIR] [--packages DIR] [--cache DIR]
+                             Builds the installer ISO and its checksum; default: in dist. --packages takes the Debian
+                             packages from a folder instead of building them. Debian is cached for a week; default: in
+                             /var/cache/ryokan-iso
+END
+    bench) cat <<'END' ;;
+USAGE:
+  ./ryokan bench [NAME...]   Runs the benchmarks
+END
   esac
 }
 
@@ -113,6 +350,7 @@ Ryokan, a virtualization platform for Debian.
 
   ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|pve-network-interface-pinning|ha-manager ...
                              Runs a command of the command line client on the node
+  ./ryokan cli help          Lists the other commands, such as doctor, log and notification
 
   sudo ./ryokan lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
                              Creates a test cluster on this machine: three nodes (or N) named pve1, pve2 and so on, in a
@@ -160,6 +398,8 @@ Ryokan, a virtualization platform for Debian.
                              packages from a folder instead of building them. Debian is cached for a week; default: in
                              /var/cache/ryokan-iso
   ./ryokan bench [NAME...]   Runs the benchmarks
+
+Add --help to a command to see only its help.
 
 All data is stored in the folder --data; default: /var/lib/ryokan.
 END

@@ -1,5 +1,11 @@
 /** Renders the command tables as shell code, because the launcher needs them before Node.js is installed. */
-import { type Command, helpText } from '@ryokan/admin/command.ts';
+import {
+  type Command,
+  commandHelpText,
+  hasSubcommands,
+  helpText,
+  usageLines,
+} from '@ryokan/admin/command.ts';
 import { clientCommand, commandTable } from '@ryokan/admin/command-table.ts';
 import { developmentCommands } from '../command-table.ts';
 
@@ -12,10 +18,20 @@ export function launcherCommands(): string {
     '',
     '# Sets variables that describe the command $1. packages/admin/src/command.ts explains them.',
     'look_up_command() {',
-    "  kind=client needs_root='' sets_up='' if_not_built=''",
+    "  kind=client needs_root='' sets_up='' if_not_built='' has_subcommands=''",
     '  case $1 in',
     ...product.map((command) => caseLine(command, 'product')),
     ...developmentCommands.flat().map((command) => caseLine(command, 'development')),
+    '  esac',
+    '}',
+    '',
+    `usages='${usageLines([...commandTable, ...developmentCommands]).replaceAll("'", "'\\''")}'`,
+    '',
+    'print_command_help() {',
+    '  case $1 in',
+    ...[...product, ...developmentCommands.flat()].map(
+      (command) => `    ${command.name}) cat <<'END' ;;\n${commandHelpText(command)}\nEND`,
+    ),
     '  esac',
     '}',
     '',
@@ -28,12 +44,14 @@ export function launcherCommands(): string {
   ].join('\n');
 }
 
-function caseLine({ name, needsRoot, setsUp, ifNotBuilt }: Command, kind: 'product' | 'development'): string {
+function caseLine(command: Command, kind: 'product' | 'development'): string {
+  const { name, needsRoot, setsUp, ifNotBuilt } = command;
   const assignments = [
     `kind=${kind}`,
     needsRoot && 'needs_root=yes',
     setsUp && `sets_up='${setsUp.join(' ')}'`,
     ifNotBuilt && `if_not_built=${ifNotBuilt}`,
+    hasSubcommands(command) && 'has_subcommands=yes',
   ];
   return `    ${name}) ${assignments.filter(Boolean).join(' ')} ;;`;
 }

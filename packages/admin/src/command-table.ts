@@ -33,6 +33,7 @@ export const clientCommand: Command = {
       usage: `${clientCommands.map(({ name }) => name).join('|')} ...`,
       description: 'Runs a command of the command line client on the node',
     },
+    { usage: 'cli help', description: 'Lists the other commands, such as doctor, log and notification' },
   ],
   run: runClient,
 };

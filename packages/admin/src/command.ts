@@ -60,9 +60,31 @@ export function helpText(table: CommandTable, programName = './ryokan'): string 
   return [
     'Ryokan, a virtualization platform for Debian.',
     ...groups,
+    'Add --help to a command to see only its help.',
     'All data is stored in the folder --data; default: /var/lib/ryokan.',
   ].join('\n\n');
 }
+
+export function commandHelpText(command: Command, programName = './ryokan'): string {
+  return ['USAGE:', ...command.help.flatMap((entry) => helpLines(programName, command, entry))].join('\n');
+}
+
+/** Such a command also accepts `help` as its first argument, which cannot be a name or path there. */
+export const hasSubcommands = ({ help }: Command): boolean =>
+  help.every(({ usage }) => /^\S+ [a-z]/.test(usage));
+
+export function asksForHelp(command: Command, args: readonly string[]): boolean {
+  if (args[0] === 'help' && hasSubcommands(command)) return true;
+  const options = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+  return options.some((word) => ['-h', '-help', '--help'].includes(word));
+}
+
+/** The value of RYOKAN_USAGES, from which the command line client suggests and completes these commands. */
+export const usageLines = (table: CommandTable): string =>
+  table
+    .flat()
+    .flatMap(({ help }) => help.map(({ usage }) => usage.replaceAll('\n', ' ')))
+    .join('\n');
 
 function helpLines(
   programName: string,

@@ -70,6 +70,6 @@ export function parseOptions<const T extends OptionSpecs>(
     return parseArgs({ args: normalizeFlags(args, flags), options, strict: true, allowPositionals });
   } catch (error) {
     const text = error instanceof Error ? error.message.split('. ')[0] : String(error);
-    throw new Problem(`${text}; 'ryokan help' lists the options`, 2);
+    throw new Problem(`${text}; --help lists the options`, 2);
   }
 }

@@ -1,19 +1,19 @@
 /** Dispatches a command line to the matching command and returns its exit code. */
 
 import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
-import { nearest } from '@ryokan/api/nearest.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
-import { expandCommandWords } from './command-prefix.ts';
 import { allCommands } from './commands/all-commands.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { assertLocalPath, isPveshVerb, parsePvesh, runLs, runPvesh } from './commands/pvesh.ts';
 import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
 import { complete } from './completion.ts';
+import { commandNames, expandAbbreviations, unknownCommand } from './discovery/command-names.ts';
+import { helpTopic, isHelp, showHelp } from './discovery/show-help.ts';
 import { errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
-import { commandHelp, commonHelp, type DescribedCommand, groupHelp, synopsis } from './help.ts';
+import { synopsis } from './help.ts';
 import { type LocalCommand, specOf } from './local-command.ts';
-import type { CliManifest, CliMethod } from './manifest.ts';
+import type { CliMethod } from './manifest.ts';
 import { outputOptions } from './output/render.ts';
 import { runMethod } from './run-method.ts';
 import { dataDirOf, Session } from './session.ts';
@@ -55,33 +55,17 @@ async function dispatch(argv: readonly string[], system: System): Promise<number
     system.out(`ryokan ${manifest.version}\n`);
     return exitCode.ok;
   }
-  if (isHelp(first) || (first === undefined && !isCommand(manifest, name))) {
-    return showHelp(system, name, words.slice(1), first !== undefined);
-  }
+  if (first === undefined && !commandNames(manifest).includes(name)) return showHelp(system, name, [], false);
   if (name === 'pvesh') return pvesh(system, normalizeFlags(words, ['noproxy']), globals);
-  const expanded = name === 'ryokan' ? words : expandAbbreviations(manifest, name, words);
-  const found = findCommand(manifest, name, normalizeAgentCommand(name, expanded));
+  const expanded = normalizeAgentCommand(name, expandAbbreviations(manifest, name, words));
+  const topic = helpTopic(manifest, name, expanded);
+  if (topic) return showHelp(system, name, topic, true);
+  const found = findCommand(system, name, expanded);
   return runCommand(system, name, found, [...found.rest, ...globals]).catch((error: unknown) => {
     if (found.local?.errorExitCode === undefined) throw error;
     printError(error, system);
     return found.local.errorExitCode;
   });
-}
-
-const isHelp = (word: string | undefined): boolean =>
-  word === 'help' || word === '--help' || word === '-h' || word === '-?';
-
-const isCommand = (manifest: CliManifest, name: string): boolean =>
-  localCommands.some((command) => command.spec.words === name) ||
-  manifest.methods.some((method) => method.command === name);
-
-function expandAbbreviations({ methods }: CliManifest, group: string, words: readonly string[]): string[] {
-  const commands = [
-    ...methods.flatMap(({ command }) => command ?? []),
-    ...[...localCommands, ...pveshCommands].map(({ spec }) => spec.words),
-  ];
-  const aliases = methods.flatMap((method) => method.aliases ?? []);
-  return expandCommandWords([group, ...words], commands, aliases).slice(1);
 }
 
 /** Splits off a leading `--data DIR` option that precedes the subcommand. */
@@ -99,7 +83,7 @@ function normalizeAgentCommand(group: string, words: readonly string[]): readonl
   const rest =
     words[0] === 'guest' && words[1] === 'cmd' ? words.slice(2) : words[0] === 'agent' ? words.slice(1) : [];
   const [vmid, command, ...more] = rest;
-  return vmid !== undefined && command !== undefined && /^\d+$/.test(vmid)
+  return vmid !== undefined && command !== undefined && !isHelp(command) && /^\d+$/.test(vmid)
     ? ['agent', command, vmid, ...more]
     : words;
 }
@@ -115,7 +99,8 @@ interface ResolvedCommand {
  * Returns the longest command name that is a prefix of `words`. Throws `UsageError` with suggestions if there
  * is none.
  */
-function findCommand(manifest: CliManifest, group: string, words: readonly string[]): ResolvedCommand {
+function findCommand(system: System, group: string, words: readonly string[]): ResolvedCommand {
+  const manifest = system.manifest();
   for (let count = words.length; count >= 0; count--) {
     const name = [group, ...words.slice(0, count)].join(' ');
     const rest = words.slice(count);
@@ -126,40 +111,7 @@ function findCommand(manifest: CliManifest, group: string, words: readonly strin
     );
     if (method) return { spec: commandOf(manifest, method), rest, method };
   }
-  throw unknownCommand(manifest, group, words);
-}
-
-function unknownCommand(manifest: CliManifest, group: string, words: readonly string[]): UsageError {
-  const names = commandNames(manifest, group);
-  const typed = words.filter((word) => !word.startsWith('-'));
-  const subcommands = names.filter((name) => name.startsWith(`${group} ${typed.join(' ')} `));
-  if (subcommands.length > 0)
-    return new UsageError(
-      `'${group} ${typed.join(' ')}' needs one more word:\n  ${subcommands.join('\n  ')}`,
-    );
-  const suggestions = [
-    ...new Set(
-      typed.slice(0, 3).flatMap((_, i) => nearest([group, ...typed.slice(0, i + 1)].join(' '), names)),
-    ),
-  ];
-  const hint =
-    suggestions.length > 0
-      ? `; did you mean ${suggestions
-          .slice(0, 3)
-          .map((suggestion) => `'${suggestion}'`)
-          .join(' or ')}?`
-      : '';
-  return new UsageError(`unknown command '${[group, typed[0] ?? ''].join(' ').trim()}'${hint}`);
-}
-
-function commandNames(manifest: CliManifest, group: string): string[] {
-  const all = [
-    ...manifest.methods.flatMap((method) =>
-      method.command ? [method.command, ...(method.aliases ?? [])] : [],
-    ),
-    ...localCommands.map((command) => command.spec.words),
-  ];
-  return [...new Set(all.filter((name) => name.split(' ')[0] === group))].sort();
+  throw unknownCommand(system, group, words);
 }
 
 async function runCommand(
@@ -186,23 +138,18 @@ function openSession(system: System, parsed: ParsedArguments, border: boolean): 
 }
 
 async function pvesh(system: System, words: readonly string[], globals: readonly string[]): Promise<number> {
-  const [verb = '', path, ...rest] = expandAbbreviations(
+  const expanded = expandAbbreviations(
     system.manifest(),
     'pvesh',
     words.filter((word) => word !== '--noproxy'),
   );
+  const topic = helpTopic(system.manifest(), 'pvesh', expanded);
+  if (topic) return showHelp(system, 'pvesh', topic, true);
+  const [verb = '', path, ...rest] = expanded;
   const argv = [...rest, ...globals];
   if (path !== undefined && isHelp(path)) return showHelp(system, 'pvesh', [verb], true);
   const command = pveshCommands.find((candidate) => candidate.spec.words === `pvesh ${verb}`);
-  if (!command) {
-    const suggestions = nearest(
-      verb,
-      pveshCommands.map((candidate) => candidate.spec.words.slice('pvesh '.length)),
-    );
-    throw new UsageError(
-      `unknown command 'pvesh ${verb}'${suggestions.length > 0 ? `; did you mean '${suggestions[0]}'?` : ''}`,
-    );
-  }
+  if (!command) throw unknownCommand(system, 'pvesh', [verb]);
   if (path === undefined) throw new UsageError('missing: <api_path>', command.spec.words);
   const manifest = { manifest: system.manifest() };
   if (isPveshVerb(verb)) {
@@ -219,49 +166,14 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
   if (parsed.options.help === '1') return showHelp(system, 'pvesh', [verb], true);
   if (verb === 'ls') return runLs(openSession(system, parsed, true), path);
   const verbose = parsed.options.verbose === '1';
-  system.out(pveshUsage(manifest, system.help(), path, { verbose, columns: system.columns }));
+  const only = parsed.params.command?.toString();
+  if (only !== undefined && !isPveshVerb(only))
+    throw new UsageError('--command must be get, create, set or delete', command.spec.words);
+  const returns = parsed.params.returns === '1';
+  system.out(
+    pveshUsage(manifest, system.help(), path, { verb: only, returns, verbose, columns: system.columns }),
+  );
   return exitCode.ok;
-}
-
-/**
- * Prints help. If the user requested it, writes to stdout and returns 0. If it is shown because the command
- * is incomplete, writes to stderr and returns 2.
- */
-function showHelp(system: System, group: string, words: readonly string[], requested: boolean): number {
-  const write = requested ? system.out : system.err;
-  const commands = allCommands(system.manifest(), system.help());
-  const groups = commandGroups(system.manifest());
-  if (words[0] === 'options') write(commonHelp(system.columns));
-  else if (group === 'ryokan' && groups.includes(words[0] ?? '')) {
-    return showHelp(system, words[0] as string, words.slice(1), requested);
-  } else if (words.length === 0) write(overview(group, groups, commands, system.columns));
-  else {
-    const name = [group, ...words].join(' ');
-    const command = commands.find(
-      (candidate) => candidate.spec.words === name || candidate.aliases.includes(name),
-    );
-    const subcommands = commands.filter((candidate) => candidate.spec.words.startsWith(`${name} `));
-    if (command) write(commandHelp(command, system.columns));
-    else if (subcommands.length > 0)
-      write(`${subcommands.map((subcommand) => synopsis(subcommand.spec)).join('\n')}\n`);
-    else throw unknownCommand(system.manifest(), group, words);
-  }
-  return requested ? exitCode.ok : exitCode.usage;
-}
-
-function overview(
-  group: string,
-  groups: readonly string[],
-  commands: readonly DescribedCommand[],
-  columns: number | undefined,
-): string {
-  const single = commands.find((command) => command.spec.words === group);
-  if (single) return commandHelp(single, columns);
-  const text = groupHelp(group, commands, columns);
-  const others = groups.filter((otherGroup) => otherGroup !== 'ryokan');
-  return group === 'ryokan'
-    ? `${text}\nMore commands: ${others.join(', ')}. You can also run them as 'ryokan qm ...'.\n`
-    : text;
 }
 
 /** Returns the synopsis of the command that caused the usage error. */

@@ -4,6 +4,7 @@ import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './
 import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './commands/pvesh.ts';
 import { filesDirective } from './completion-scripts.ts';
+import { programCandidates, programCommands } from './discovery/program-commands.ts';
 import { describedCommands } from './help.ts';
 import { inheritedMethod, specOf } from './local-command.ts';
 import type { CliMethod, ParamDef } from './manifest.ts';
@@ -51,10 +52,14 @@ async function candidates(system: System, group: string, given: readonly string[
   if (group === 'ryokan' && words.length > 1 && words[0] !== 'ryokan' && groups.includes(words[0] ?? '')) {
     return candidates(system, words[0] as string, given.slice(1));
   }
+  if (group === 'ryokan' && words.length > 1 && ['cli', 'help'].includes(words[0] ?? ''))
+    return candidates(system, group, given.slice(1));
   if (group === 'pvesh') return pveshCandidates(session, words);
   const found = commandFor(system, group, words.slice(0, -1));
   if (found) return optionOrArgument(session, found, found.rest, words[words.length - 1] ?? '');
-  return commandWords(system, group, groups, words);
+  const own = commandWords(system, group, groups, words);
+  const others = group === 'ryokan' ? programCandidates(system, words.slice(0, -1), words.at(-1) ?? '') : [];
+  return [...own, ...(others ?? []).map((value) => ({ value }))];
 }
 
 /**
@@ -123,14 +128,15 @@ function commandWords(
       next.set(word, parts.length === prefix.length + 1 ? command.description : (next.get(word) ?? ''));
     }
   }
-  const extra = words.length > 1 ? [] : group === 'ryokan' ? ['help', ...groups] : ['help'];
+  const programWords = programCommands(system).flatMap(({ name }) => name.split(' ')[1] ?? []);
+  const extra = words.length > 1 ? [] : group === 'ryokan' ? ['help', ...groups, ...programWords] : ['help'];
   for (const word of extra) if (!next.has(word)) next.set(word, '');
   return [...next].map(([value, text]) => ({ value, text })).sort((a, b) => (a.value < b.value ? -1 : 1));
 }
 
 async function pveshCandidates(session: Session, words: readonly string[]): Promise<Candidate[]> {
   const [verb = '', path = ''] = words;
-  if (words.length <= 1) {
+  if (words.length <= (verb === 'help' ? 2 : 1)) {
     return [...Object.keys(pveshVerbs), 'ls', 'usage', 'help'].sort().map((value) => ({ value }));
   }
   if (words.length === 2) return pathCandidates(session, path);

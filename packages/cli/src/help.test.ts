@@ -111,7 +111,7 @@ describe('usage errors', () => {
     expect((await runTest(['pvesh', 'get', '/node'])).err).toContain(
       "there is no path '/node' in the API. Near it: /nodes",
     );
-    expect((await runTest(['pvesh', 'gett', '/nodes'])).err).toContain("did you mean 'get'?");
+    expect((await runTest(['pvesh', 'gett', '/nodes'])).err).toContain("did you mean 'pvesh get'?");
   });
 
   it('reports a stopped daemon and a wrong data directory', async () => {

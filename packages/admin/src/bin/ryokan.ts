@@ -1,20 +1,24 @@
 /** Entry point of the `ryokan` program, which ryokan.sh starts. It never installs or builds anything. */
 import { ryokanCommand } from '@ryokan/server/host/install-layout.ts';
-import { findCommand, helpText } from '../command.ts';
+import { asksForHelp, commandHelpText, findCommand, helpText, usageLines } from '../command.ts';
 import { clientCommand, commandTable } from '../command-table.ts';
 import { Problem, printLine, runMain } from '../terminal.ts';
 
-function showHelp(): number {
-  printLine(helpText(commandTable, 'ryokan'));
+function showHelp(text: string): number {
+  printLine(text);
   return 0;
 }
 
 runMain(async (argv) => {
-  const [name = 'help', ...args] = argv;
-  if (['help', '-h', '--help'].includes(name)) return showHelp();
+  const isHelp = ['help', '-h', '-help', '--help'].includes(argv[0] ?? 'help');
+  const [name = '', ...args] = isHelp ? argv.slice(1) : argv;
+  if (isHelp && /^(-|$)/.test(name)) return showHelp(helpText(commandTable, 'ryokan'));
   const command = findCommand(commandTable, name);
-  if (!command) return clientCommand.run(argv);
-  if (command !== clientCommand && args.includes('--help')) return showHelp();
+  if (!command || command === clientCommand) {
+    process.env.RYOKAN_USAGES = usageLines(commandTable);
+    return clientCommand.run([...(isHelp ? ['help'] : []), ...(command ? [] : [name]), ...args]);
+  }
+  if (isHelp || asksForHelp(command, args)) return showHelp(commandHelpText(command, 'ryokan'));
   if (command.needsRoot && process.getuid?.() !== 0)
     throw new Problem(`'${name}' needs root: sudo ${ryokanCommand()} ${name}`);
   return command.run(args);

@@ -7,10 +7,21 @@ import { methodsAt } from '../manifest.ts';
 import type { Session } from '../session.ts';
 import { methodAt, type PveshVerb, pathSpec, pveshVerbs } from './pvesh.ts';
 
+const usageParams: CommandSpec['params'] = {
+  command: { type: 'string', enum: Object.keys(pveshVerbs) },
+  returns: { type: 'boolean' },
+};
+
+const paramDescriptions: Readonly<Record<string, string>> = {
+  api_path: "API path, such as /nodes/localhost/qemu. 'localhost' is this node.",
+  command: 'Show only this method.',
+  returns: 'Also show the kind and the fields of the result.',
+};
+
 const verbSpec = (verb: string, open: boolean): CommandSpec => ({
   words: `pvesh ${verb}`,
   args: ['api_path'],
-  params: { api_path: { type: 'string' } },
+  params: { api_path: { type: 'string' }, ...(verb === 'usage' ? usageParams : {}) },
   required: ['api_path'],
   implied: [],
   ...(open ? { open: true } : {}),
@@ -20,9 +31,7 @@ const describeVerb = (verb: string, open: boolean, description: string): Describ
   spec: verbSpec(verb, open),
   description,
   aliases: [],
-  paramHelp: () => ({
-    description: "API path, such as /nodes/localhost/qemu. 'localhost' is this node.",
-  }),
+  paramHelp: (name) => ({ description: paramDescriptions[name] ?? '' }),
 });
 
 export const pveshCommands: readonly DescribedCommand[] = [
@@ -39,7 +48,8 @@ export const pveshCommands: readonly DescribedCommand[] = [
 ];
 
 export interface UsageOptions {
-  readonly verb?: PveshVerb;
+  readonly verb?: PveshVerb | undefined;
+  readonly returns?: boolean;
   readonly verbose: boolean;
   readonly columns: number | undefined;
 }
@@ -63,8 +73,11 @@ export function pveshUsage(
     const match = matches.find((candidate) => candidate.method.verb === pveshVerbs[verb]);
     if (!match) return [];
     const spec = pathSpec(session, verb, path, match);
-    if (!options.verbose) return [`USAGE: ${synopsis(spec)}\n`];
-    return [commandHelp(describedMethod(manifest.methods, help, match.method, spec), options.columns)];
+    const result = options.returns ? `RETURNS: ${JSON.stringify(match.method.result, null, 2)}\n` : '';
+    if (!options.verbose) return [`USAGE: ${synopsis(spec)}\n${result}`];
+    return [
+      commandHelp(describedMethod(manifest.methods, help, match.method, spec), options.columns) + result,
+    ];
   });
   return texts.join(options.verbose ? '\n' : '');
 }
