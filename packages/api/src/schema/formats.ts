@@ -220,3 +220,6 @@ export function checkFormat(name: string, text: string): AnyText | undefined {
   }
   return undefined;
 }
+
+/** Returns true for the ID of a directory group whose name is not a valid ID. Its comment has the name. */
+export const isMappedGroupId = (id: string): boolean => /\.x[0-9a-f]{20}-/.test(id);

@@ -1,5 +1,6 @@
 /** Converts names from external sources (directories, OpenID providers) to user and group IDs. */
-import { checkFormat } from '@ryokan/api/schema/formats.ts';
+import { createHash } from 'node:crypto';
+import { checkFormat, isMappedGroupId } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 /** Same limit as in the parameters of /access/users. */
@@ -27,10 +28,30 @@ export function userIdOf(name: string, realm: string): { readonly id: string } |
     : { problem: msg('access.nameInvalid')`invalid format` };
 }
 
-/** Returns the group ID `name-realm`, or undefined if the name does not form a valid ID. */
-export function groupIdOf(name: string, realm: string): string | undefined {
+export interface LocalGroup {
+  readonly id: string;
+  /** The original name if the ID does not show it, otherwise empty. */
+  readonly comment: string;
+}
+
+/**
+ * Returns the group `name-realm`. If that is not a valid ID, the ID has a hash of the name, so that `Sales Team` never
+ * gets the permissions of `Sales_Team`. Permissions refer to these IDs, so the mapping must never change.
+ * Returns undefined for a name that is empty or not text.
+ */
+export function groupOf(name: string, realm: string): LocalGroup | undefined {
+  if (name.trim() === '' || /[\p{Cc}\p{Cs}\uFFFD]/u.test(name)) return undefined;
   const id = `${name}-${realm}`;
-  return name !== '' && id.length <= 128 && checkFormat('pve-groupid', id) === undefined ? id : undefined;
+  // A name that imitates a mapped ID is mapped too, or its members would join that group.
+  if (id.length <= 128 && checkFormat('pve-groupid', id) === undefined && !isMappedGroupId(id))
+    return { id, comment: '' };
+  const readable =
+    name
+      .match(/[A-Za-z0-9]+/g)
+      ?.join('_')
+      .slice(0, 32) ?? 'group';
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, 20);
+  return { id: `${readable}.x${hash}-${realm}`, comment: [...name].slice(0, 256).join('') };
 }
 
 /** Sanitizes an untrusted name for logging by replacing control characters and truncating it. */

@@ -7,6 +7,7 @@ import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { useGroupLabel } from './group-label.ts';
 import { roleText } from './names.ts';
 import { PrivilegeList } from './role-details.tsx';
 
@@ -95,6 +96,7 @@ const examples: Readonly<Record<Subject, string>> = {
  */
 function WhoField(props: { subject: Subject; value: string; onChange: (value: string) => void }) {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const { subject, value, onChange } = props;
   const { data: users = [] } = useCall(userList, { full: true });
   const { data: groups = [] } = useCall(groupList, {});
@@ -120,7 +122,10 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
       />
     );
   }
-  const choices = [{ value: '', label: '–' }, ...known.map((name) => ({ value: name, label: name }))];
+  const choices = [
+    { value: '', label: '–' },
+    ...known.map((name) => ({ value: name, label: groupLabel(name) })),
+  ];
   return (
     <SelectField
       name={subject}

@@ -12,6 +12,7 @@ import { Loaded } from '../../components/feedback/loaded.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
 import { type Translate, useT } from '../../i18n/index.ts';
 import { AddPermissionDialog } from './add-permission.tsx';
+import { useGroupLabel } from './group-label.ts';
 import { WhyDialog } from './why-dialog.tsx';
 
 type Row = ResultOf<typeof permissionWho>[number];
@@ -55,6 +56,7 @@ function OwnPermissionsOnly({ onWhy }: { onWhy: (userid: string) => void }) {
 
 function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Open) => void }) {
   const t = useT();
+  const groupLabel = useGroupLabel();
   return (
     <div className="ry-sections">
       <p className="ry-subtle ry-page-note">{t('rights.intro')}</p>
@@ -62,7 +64,7 @@ function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open
         label={t('tab.permissions')}
         rows={rows}
         rowKey={(row) => row.userid}
-        filterBy={(row) => [row.userid, rolesOf(t, row), ...row.rules.map((rule) => rule.ugid)]}
+        filterBy={(row) => [row.userid, rolesOf(t, row), ...row.rules.map((rule) => groupLabel(rule.ugid))]}
         initialSort={{ key: 'userid' }}
         columns={[
           {
@@ -86,7 +88,7 @@ function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open
             key: 'from',
             title: t('rights.from'),
             wide: true,
-            render: (row) => <span title={sourcesOf(t, row)}>{sourcesOf(t, row)}</span>,
+            render: (row) => <span title={sourcesOf(t, row, groupLabel)}>{sourcesOf(t, row)}</span>,
           },
         ]}
         menu={{
@@ -115,11 +117,13 @@ function rolesOf(t: Translate, row: Row): string {
   return t(row.type === 'token' ? 'rights.asUser' : 'rights.all');
 }
 
-function sourcesOf(t: Translate, row: Row): string {
+function sourcesOf(t: Translate, row: Row, groupLabel: (id: string) => string): string {
   const texts = row.rules.map((rule) => {
     const { path, ugid: group, pool } = rule;
     const where =
-      rule.type === 'group' ? t('rights.fromGroup', { group, path }) : t('rights.fromUser', { path });
+      rule.type === 'group'
+        ? t('rights.fromGroup', { group: groupLabel(group), path })
+        : t('rights.fromUser', { path });
     return pool === undefined ? where : `${where} (${t('rights.fromPool', { pool })})`;
   });
   return [...new Set(texts)].join('; ');

@@ -8,6 +8,7 @@ import { Alert } from '../../components/feedback/alert.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { SelectField } from '../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
+import { useGroupLabel } from './group-label.ts';
 import { privilegeText } from './names.ts';
 
 type Explanation = ResultOf<typeof permissionWhy>;
@@ -110,6 +111,7 @@ function RequiredChange({ need }: { need: Explanation['needed'][number] }) {
 
 function Rules({ check }: { check: Check }) {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const { subject, rules } = check;
   if (rules.length === 0) return <p className="ry-subtle">{t('rights.noRules', { subject })}</p>;
   const title = t('rights.rulesOf', { subject });
@@ -132,7 +134,7 @@ function Rules({ check }: { check: Check }) {
                 <span className="ry-id">{rule.path}</span>
               </td>
               <td>
-                {rule.roleid} ({rule.type === 'group' ? `@${rule.ugid}` : rule.ugid})
+                {rule.roleid} ({rule.type === 'group' ? `@${groupLabel(rule.ugid)}` : rule.ugid})
               </td>
               <td>{t(rule['has-privilege'] ? 'word.yes' : 'word.no')}</td>
               <td>{t(effectTexts[rule.effect])}</td>

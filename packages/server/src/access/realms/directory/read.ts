@@ -206,7 +206,10 @@ function propertiesOf(entry: Entry, settings: DirectorySettings): ReadonlyMap<Sy
  */
 export function firstValueOfDn(dn: string): string {
   const value = /^[^=]+=((?:\\.|[^,+\\])*)/.exec(dn)?.[1] ?? '';
-  return value.replace(/\\([0-9a-fA-F]{2}|.)/g, (_, code: string) =>
-    code.length === 2 ? String.fromCharCode(Number.parseInt(code, 16)) : code,
+  // Consecutive hex pairs are the bytes of UTF-8 characters.
+  return value.replace(
+    /(?:\\[0-9a-fA-F]{2})+|\\(.)/g,
+    (pairs, character: string | undefined) =>
+      character ?? Buffer.from(pairs.replaceAll('\\', ''), 'hex').toString(),
   );
 }

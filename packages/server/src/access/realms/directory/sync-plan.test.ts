@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { editAccess, readUserConfig, userCfg } from '../../access-documents.ts';
 import { aclEntries } from '../../acl.ts';
+import { firstValueOfDn } from './read.ts';
 import { applySync } from './sync-plan.ts';
 
 const text = `user:ann@corp:1:0::::::
@@ -11,11 +12,11 @@ group:staff-corp:gone@corp::
 acl:1:/:gone@corp,@staff-corp,gone@corp!t1:PVEAuditor:
 `;
 
-async function sync(store: MemoryStore, remove: { entries: boolean; acl: boolean }) {
+async function sync(store: MemoryStore, remove: { entries: boolean; acl: boolean }, names: string[] = []) {
   const content = {
     url: '',
     users: [{ name: 'ann', dn: 'uid=ann', properties: new Map() }],
-    groups: [],
+    groups: names.map((name) => ({ name, memberDns: ['uid=ann'], memberNames: [] })),
     warnings: [],
   };
   const options = {
@@ -63,5 +64,25 @@ describe('sync of users and groups that were deleted from the directory', () => 
     expect(rules).toMatchObject({ users: ['ann@corp', 'gone@corp'], rules: [] });
     expect((await sync(await stored(), { entries: true, acl: true })).rules).toEqual([]);
     expect((await sync(await stored(), { entries: false, acl: false })).rules).toEqual(everyRule);
+  });
+});
+
+describe('groups whose names are not valid IDs', () => {
+  const sales = 'group.xb2021c676f8a5b7d01bd';
+
+  it('gives each name its own stable group without permissions', async () => {
+    const store = await stored();
+    const names = ['営業部', '総務部', 'staff ', '/staff', 'staff 部', sales];
+    await sync(store, { entries: false, acl: false }, names);
+    const { groups } = readUserConfig(store);
+    expect(groups.size).toBe(names.length + 1);
+    expect(groups.get(`${sales}-corp`)).toEqual({ users: new Set(['ann@corp']), comment: '営業部' });
+    expect(groups.get('staff-corp')?.users.has('ann@corp')).toBe(false);
+    const again = await sync(store, { entries: false, acl: false }, names.reverse());
+    expect(again).toMatchObject({ actions: [], rules: everyRule });
+  });
+
+  it('decodes an escaped DN as UTF-8', () => {
+    expect(firstValueOfDn('cn=\\E6\\97\\85\\E9\\A4\\A8\\, 1,dc=corp')).toBe('旅館, 1');
   });
 });

@@ -6,7 +6,7 @@
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { AccessState } from '../../access-documents.ts';
 import { newUser, type User, type UserConfig } from '../../user-config.ts';
-import { groupIdOf, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
+import { groupOf, type LocalGroup, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
 import { removeUserFrom } from '../../users.ts';
 import type { DirectoryContent, DirectoryUser } from './read.ts';
 import { type SyncedProperty, syncedProperties } from './settings.ts';
@@ -138,8 +138,8 @@ class Sync {
   groups(groups: DirectoryContent['groups']): void {
     const found = new Set<string>();
     for (const { name, memberDns, memberNames } of groups) {
-      const id = groupIdOf(name, this.realm);
-      if (id === undefined) {
+      const group = groupOf(name, this.realm);
+      if (!group) {
         this.warnings.push(
           msg(
             'access.syncBadGroup',
@@ -147,6 +147,7 @@ class Sync {
         );
         continue;
       }
+      const { id } = group;
       const ids = [
         ...memberDns.map((dn) => this.idByDn.get(comparableDn(dn))),
         ...memberNames.map((memberName) => this.idByName.get(memberName)),
@@ -160,7 +161,7 @@ class Sync {
             'access.syncGroupTwice',
           )`group '${id}' exists twice in the directory; the second one was skipped`,
         );
-      else this.setGroup(id, new Set(members));
+      else this.setGroup(group, new Set(members));
       found.add(id);
     }
     const vanished = this.namesOf('groups').filter((id) => this.isOwnGroup(id) && !found.has(id));
@@ -201,11 +202,12 @@ class Sync {
     return id.endsWith(suffix) && !belongsToOtherRealm;
   }
 
-  private setGroup(id: string, members: Set<string>): void {
+  private setGroup({ id, comment }: LocalGroup, members: Set<string>): void {
+    const name = comment && `${sanitizeNameForLog(comment)}: `;
     const known = this.config.groups.get(id);
     if (!known) {
-      this.config.groups.set(id, { users: members, comment: '' });
-      this.changes.push({ kind: 'group', action: 'create', id, detail: `+${members.size}` });
+      this.config.groups.set(id, { users: members, comment });
+      this.changes.push({ kind: 'group', action: 'create', id, detail: `${name}+${members.size}` });
       return;
     }
     const isInRealm = (user: string) => user.endsWith(`@${this.realm}`);
@@ -215,7 +217,12 @@ class Sync {
     for (const user of added) known.users.add(user);
     for (const user of removed) known.users.delete(user);
     if (added.length + removed.length === 0) return;
-    this.changes.push({ kind: 'group', action: 'update', id, detail: `+${added.length} -${removed.length}` });
+    this.changes.push({
+      kind: 'group',
+      action: 'update',
+      id,
+      detail: `${name}+${added.length} -${removed.length}`,
+    });
   }
 }
 

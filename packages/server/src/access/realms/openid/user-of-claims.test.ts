@@ -53,3 +53,12 @@ describe('userOfClaims', () => {
     expect(memberships.map(([id]) => id)).toEqual(expected);
   });
 });
+
+it('maps a Japanese group name, and creates the group only if the realm allows it', async () => {
+  const claims = { sub: 'ann', groups: ['営業部', { id: 1 }] };
+  const { warnings } = await login(claims, { 'groups-claim': 'groups' });
+  expect(warnings[0]).toMatch(/-sso' for '営業部'/);
+  await login(claims, { 'groups-claim': 'groups', 'groups-autocreate': '1' });
+  const added = [...readUserConfig(store).groups.values()].filter(({ comment }) => comment);
+  expect(added).toEqual([{ users: new Set(['ann@sso']), comment: '営業部' }]);
+});

@@ -8,7 +8,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { editAccess } from '../../access-documents.ts';
 import { newUser, type UserConfig } from '../../user-config.ts';
-import { groupIdOf, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
+import { groupOf, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
 import type { Claims } from './claims.ts';
 import type { OpenIdSettings } from './settings.ts';
 
@@ -89,21 +89,25 @@ function setGroups(config: UserConfig, settings: OpenIdSettings, user: string, c
   if (!names)
     return [`the provider does not send groups in the claim '${groupsClaim}': groups stay as they are`];
   const warnings: string[] = [];
-  const wanted = new Set<string>();
+  const wanted = new Map<string, string>();
   for (const name of names) {
-    const id = groupIdOf(name, realm);
-    if (id === undefined)
+    // `list` returns an object or a nested list as JSON, which is not a name.
+    const group = /^[[{]+["\]}]/.test(name) ? undefined : groupOf(name, realm);
+    if (!group)
       warnings.push(
         `group '${sanitizeNameForLog(name)}' was skipped: characters that a group name cannot have`,
       );
-    else if (config.groups.has(id) || groupsAutocreate) wanted.add(id);
-    else warnings.push(`group '${id}' was skipped: it does not exist`);
+    else if (config.groups.has(group.id) || groupsAutocreate) wanted.set(group.id, group.comment);
+    else {
+      const original = group.comment && ` for '${sanitizeNameForLog(name)}'`;
+      warnings.push(`group '${group.id}'${original} was skipped: it does not exist`);
+    }
   }
   if (groupsOverwrite) for (const [id, group] of config.groups) if (!wanted.has(id)) group.users.delete(user);
-  for (const id of wanted) {
+  for (const [id, comment] of wanted) {
     const group = config.groups.get(id);
     if (group) group.users.add(user);
-    else config.groups.set(id, { users: new Set([user]), comment: '' });
+    else config.groups.set(id, { users: new Set([user]), comment });
   }
   return warnings;
 }

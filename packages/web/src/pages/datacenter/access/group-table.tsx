@@ -9,6 +9,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { useGroupLabel } from '../../permissions/group-label.ts';
 import { type Removal, RemovalDialog } from '../removal.tsx';
 import { AddGroupDialog } from './access-dialogs.tsx';
 import { EditGroupDialog } from './edit-dialogs.tsx';
@@ -17,6 +18,7 @@ type Group = ResultOf<typeof groupList>[number];
 
 export function GroupTable() {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const query = useCall(groupList, {});
   const [removal, setRemoval] = useState<Removal>();
   const [adding, setAdding] = useState(false);
@@ -42,7 +44,7 @@ export function GroupTable() {
                 key: 'groupid',
                 title: t('access.group'),
                 sort: (group) => group.groupid,
-                render: (group) => <span className="ry-id">{group.groupid}</span>,
+                render: (group) => <span className="ry-id">{groupLabel(group.groupid)}</span>,
               },
               { key: 'users', title: t('access.members'), render: (group) => group.users || '–' },
               {

@@ -11,6 +11,7 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { AddPermissionDialog } from '../../permissions/add-permission.tsx';
+import { useGroupLabel } from '../../permissions/group-label.ts';
 import { roleText } from '../../permissions/names.ts';
 import { RoleDetails } from '../../permissions/role-details.tsx';
 import { RoleDialog } from '../../permissions/role-dialog.tsx';
@@ -34,11 +35,12 @@ export default function Permissions() {
 
 function RuleTable() {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const answer = useCall(aclList, {});
   const [adding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<Rule>();
   const kinds = { user: t('column.user'), group: t('access.group'), token: t('access.token') } as const;
-  const text = (rule: Rule) => `${rule.path} · ${rule.ugid} · ${rule.roleid}`;
+  const text = (rule: Rule) => `${rule.path} · ${groupLabel(rule.ugid)} · ${rule.roleid}`;
   const remove = async (rule: Rule) => {
     const subject = { user: 'users', group: 'groups', token: 'tokens' }[rule.type];
     await api.call(aclUpdate, { path: rule.path, roles: rule.roleid, delete: true, [subject]: rule.ugid });
@@ -52,7 +54,7 @@ function RuleTable() {
             label={t('tab.permissions')}
             rows={rules}
             rowKey={(rule) => `${rule.path} ${rule.type} ${rule.ugid} ${rule.roleid}`}
-            filterBy={(rule) => [rule.path, rule.ugid, rule.roleid]}
+            filterBy={(rule) => [rule.path, groupLabel(rule.ugid), rule.roleid]}
             initialSort={{ key: 'path' }}
             columns={[
               {
@@ -73,7 +75,7 @@ function RuleTable() {
                 key: 'ugid',
                 title: t('access.who'),
                 sort: (rule) => rule.ugid,
-                render: (rule) => <span className="ry-id">{rule.ugid}</span>,
+                render: (rule) => <span className="ry-id">{groupLabel(rule.ugid)}</span>,
               },
               {
                 key: 'roleid',

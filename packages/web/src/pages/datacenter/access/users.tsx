@@ -14,6 +14,7 @@ import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useComment } from '../../../util/use-comment.ts';
+import { useGroupLabel } from '../../permissions/group-label.ts';
 import { AddTokenDialog, SecretDialog } from '../../permissions/token-dialogs.tsx';
 import { type Removal, RemovalDialog } from '../removal.tsx';
 import { Sections } from '../section.tsx';
@@ -40,6 +41,7 @@ export default function Users() {
 
 function UserTable() {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const commentText = useComment();
   const session = useSession();
   const answer = useCall(userList, { full: true });
@@ -92,7 +94,12 @@ function UserTable() {
       sort: (user) => user.lastname,
       render: (user) => [user.lastname, user.firstname].filter(Boolean).join(' ') || '–',
     },
-    { key: 'groups', title: t('access.groups'), wide: true, render: (user) => user.groups || '–' },
+    {
+      key: 'groups',
+      title: t('access.groups'),
+      wide: true,
+      render: (user) => user.groups?.replace(/[^,]+/g, groupLabel) || '–',
+    },
     {
       key: 'expire',
       title: t('access.expires'),
@@ -116,7 +123,7 @@ function UserTable() {
               user.firstname,
               user.lastname,
               user.email,
-              user.groups,
+              user.groups?.replace(/[^,]+/g, groupLabel),
               user.comment,
             ]}
             initialSort={{ key: 'userid' }}
