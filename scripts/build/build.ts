@@ -73,6 +73,7 @@ const cliSources = [
   'package-lock.json',
   'dist/version',
 ];
+const japaneseMessages = 'packages/web/src/i18n/ja/messages';
 const webSources = [
   'packages/api/src',
   'packages/web/src',
@@ -124,6 +125,7 @@ export async function build(request: BuildRequest = {}): Promise<void> {
   const parts: Part[] = [
     adminPart,
     { name: 'server', sources: serverSources, make: buildPrograms },
+    { name: 'messages', sources: [`${japaneseMessages}.ts`, japaneseMessages], make: buildMessages },
     { name: 'cli', sources: cliSources, make: buildClient },
     { name: 'web', sources: webSources, make: buildWeb },
     ...nativePrograms.map((program) => ({
@@ -308,6 +310,11 @@ async function buildNative(
       `the ${name} does not build (it needs the packages gcc, libc6-dev and libcrypt-dev):\n${text}`,
     );
   }
+}
+
+/** The daemon translates notifications with these messages. */
+async function buildMessages(): Promise<void> {
+  await bundle([{ in: inProject(`${japaneseMessages}.ts`), out: 'messages-ja' }], inProject('dist'));
 }
 
 async function buildClient(): Promise<void> {

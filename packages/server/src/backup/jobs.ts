@@ -1,5 +1,5 @@
 /** Starts the backup jobs of `jobs.cfg` when they are due. */
-import { messageOf, textOf } from '@ryokan/api/errors.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import {
@@ -86,7 +86,7 @@ export async function reportJobFailure(
   error: unknown,
 ): Promise<void> {
   if (isForOtherNode(services, job)) return;
-  const outcome = { results: [], warnings: [], problem: messageOf(error) };
+  const outcome = { results: [], warnings: [], problem: textOf(error) };
   await reportRun(services, { ...recipientsOf(job), 'job-id': job.id }, outcome);
 }
 

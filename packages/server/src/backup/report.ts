@@ -3,11 +3,13 @@
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
 import { tableOf } from '../notifications/templates/format-helpers.ts';
 import { hasTemplates } from '../notifications/templates/message-templates.ts';
+import { wording } from '../notifications/templates/wording.ts';
 import { taskLogPath } from '../tasks/task-log.ts';
 import { readableSize } from '../util/readable-size.ts';
 import type { BackupServices } from './services.ts';
@@ -17,7 +19,7 @@ export interface GuestResult {
   readonly vmid: number;
   readonly name?: string | undefined;
   /** Error message. Absent if the backup succeeded. */
-  readonly problem?: string | undefined;
+  readonly problem?: AnyText | undefined;
   /** Duration in seconds. */
   readonly duration: number;
   /** Backup size in bytes. */
@@ -26,7 +28,7 @@ export interface GuestResult {
   /** Config keys of the volumes whose files were all excluded. */
   readonly excluded?: readonly string[] | undefined;
   /** Result of the boot test: `ok` or an error message. Absent if no test was run. */
-  readonly test?: string | undefined;
+  readonly test?: AnyText | undefined;
   /** Node that backs up the guest instead, because the guest was migrated there before its backup started. */
   readonly node?: string | undefined;
 }
@@ -34,15 +36,19 @@ export interface GuestResult {
 /** Results of a run so far. The run fills it in, so that it can be reported after any error. */
 export interface RunOutcome {
   results: GuestResult[];
-  readonly warnings: string[];
+  readonly warnings: AnyText[];
   /** Error message of the run as a whole. */
-  problem?: string;
+  problem?: AnyText;
 }
 
 export const hasFailed = ({ problem, test = 'ok' }: GuestResult): boolean =>
   problem !== undefined || test !== 'ok';
 
-const verdicts = { error: 'failed', warning: 'finished with warnings', info: 'successful' } as const;
+const verdicts = {
+  error: msg('notice.backupFailed')`failed`,
+  warning: msg('notice.backupWarned')`finished with warnings`,
+  info: msg('notice.backupSuccessful')`successful`,
+};
 
 /** Sends the notification for a run. */
 export async function reportRun(
@@ -58,8 +64,7 @@ export async function reportRun(
     severity,
     time: Date.now(),
     fields: fieldsOf(node, options['job-id']),
-    subject: `Backup on ${node} ${verdicts[severity]}`,
-    text: formatRunReport(node, outcome),
+    ...wording(msg('notice.backup')`Backup on ${node} ${verdicts[severity]}`, formatRunReport(node, outcome)),
     ...(hasTemplates(services.store, 'vzdump')
       ? {
           data: {
@@ -81,7 +86,7 @@ function templateData({ results, problem }: RunOutcome) {
       return { vmid, name, status: hasFailed(result) ? 'err' : 'ok', time, size, filename };
     });
   return {
-    error: problem,
+    error: problem?.toString(),
     'guest-table': tableOf(
       [
         ['vmid', 'VMID'],
@@ -144,17 +149,20 @@ export async function reportMissed(
 ): Promise<void> {
   const { node } = services.settings;
   const advice = movedGuests
-    ? `The repeated run leaves out the guests that are on other nodes now: ${movedGuests.join(', ')}. Run the job by hand for them.`
-    : "Run it by hand, or set 'repeat-missed' so that missed runs are repeated.";
+    ? msg(
+        'notice.backupMoved',
+      )`The repeated run leaves out the guests that are on other nodes now: ${movedGuests.join(', ')}. Run the job by hand for them.`
+    : msg('notice.backupRepeat')`Run it by hand, or set 'repeat-missed' so that missed runs are repeated.`;
   const name = sectionValue(job, 'comment') ?? job.id;
-  const text = `The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}\n`;
+  const text = msg(
+    'notice.backupDue',
+  )`The backup job '${name}' was due at ${new Date(due).toLocaleString('sv-SE')}, while node '${node}' was off. ${advice}`;
   await send(services, recipientsOf(job), {
     severity: 'error',
     time: Date.now(),
     fields: fieldsOf(node, job.id),
-    subject: `Backup on ${node} missed`,
-    text,
-    data: { 'status-text': 'backup missed', error: text },
+    ...wording(msg('notice.backupMissed')`Backup on ${node} missed`, [text]),
+    data: { 'status-text': 'backup missed', error: `${text}\n` },
   });
 }
 
@@ -172,21 +180,38 @@ const fieldsOf = (node: string, job: string | undefined) => ({
   ...(job === undefined ? {} : { 'job-id': job }),
 });
 
-function formatRunReport(node: string, { results, warnings, problem }: RunOutcome): string {
+function formatRunReport(node: string, { results, warnings, problem }: RunOutcome): AnyText[] {
   const rows = results.map((result) => {
     if (result.node !== undefined)
-      return `${result.vmid}: migrated to node '${result.node}', which backs it up`;
+      return msg(
+        'notice.guestMigrated',
+      )`${result.vmid}: migrated to node '${result.node}', which backs it up`;
     const name = result.name === undefined ? '' : ` (${result.name})`;
     const size = result.size === undefined ? '' : `, ${readableSize(result.size)}`;
     const end =
       result.problem === undefined
-        ? `ok, ${Math.round(result.duration)} s${size}`
-        : `FAILED: ${result.problem}`;
+        ? msg('notice.guestOk')`ok, ${Math.round(result.duration)} s${size}`
+        : msg('notice.guestFailed')`FAILED: ${result.problem}`;
     const test =
-      result.test === undefined ? '' : result.test === 'ok' ? ', boots' : `, DOES NOT BOOT: ${result.test}`;
-    return `${result.vmid}${name}: ${end}${test}${result.volid === undefined ? '' : `\n    ${result.volid}`}`;
+      result.test === undefined
+        ? ''
+        : result.test === 'ok'
+          ? msg('notice.guestBoots')`, boots`
+          : msg('notice.guestDoesNotBoot')`, DOES NOT BOOT: ${result.test}`;
+    return joinTexts(
+      [`${result.vmid}${name}: `, end, test, result.volid === undefined ? '' : `\n    ${result.volid}`],
+      '',
+    );
   });
-  const head = problem === undefined ? [] : [`The run failed: ${problem}`, ''];
-  const warningRows = warnings.map((warning) => `WARNING: ${warning}`);
-  return `${[...head, `Node: ${node}`, '', ...rows, ...warningRows, '', 'The log is in the task list of the node.'].join('\n')}\n`;
+  const head = problem === undefined ? [] : [msg('notice.runFailed')`The run failed: ${problem}`, ''];
+  const warningRows = warnings.map((warning) => msg('notice.runWarning')`WARNING: ${warning}`);
+  return [
+    ...head,
+    msg('notice.node')`Node: ${node}`,
+    '',
+    ...rows,
+    ...warningRows,
+    '',
+    msg('notice.runLog')`The log is in the task list of the node.`,
+  ];
 }

@@ -1,6 +1,6 @@
 /** Runs a backup job, backing up the selected guests of this node one after another. */
 
-import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
@@ -129,7 +129,7 @@ export async function runBackup(
 ): Promise<void> {
   const outcome: RunOutcome = { results: [], warnings: [] };
   const warn = (line: AnyText) => {
-    outcome.warnings.push(String(line));
+    outcome.warnings.push(line);
     task.warn(line);
   };
   let due: DueBackups | undefined;
@@ -138,7 +138,7 @@ export async function runBackup(
       due = dueBackups(options, permittedGuests(services, options, task.user));
     await performRun(services, options, outcome, { ...task, warn });
   } catch (error) {
-    outcome.problem = messageOf(error);
+    outcome.problem = textOf(error);
     // The backup of a guest that was handed to another node is recorded there.
     const isOpen = (vmid: number) =>
       !outcome.results.some((result) => result.vmid === vmid && (result.node ?? result.volid));
@@ -187,7 +187,7 @@ async function performRun(
     const missing = missingGuests(services, options).map((vmid) => ({
       vmid,
       duration: 0,
-      problem: `guest ${vmid} does not exist`,
+      problem: msg('guest.missing')`guest ${vmid} does not exist`,
     }));
     for (const { problem } of missing) task.warn(problem);
     const { storage } = plan.settings(services.storage);
@@ -196,7 +196,7 @@ async function performRun(
     return assertTestsPassed(outcome.results);
   }
   let failures: readonly GuestFailure[] = [];
-  let copyProblem: string | undefined;
+  let copyProblem: AnyText | undefined;
   const testAndCopy = async ({ storage }: BackupSettings) => {
     const which = options['boot-test'] ?? 'off';
     if (which !== 'off') outcome.results = await testBackups(services, which, outcome.results, task);
@@ -255,7 +255,7 @@ async function backUpGuests(
     task.log(msg('backup.guestFailed')`ERROR: Backup of ${guest} failed - ${reason}`);
   };
   for (const id of missingGuests(services, request)) {
-    const problem = `guest ${id} does not exist`;
+    const problem = msg('guest.missing')`guest ${id} does not exist`;
     results.push({ vmid: id, problem, duration: 0 });
     fail(`guest ${id}`, problem);
   }
@@ -289,7 +289,7 @@ async function backUpGuests(
         waiting.push(guest);
         continue;
       }
-      results.push({ vmid, duration: duration(), problem: messageOf(error) });
+      results.push({ vmid, duration: duration(), problem: textOf(error) });
       if (task.signal.aborted) throw error;
       if (usesStorage(settings)) {
         const backup = { time: now(), ...withTexts({ problem: textOf(error) }) };
@@ -346,18 +346,18 @@ async function copyTo(
   from: string,
   results: readonly GuestResult[],
   task: TaskContext,
-): Promise<string | undefined> {
+): Promise<AnyText | undefined> {
   const vmids = new Set(results.filter(({ volid }) => volid !== undefined).map(({ vmid }) => vmid));
   if (to === undefined || vmids.size === 0) return undefined;
-  let problem: string | undefined;
+  let problem: AnyText | undefined;
   try {
     await assertBackupsCopyable(services, { from, to });
     await copyBackups(services, { from, to, vmids }, task);
   } catch (error) {
     task.signal.throwIfAborted();
-    problem = messageOf(error);
+    problem = textOf(error);
   }
-  const failure = problem === undefined ? undefined : { time: now(), problem };
+  const failure = problem === undefined ? undefined : { time: now(), problem: String(problem) };
   for (const vmid of vmids) {
     const change = resultOn(backupState(services.store, vmid), to, failure);
     const location = failure ? {} : await sameDiskChange(services, vmid, to);

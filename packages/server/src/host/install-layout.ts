@@ -22,6 +22,7 @@ export type InstalledFile =
   | 'installer.js'
   | 'lab-relay.js'
   | 'lab-watchdog.js'
+  | 'messages-ja.js'
   | 'network-storage.js'
   | 'network-trial.js'
   | 'ryokan.js'

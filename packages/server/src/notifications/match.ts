@@ -2,6 +2,7 @@
 
 import { type Severity, severities } from '@ryokan/api/methods/cluster/notification-rules.ts';
 import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
+import type { TextsByProperty } from '@ryokan/api/text.ts';
 import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
 import { isEnabled } from './config.ts';
 
@@ -15,6 +16,8 @@ export interface NotificationEvent {
   readonly fields: Readonly<Record<string, string>>;
   readonly subject: string;
   readonly text: string;
+  /** The translatable form of `subject` and `text`. Use `wording` to set all three. */
+  readonly texts?: TextsByProperty;
   /** Variables for the user's templates, with the names of Proxmox VE. */
   readonly data?: Readonly<Record<string, unknown>>;
   /** Only a user's template produces it. */

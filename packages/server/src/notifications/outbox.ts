@@ -35,6 +35,7 @@ import {
   writeQueued,
 } from './queue.ts';
 import { sendEvent, testEvent } from './send.ts';
+import { japaneseCatalog, wantsJapanese } from './templates/wording.ts';
 
 const pollIntervalMs = 20_000;
 /** The other documents that a delivery reads, for the addresses of users and the HTTP proxy. */
@@ -148,6 +149,7 @@ export class Outbox {
       const types = notificationSections(this.store).map(({ type }) => type);
       if (types.some((type) => type !== 'matcher' && type !== 'sendmail')) trustedAuthorities();
       if (types.includes('smtp')) await import('nodemailer');
+      if (notificationSections(this.store).some(wantsJapanese)) await japaneseCatalog();
     } catch (err) {
       this.log.warn({ err }, 'the notification settings cannot be loaded');
     }

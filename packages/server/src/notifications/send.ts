@@ -12,13 +12,15 @@ import { isHttpTarget, pairsOf, requestOf } from './http-request.ts';
 import type { NotificationEvent } from './match.ts';
 import { jsonEscape, truncate, urlEncode } from './template-helpers.ts';
 import { applyTemplates } from './templates/message-templates.ts';
+import { japaneseCatalog, translateEvent, wantsJapanese, wording } from './templates/wording.ts';
 
 export const testEvent = (target: string, node: string): NotificationEvent => ({
   severity: 'info',
   time: Date.now(),
   fields: { type: 'test', hostname: node },
-  subject: 'Test notification',
-  text: `This is a test of the notification target '${target}', sent by node '${node}'.\n`,
+  ...wording(msg('notice.test')`Test notification`, [
+    msg('notice.testBody')`This is a test of the notification target '${target}', sent by node '${node}'.`,
+  ]),
 });
 
 /** Rejects with a DeliveryError. `recipients` replaces the addresses of an email target. */
@@ -28,7 +30,8 @@ export async function sendEvent(
   original: NotificationEvent,
   recipients?: readonly string[],
 ): Promise<void> {
-  const event = applyTemplates(store, original, target.id);
+  const translated = wantsJapanese(target) ? translateEvent(original, await japaneseCatalog()) : original;
+  const event = applyTemplates(store, translated, target.id);
   if (isHttpTarget(target)) return sendHttp(store, target, event);
   if (target.type === 'smtp' || target.type === 'sendmail')
     return sendEmail(store, target, event, recipients);

@@ -7,6 +7,7 @@ import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { notify } from '../notifications/outbox.ts';
+import { wording } from '../notifications/templates/wording.ts';
 import {
   maxAttempts,
   nextSync,
@@ -104,12 +105,12 @@ export async function recordFailure(
   const { id, vmid, target } = job;
   const { failures, lastSync } = state;
   const { node } = services.settings;
-  const last = lastSync === 0 ? 'never' : new Date(lastSync * 1000).toLocaleString('sv-SE');
+  const last =
+    lastSync === 0 ? msg('notice.never')`never` : new Date(lastSync * 1000).toLocaleString('sv-SE');
   await notify(services, {
     severity: 'error',
     time: Date.now(),
     fields: { type: 'replication', hostname: node, 'job-id': id },
-    subject: `Replication Job: ${id} failed`,
     data: {
       'job-target': target,
       'job-schedule': job.schedule,
@@ -118,15 +119,16 @@ export async function recordFailure(
       'failure-count': failures,
       error: String(error),
     },
-    text: [
-      `Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
-      `Last successful run: ${last}`,
+    ...wording(msg('notice.replication')`Replication Job: ${id} failed`, [
+      msg(
+        'notice.replicationBody',
+      )`Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
+      msg('notice.replicationLast')`Last successful run: ${last}`,
       '',
-      String(error),
+      error,
       '',
-      'It is repeated after 5 to 30 minutes.',
-      '',
-    ].join('\n'),
+      msg('notice.replicationRetry')`It is repeated after 5 to 30 minutes.`,
+    ]),
   });
 }
 

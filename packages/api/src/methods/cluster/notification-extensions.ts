@@ -9,7 +9,7 @@ const Optional = Type.Optional;
 export const webhookPresets = ['slack', 'teams', 'discord', 'ntfy'] as const;
 export type WebhookPreset = (typeof webhookPresets)[number];
 
-const { name, comment } = webhookTargets.create.params.properties;
+const { name, comment, language } = webhookTargets.create.params.properties;
 
 export const presetCreate = defineMethod({
   id: 'cluster.notifications.preset',
@@ -29,6 +29,7 @@ export const presetCreate = defineMethod({
     token: Optional(Type.String({ secret: true, maxLength: 512, description: 'Bearer token, for ntfy.' })),
     subscribe: Optional(Type.Boolean({ default: true, description: 'Add the target to default-matcher.' })),
     comment,
+    language,
   }),
   returns: Null(),
   permission: connects,

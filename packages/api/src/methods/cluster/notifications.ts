@@ -228,6 +228,12 @@ function methodsOf<Create extends TObject, Update extends TObject>(
 }
 
 const base = { name: name(), ...common };
+const targetBase = {
+  ...base,
+  language: Optional(
+    Enum(['en', 'ja'], { extension: true, default: 'en', description: 'Language of the notifications.' }),
+  ),
+};
 const change = {
   delete: Optional(
     Type.Array(Format('pve-configid', { maxLength: 64 }), { description: 'Options to reset.' }),
@@ -238,21 +244,21 @@ const change = {
 export const sendmailTargets = methodsOf(
   'sendmail',
   'sendmail target',
-  Type.Object({ ...base, ...sendmailOptions }),
-  Type.Object({ ...base, ...sendmailOptions, ...change }),
+  Type.Object({ ...targetBase, ...sendmailOptions }),
+  Type.Object({ ...targetBase, ...sendmailOptions, ...change }),
 );
 export const smtpTargets = methodsOf(
   'smtp',
   'mail server target',
-  Type.Object({ ...base, ...smtpOptions, server: server(), 'from-address': fromAddress }),
-  Type.Object({ ...base, ...smtpOptions, ...change }),
+  Type.Object({ ...targetBase, ...smtpOptions, server: server(), 'from-address': fromAddress }),
+  Type.Object({ ...targetBase, ...smtpOptions, ...change }),
 );
 export const gotifyTargets = methodsOf(
   'gotify',
   'Gotify target',
-  Type.Object({ ...base, ...gotifyOptions }),
+  Type.Object({ ...targetBase, ...gotifyOptions }),
   Type.Object({
-    ...base,
+    ...targetBase,
     server: Optional(gotifyOptions.server),
     token: Optional(gotifyOptions.token),
     ...change,
@@ -261,9 +267,9 @@ export const gotifyTargets = methodsOf(
 export const webhookTargets = methodsOf(
   'webhook',
   'webhook target',
-  Type.Object({ ...base, ...webhookOptions }),
+  Type.Object({ ...targetBase, ...webhookOptions }),
   Type.Object({
-    ...base,
+    ...targetBase,
     ...webhookOptions,
     url: Optional(webhookOptions.url),
     method: Optional(webhookOptions.method),

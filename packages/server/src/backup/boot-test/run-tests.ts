@@ -1,7 +1,7 @@
 /** Runs boot tests at the end of a backup run, either on all its backups or on a random one. */
 
 import { randomInt } from 'node:crypto';
-import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
@@ -70,7 +70,7 @@ export async function testNewest(
       .at(-1);
     // A selected guest that has no backup counts as a failed test.
     if (!last || (await isOfOtherGuest(services, vmid, last, task)))
-      newest.push({ vmid, duration: 0, test: 'no backup' });
+      newest.push({ vmid, duration: 0, test: msg('notice.noBackup')`no backup` });
     else newest.push({ vmid, duration: 0, volid: last.volid, size: last.size });
   }
   const which = requested === 'random' ? 'random' : 'all';
@@ -139,7 +139,7 @@ async function verifyResult(
   task.warn(msg('backup.notRestorable')`the backup '${volid}' cannot be restored: ${problem}`);
   const time = Math.floor(Date.now() / 1000);
   await updateBackupState(services.store, vmid, { test: { time, volume: volid, ...withTexts({ problem }) } });
-  return { ...result, test: String(problem) };
+  return { ...result, test: problem };
 }
 
 async function runBootTest(
@@ -159,6 +159,6 @@ async function runBootTest(
     task.signal.throwIfAborted();
     await task.rollBack();
     task.warn(msg('backup.bootTestFailed')`boot test of guest ${vmid} failed: ${textOf(error)}`);
-    return { ...result, test: messageOf(error) };
+    return { ...result, test: textOf(error) };
   }
 }

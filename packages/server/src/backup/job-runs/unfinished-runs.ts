@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type AnyText, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { workerEnded } from '../../tasks/run-task.ts';
@@ -91,7 +91,9 @@ export async function reportInterruptedRuns(services: BackupServices): Promise<v
   const report = async (path: string) => {
     const { upid, options, due } = JSON.parse(await readFile(path, 'utf8')) as RunRecord;
     if (services.tasks.get(upid) && (await services.tasks.wait(upid)).status === String(workerEnded)) {
-      const problem = `it was interrupted, for example by a power failure or a reset of the node (${upid})`;
+      const problem = msg(
+        'notice.runInterrupted',
+      )`it was interrupted, for example by a power failure or a reset of the node (${upid})`;
       if (due) await recordFailedRun(services, due, problem);
       await reportRun(services, options, { results: [], warnings: [], problem });
     }

@@ -1,7 +1,10 @@
 /**
  * Builds the notification that is sent when a node has failed and its services are recovered on other nodes.
  */
+
+import { msg } from '@ryokan/api/text.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
+import { wording } from '../../notifications/templates/wording.ts';
 import type { Sid } from '../env.ts';
 
 export interface NodeFailure {
@@ -12,21 +15,23 @@ export interface NodeFailure {
 
 export function failureEvent({ node, services }: NodeFailure, time: number): NotificationEvent {
   const lines = [...services].map(([sid, target]) =>
-    target === undefined ? `${sid} has not been taken over yet` : `${sid} is now on node '${target}'`,
+    target === undefined
+      ? msg('notice.notTakenOver')`${sid} has not been taken over yet`
+      : msg('notice.takenOver')`${sid} is now on node '${target}'`,
   );
   return {
     severity: 'error',
     time,
     fields: { type: 'fencing', hostname: node },
     data: { 'failed-node': node, 'fence-prefix': 'FENCE', 'fence-status': `Node '${node}' has been fenced` },
-    subject: `FENCE: Node '${node}' failed`,
-    text: [
+    ...wording(msg('notice.fence')`FENCE: Node '${node}' failed`, [
       ...lines,
       '',
-      `Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
+      msg(
+        'notice.fenceBody',
+      )`Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
       '',
-      "'ha-manager status' shows the current state.",
-      '',
-    ].join('\n'),
+      msg('notice.fenceAdvice')`'ha-manager status' shows the current state.`,
+    ]),
   };
 }

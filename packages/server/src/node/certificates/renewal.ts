@@ -4,13 +4,15 @@
  */
 
 import { join } from 'node:path';
-import { messageOf } from '@ryokan/api/errors.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import { certificateRenew } from '@ryokan/api/methods/node/certificates.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
+import { wording } from '../../notifications/templates/wording.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
 import { isRateLimited, plannedRenewal, refreshRenewalInfo } from './acme/renewal-info.ts';
 import { readWebCertificate, type WebCertificate } from './web-certificate.ts';
@@ -72,7 +74,12 @@ export async function renewIfDue(parts: RenewalParts, web: WebCertificate, now =
     const task = tasks.get(state.upid);
     if (task && task.endtime === undefined) return;
     if (readWebCertificate(paths.pki)?.leaf.fingerprint256 !== fingerprint) return;
-    return recordFailure(parts, web, state, task?.status ?? 'the task was interrupted');
+    return recordFailure(
+      parts,
+      web,
+      state,
+      (task && textIn(task, 'status')) ?? msg('notice.taskInterrupted')`the task was interrupted`,
+    );
   }
   // The absolute value keeps an attempt that was recorded under a wrong clock from blocking all later ones.
   if (Math.abs(now - state.lastAttempt) < retryDelayMs(state, web) || isRateLimited(paths.pki, now)) return;
@@ -82,7 +89,7 @@ export async function renewIfDue(parts: RenewalParts, web: WebCertificate, now =
     const upid = await tasks.start(certificateRenew, { node: settings.node }, 'root@pam');
     await writeState(paths.pki, { ...attempt, upid });
   } catch (error) {
-    await recordFailure(parts, web, attempt, messageOf(error));
+    await recordFailure(parts, web, attempt, textOf(error));
   }
 }
 
@@ -90,7 +97,7 @@ async function recordFailure(
   parts: RenewalParts,
   { leaf }: WebCertificate,
   state: RenewalState,
-  error: string,
+  error: AnyText,
 ): Promise<void> {
   const { node } = parts.settings;
   if (state.failures === 0)
@@ -98,15 +105,22 @@ async function recordFailure(
       severity: 'error',
       time: Date.now(),
       fields: { type: 'acme', hostname: node },
-      subject: `Certificate renewal failed on node '${node}'`,
-      text: [
-        `The certificate of node '${node}' could not be renewed. It expires at ${new Date(leaf.validTo).toISOString()}.`,
+      ...wording(msg('notice.renewal')`Certificate renewal failed on node '${node}'`, [
+        msg(
+          'notice.renewalBody',
+        )`The certificate of node '${node}' could not be renewed. It expires at ${new Date(leaf.validTo).toISOString()}.`,
         '',
         error,
         '',
-        "The node keeps trying. To retry now, run 'pvenode acme cert renew' on it.",
-        '',
-      ].join('\n'),
+        msg(
+          'notice.renewalAdvice',
+        )`The node keeps trying. To retry now, run 'pvenode acme cert renew' on it.`,
+      ]),
     });
-  await writeState(parts.paths.pki, { ...state, upid: undefined, failures: state.failures + 1, error });
+  await writeState(parts.paths.pki, {
+    ...state,
+    upid: undefined,
+    failures: state.failures + 1,
+    error: String(error),
+  });
 }

@@ -1,11 +1,13 @@
 /** Keeps the gateway's web certificate current: adopts installed files, reloads the gateway and starts renewals. */
 import { type FSWatcher, watch } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { hasServedCertificate } from '../../cluster/pki/served-certificate.ts';
 import { ConflictError, update } from '../../config-store/store.ts';
 import { every } from '../../host/every.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { notify } from '../../notifications/outbox.ts';
+import { wording } from '../../notifications/templates/wording.ts';
 import type { Services } from '../services.ts';
 import { adoptInstalledCertificate, type UnusedCertificate } from './adoption.ts';
 import { renewIfDue } from './renewal.ts';
@@ -90,14 +92,21 @@ export class WebCertificateService {
       severity: 'warning',
       time: Date.now(),
       fields: { type: 'acme', hostname: node },
-      subject: `A certificate that was installed on node '${node}' is not used`,
-      text: [
-        `A certificate was installed as node.pem on node '${node}', probably by the deploy hook of another ACME client.`,
-        'The node keeps the certificate that it has ordered itself, and continues to renew it.',
-        '',
-        `Remove the hook, or switch to its certificate with 'pvenode cert set ${file} --force 1'.`,
-        '',
-      ].join('\n'),
+      ...wording(
+        msg('notice.certificateUnused')`A certificate that was installed on node '${node}' is not used`,
+        [
+          msg(
+            'notice.certificateOfOther',
+          )`A certificate was installed as node.pem on node '${node}', probably by the deploy hook of another ACME client.`,
+          msg(
+            'notice.certificateKept',
+          )`The node keeps the certificate that it has ordered itself, and continues to renew it.`,
+          '',
+          msg(
+            'notice.certificateSwitch',
+          )`Remove the hook, or switch to its certificate with 'pvenode cert set ${file} --force 1'.`,
+        ],
+      ),
     });
   }
 
@@ -107,14 +116,16 @@ export class WebCertificateService {
       severity: 'warning',
       time: Date.now(),
       fields: { type: 'acme', hostname: node },
-      subject: `The custom certificate of node '${node}' was replaced`,
-      text: [
-        `A certificate was installed as node.pem on node '${node}', probably by the deploy hook of an ACME client.`,
-        'It has replaced the custom certificate.',
+      ...wording(msg('notice.certificateReplaced')`The custom certificate of node '${node}' was replaced`, [
+        msg(
+          'notice.certificateOfHook',
+        )`A certificate was installed as node.pem on node '${node}', probably by the deploy hook of an ACME client.`,
+        msg('notice.certificateReplacedBody')`It has replaced the custom certificate.`,
         '',
-        `If that was not intended, remove the hook and run 'pvenode cert set ${file} --force 1'.`,
-        '',
-      ].join('\n'),
+        msg(
+          'notice.certificateRevert',
+        )`If that was not intended, remove the hook and run 'pvenode cert set ${file} --force 1'.`,
+      ]),
     });
   }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { nodeAptRefresh } from '@ryokan/api/methods/node/packages.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { joinTexts, msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { every } from '../../host/every.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
@@ -15,6 +15,7 @@ import { ExecError, run } from '../../host/process/exec.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { tableOf } from '../../notifications/templates/format-helpers.ts';
+import { wording } from '../../notifications/templates/wording.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isInFuture } from '../../util/future-time.ts';
 import { hideCredentials } from '../../util/url-credentials.ts';
@@ -143,15 +144,21 @@ export async function announceUpdates(
   if (updates.every(({ Package, Version }) => announced[Package] === Version)) return;
   if (/\bpackage-updates=never\b/.test(datacenterOption(services.store, 'notify') ?? '')) return;
   const { node } = services.settings;
-  const lines = updates.map(
-    ({ Package, OldVersion = 'new', Version, Security }) =>
-      `${Package}: ${OldVersion} -> ${Version}${Security ? ' (security)' : ''}`,
+  const lines = updates.map(({ Package, OldVersion, Version, Security }) =>
+    joinTexts(
+      [
+        `${Package}: `,
+        OldVersion ?? msg('notice.packageNew')`new`,
+        ` -> ${Version}`,
+        Security ? msg('notice.packageSecurity')` (security)` : '',
+      ],
+      '',
+    ),
   );
   await notify(services, {
     severity: 'info',
     time: Date.now(),
     fields: { type: 'package-updates', hostname: node },
-    subject: `New software packages available (${node})`,
     data: {
       'available-updates': tableOf(
         [
@@ -166,7 +173,11 @@ export async function announceUpdates(
         })),
       ),
     },
-    text: [`These updates are available on node '${node}':`, '', ...lines, ''].join('\n'),
+    ...wording(msg('notice.packages')`New software packages available (${node})`, [
+      msg('notice.packagesBody')`These updates are available on node '${node}':`,
+      '',
+      ...lines,
+    ]),
   });
   await changeState(services.paths, {
     announced: Object.fromEntries(updates.map(({ Package, Version }) => [Package, Version])),

@@ -5,7 +5,7 @@
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
 import type { Section } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -58,15 +58,16 @@ export async function forwardNewMail(sender: Sender, mailbox: string, now = Date
   if (before?.version === version || Math.abs(now - mtimeMs) < settleMs) return;
   const messages = await readMessages(mailbox, size);
   const seen = new Set(before?.seen);
-  const mails = messages
+  const mails: { subject: AnyText; text: string }[] = messages
     .filter(({ id, time }) => before && !(time < before.since) && !seen.has(id))
     // A bounce quotes the headers of the notification, and forwarding it would cause the next bounce.
     .filter(({ raw }) => !raw.includes(ownMailHeader))
-    .map(({ raw }) => parseMail(raw.slice(0, maxMailBytes)));
+    .map(({ raw }) => parseMail(raw.slice(0, maxMailBytes)))
+    .map(({ subject, text }) => ({ subject: subject.replace(/\p{Cc}+/gu, ' '), text }));
   const rest = mails.splice(maxMailsPerRound);
   if (rest.length > 0)
     mails.push({
-      subject: `${rest.length} more emails in ${mailbox}`,
+      subject: msg('notice.moreMails')`${rest.length} more emails in ${mailbox}`,
       text: rest.map(({ subject }) => subject).join('\n'),
     });
   const fields = { type: 'system-mail', hostname: sender.settings.node };
@@ -75,7 +76,7 @@ export async function forwardNewMail(sender: Sender, mailbox: string, now = Date
       severity: 'unknown',
       time: now,
       fields,
-      subject: subject.replace(/\p{Cc}+/gu, ' ') || 'Email to root',
+      ...withTexts({ subject: subject || msg('notice.rootMail')`Email to root` }),
       text: truncate(text, 65_536),
     });
   const since = now - overlapMs;

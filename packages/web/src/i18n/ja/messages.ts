@@ -33,6 +33,7 @@ import { metrics } from './messages/metrics.ts';
 import { migration } from './messages/migration.ts';
 import { network } from './messages/network.ts';
 import { node } from './messages/node.ts';
+import { notice } from './messages/notice.ts';
 import { notification } from './messages/notification.ts';
 import { parameter } from './messages/parameter.ts';
 import { pci } from './messages/pci.ts';
@@ -80,6 +81,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...lxc,
   ...network,
   ...node,
+  ...notice,
   ...notification,
   ...parameter,
   ...pci,

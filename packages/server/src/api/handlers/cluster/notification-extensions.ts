@@ -33,8 +33,8 @@ const peerTimeoutMs = 5000;
 export function notificationExtensionHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings, paths, membership } = services;
   table.on(presetCreate, async (params, call) => {
-    const { preset, name, token, comment, subscribe = true } = params;
-    const values = { ...presetValues(preset, params['webhook-url'], token), comment };
+    const { preset, name, token, comment, language, subscribe = true } = params;
+    const values = { ...presetValues(preset, params['webhook-url'], token), comment, language };
     const editor = { author: call.user, reach: urlReach(services, call.user), subscribe };
     await createSection(store, 'webhook', name, values, editor);
     return null;

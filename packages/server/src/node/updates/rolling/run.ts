@@ -7,7 +7,7 @@ import {
   nodeAptStatus,
   nodeAptUpgrade,
 } from '@ryokan/api/methods/node/packages.ts';
-import { joinTexts, msg, withTexts } from '@ryokan/api/text.ts';
+import { joinTexts, msg, textFromWire, textIn, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import {
   ClusterClient,
@@ -17,6 +17,7 @@ import {
 } from '../../../cluster/rpc/cluster-client.ts';
 import { isShuttingDown } from '../../../ha/kept-running.ts';
 import { notify } from '../../../notifications/outbox.ts';
+import { wording } from '../../../notifications/templates/wording.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Services } from '../../services.ts';
 import { keptBack, stillInstalling, updatesChanged } from '../install.ts';
@@ -308,16 +309,36 @@ async function forgetIgnoredReboot({ client, run }: RunContext): Promise<void> {
   progress.reboot = readiness?.['boot-id'] === reboot.bootId ? undefined : { ...reboot, time: nowSeconds() };
 }
 
+const stepNames = {
+  waiting: msg('notice.stepWaiting')`waiting`,
+  drain: msg('notice.stepDrain')`drain`,
+  install: msg('notice.stepInstall')`install`,
+  reboot: msg('notice.stepReboot')`reboot`,
+  verify: msg('notice.stepVerify')`verify`,
+  return: msg('notice.stepReturn')`return`,
+  done: msg('notice.stepDone')`done`,
+};
+
 export function announceEnd(services: RunServices, run: UpdateRun): Promise<void> {
   const hasFailed = run.state === 'failed';
-  const nodes = run.nodes.map(({ node, step }) => `${node}: ${step}`);
-  const warnings = (run.warnings ?? []).map((text) => `Warning: ${text}`);
-  const advice = "Fix the cause, then run 'ryokan cluster update resume'.";
+  const nodes = run.nodes.map(({ node, step }) => joinTexts([node, stepNames[step]], ': '));
+  const warnings = (run.warnings ?? []).map(
+    (text) => msg('notice.updateWarning')`Warning: ${textFromWire(run.warningTexts?.[text]) ?? text}`,
+  );
+  const advice = msg('notice.updateAdvice')`Fix the cause, then run 'ryokan cluster update resume'.`;
   return notify(services, {
     severity: hasFailed ? 'error' : warnings.length > 0 ? 'warning' : 'info',
     time: Date.now(),
     fields: { type: 'cluster-update', hostname: services.settings.node },
-    subject: hasFailed ? 'Cluster update failed' : 'Cluster update complete',
-    text: [...(hasFailed ? [run.failure?.error, advice, ''] : []), ...warnings, ...nodes, ''].join('\n'),
+    ...wording(
+      hasFailed
+        ? msg('notice.updateFailed')`Cluster update failed`
+        : msg('notice.updateComplete')`Cluster update complete`,
+      [
+        ...(hasFailed ? [(run.failure && textIn(run.failure, 'error')) ?? '', advice, ''] : []),
+        ...warnings,
+        ...nodes,
+      ],
+    ),
   });
 }

@@ -29,6 +29,7 @@ test('keeps the templates and the secrets of a webhook', () => {
   const stored = {
     url: '{{secrets.url}}',
     method: 'put',
+    language: 'ja',
     body: '5peF6aSo',
     header: ['name=A,value=5peF6aSo'],
     secret: ['name=url'],

@@ -80,6 +80,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         name,
         'webhook-url': draft.url,
         subscribe: isSubscribed,
+        ...(draft.language === 'ja' ? { language: 'ja' as const } : {}),
         ...optional,
       });
     } else {
@@ -140,6 +141,16 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
           />
         </>
       ) : null}
+      <SelectField
+        id="language"
+        label={t('menu.language')}
+        value={draft.language || 'en'}
+        onChange={(value) => change({ language: value === 'en' ? '' : value })}
+        choices={[
+          { value: 'en', label: 'English' },
+          { value: 'ja', label: '日本語' },
+        ]}
+      />
       <TextField
         id="comment"
         label={t('access.comment')}

@@ -50,7 +50,7 @@ export interface Pair {
 
 const textKeys = [
   ...(['name', 'comment', 'server', 'mode', 'port', 'username', 'password', 'from-address'] as const),
-  ...(['mailto', 'mailto-user', 'url', 'method', 'body', 'token'] as const),
+  ...(['mailto', 'mailto-user', 'url', 'method', 'body', 'token', 'language'] as const),
   ...(['auth-method', 'oauth2-client-id', 'oauth2-client-secret', 'oauth2-tenant-id'] as const),
 ];
 export type TextKey = (typeof textKeys)[number];
@@ -126,7 +126,12 @@ export function optionsOf(type: TargetType, draft: TargetDraft): Options {
       ),
     },
   };
-  return { ...own[type], comment: draft.comment, disable: draft.enabled ? '' : true };
+  return {
+    ...own[type],
+    comment: draft.comment,
+    language: draft.language,
+    disable: draft.enabled ? '' : true,
+  };
 }
 
 /** Returns the parameters that turn `stored` into `options`. A secret that the API never returns is kept. */
