@@ -337,8 +337,9 @@ describe.skipIf(slapdSkipReason !== '')(
         expect(realmUserIds).toContain('*@corp');
         expect(config().problems).toEqual([]);
         expect(result.warnings.filter((line) => String(line).includes('skipped'))).toHaveLength(
-          hostileUserIds.length - 2 + 1,
+          hostileUserIds.length - 2,
         );
+        expect([...config().groups.values()].map(({ comment }) => comment)).toContain('営業部 第一');
         expect((await sync()).changes).toEqual([]);
       });
 

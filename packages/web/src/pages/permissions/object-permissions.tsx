@@ -88,7 +88,9 @@ function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open
             key: 'from',
             title: t('rights.from'),
             wide: true,
-            render: (row) => <span title={sourcesOf(t, row, groupLabel)}>{sourcesOf(t, row)}</span>,
+            render: (row) => (
+              <span title={sourcesOf(t, row, groupLabel)}>{sourcesOf(t, row, groupLabel)}</span>
+            ),
           },
         ]}
         menu={{

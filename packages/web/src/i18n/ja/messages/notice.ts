@@ -36,7 +36,7 @@ export const notice = {
   'notice.guestMigrated': '{0}: マイグレーション先のノード「{1}」でバックアップします',
   'notice.guestOk': '成功, {0} 秒{1}',
   'notice.health': 'ヘルス: {0}',
-  'notice.info': '情報',
+  'notice.info': '推奨',
   'notice.moreFindings': 'ほかに {0} 件あります。ヘルスのページか「ryokan doctor」で確認してください。',
   'notice.moreMails': '{1} にほか {0} 通のメールがあります',
   'notice.muted': '({0} までミュート)',
@@ -53,7 +53,7 @@ export const notice = {
   'notice.packageSecurity': ' (セキュリティ)',
   'notice.packages': '新しいパッケージがあります ({0})',
   'notice.packagesBody': 'ノード「{0}」で次のアップデートを利用できます。',
-  'notice.remedy': '対処: {0}',
+  'notice.remedy': '対処方法: {0}',
   'notice.renewal': 'ノード「{0}」の証明書の更新に失敗しました',
   'notice.renewalAdvice':
     '更新は自動で再試行されます。すぐに再試行するには、このノードで「pvenode acme cert renew」を実行してください。',
