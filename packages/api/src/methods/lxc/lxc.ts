@@ -2,28 +2,13 @@
 
 import { defineMethod } from '../../method.ts';
 import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
-import {
-  Bit,
-  Bytes,
-  Digest,
-  Enum,
-  Format,
-  Node,
-  Null,
-  Subdirs,
-  Texts,
-  Type,
-  Vmid,
-} from '../../schema/types.ts';
-import { PendingRows, pendingColumns } from '../guests/pending-rows.ts';
+import { Bit, Bytes, Digest, Enum, Format, Node, Texts, Type } from '../../schema/types.ts';
+import { audit, guest, guestMethodParts, guestOnly } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
 
 const Optional = Type.Optional;
-const guest = { node: Node(), vmid: Vmid() };
-const guestOnly = Type.Object(guest);
+const shared = guestMethodParts('lxc');
 const base = '/nodes/{node}/lxc/{vmid}';
-const audit = { perm: '/vms/{vmid}', privs: ['VM.Audit'] } as const;
-const power = { perm: '/vms/{vmid}', privs: ['VM.PowerMgmt'] } as const;
 const skiplock = Optional(Type.Boolean({ description: 'Ignore the lock of the container (root@pam only).' }));
 const withoutQuorum = Optional(
   Type.Boolean({
@@ -64,47 +49,25 @@ const status = {
 };
 
 export const lxcList = defineMethod({
-  id: 'lxc.list',
-  verb: 'GET',
-  path: '/nodes/{node}/lxc',
+  ...shared.list,
   description: 'Containers of the node.',
   params: Type.Object({ node: Node() }),
   returns: Type.Array(Type.Object(status)),
-  permission: { user: 'all' },
-  proxyTo: 'node',
   cli: { command: 'pct list', columns: ['vmid', 'status', 'lock', 'name'] },
 });
 
 export const lxcCreate = defineMethod({
-  id: 'lxc.create',
-  verb: 'POST',
-  path: '/nodes/{node}/lxc',
+  ...shared.create,
   description: 'Creates a container from a template.',
   params: Type.Object({ ...guest, ...lxcCreateFields, ...lxcConfigFields }),
-  returns: Type.String(),
-  // The handler checks the privileges, because they depend on the pool and on the options given.
-  permission: { user: 'all' },
-  proxyTo: 'node',
   task: { type: 'vzcreate', id: 'vmid', when: { param: 'restore', type: 'vzrestore' } },
-  assigns: 'vmid',
   cli: { command: 'pct create', args: ['vmid', 'ostemplate'] },
 });
 
-export const lxcIndex = defineMethod({
-  id: 'lxc.index',
-  verb: 'GET',
-  path: base,
-  description: 'Directory of a container.',
-  params: guestOnly,
-  returns: Subdirs(),
-  permission: { user: 'all' },
-  proxyTo: 'node',
-});
+export const lxcIndex = defineMethod(shared.index);
 
 export const lxcDestroy = defineMethod({
-  id: 'lxc.destroy',
-  verb: 'DELETE',
-  path: base,
+  ...shared.destroy,
   description: 'Destroys a container and all its volumes.',
   params: Type.Object({
     ...guest,
@@ -123,18 +86,10 @@ export const lxcDestroy = defineMethod({
       }),
     ),
   }),
-  returns: Type.String(),
-  permission: { perm: '/vms/{vmid}', privs: ['VM.Allocate'] },
-  proxyTo: 'node',
-  task: { type: 'vzdestroy', id: 'vmid' },
-  cli: { command: 'pct destroy', args: ['vmid'] },
 });
 
 export const lxcConfigGet = defineMethod({
-  id: 'lxc.config.get',
-  verb: 'GET',
-  path: `${base}/config`,
-  description: 'Returns the configuration, including pending changes unless `current` is set.',
+  ...shared.configGet,
   params: Type.Object({
     ...guest,
     current: Optional(Type.Boolean({ default: false, description: 'Without pending changes.' })),
@@ -142,44 +97,22 @@ export const lxcConfigGet = defineMethod({
       Format('pve-configid', { maxLength: 40, description: 'Configuration of this snapshot.' }),
     ),
   }),
-  returns: Type.Object({ digest: Type.String() }, { additionalProperties: true }),
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'pct config', args: ['vmid'] },
 });
 
 export const lxcConfigSet = defineMethod({
-  id: 'lxc.config.set',
-  verb: 'PUT',
-  path: `${base}/config`,
-  description: 'Changes the configuration synchronously.',
+  ...shared.configSet,
   params: Type.Object({ ...guest, ...lxcUpdateFields, ...lxcConfigFields }),
-  returns: Null(),
   permission: {
     perm: '/vms/{vmid}',
     any: true,
     privs: ['VM.Config.Disk', 'VM.Config.CPU', 'VM.Config.Memory', 'VM.Config.Network', 'VM.Config.Options'],
   },
-  proxyTo: 'node',
-  cli: { command: 'pct set', args: ['vmid'] },
 });
 
-export const lxcPending = defineMethod({
-  id: 'lxc.pending',
-  verb: 'GET',
-  path: `${base}/pending`,
-  description: 'Lists all options with their current value and the pending value for the next start.',
-  params: guestOnly,
-  returns: PendingRows,
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'pct pending', args: ['vmid'], columns: pendingColumns },
-});
+export const lxcPending = defineMethod(shared.pending);
 
 export const lxcResize = defineMethod({
-  id: 'lxc.resize',
-  verb: 'PUT',
-  path: `${base}/resize`,
+  ...shared.resize,
   description: 'Enlarges a volume and its file system. The container can be running.',
   params: Type.Object({
     ...guest,
@@ -190,10 +123,6 @@ export const lxcResize = defineMethod({
     }),
     digest: Optional(Digest()),
   }),
-  returns: Type.String(),
-  permission: { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] },
-  proxyTo: 'node',
-  task: { type: 'resize', id: 'vmid' },
   cli: { command: 'pct resize', args: ['vmid', 'disk', 'size'] },
 });
 
@@ -216,47 +145,18 @@ export const lxcFeature = defineMethod({
   proxyTo: 'node',
 });
 
-export const lxcStatusIndex = defineMethod({
-  id: 'lxc.status.index',
-  verb: 'GET',
-  path: `${base}/status`,
-  description: 'Directory of status operations.',
-  params: guestOnly,
-  returns: Subdirs(),
-  permission: { user: 'all' },
-  proxyTo: 'node',
-});
+export const lxcStatusIndex = defineMethod(shared.statusIndex);
 
 export const lxcStatusCurrent = defineMethod({
-  id: 'lxc.status.current',
-  verb: 'GET',
-  path: `${base}/status/current`,
-  description: 'Current status and resource usage of the container.',
-  params: guestOnly,
+  ...shared.statusCurrent,
   returns: Type.Object({
     ...status,
     ha: Type.Object({ managed: Bit(), state: Optional(Type.String()), group: Optional(Type.String()) }),
   }),
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'pct status', args: ['vmid'] },
 });
 
-const action = <const T extends string>(name: string, type: T, description: string) =>
-  ({
-    id: `lxc.${name}`,
-    verb: 'POST',
-    path: `${base}/status/${name}`,
-    description,
-    returns: Type.String(),
-    permission: power,
-    proxyTo: 'node',
-    task: { type, id: 'vmid' },
-    cli: { command: `pct ${name}`, args: ['vmid'] },
-  }) as const;
-
 export const lxcStart = defineMethod({
-  ...action('start', 'vzstart', 'Starts the container.'),
+  ...shared.action('start', 'vzstart', 'Starts the container.'),
   params: Type.Object({
     ...guest,
     skiplock,
@@ -266,7 +166,7 @@ export const lxcStart = defineMethod({
 });
 
 export const lxcStop = defineMethod({
-  ...action('stop', 'vzstop', 'Stops the container immediately by killing all of its processes.'),
+  ...shared.action('stop', 'vzstop', 'Stops the container immediately by killing all of its processes.'),
   params: Type.Object({
     ...guest,
     skiplock,
@@ -277,7 +177,11 @@ export const lxcStop = defineMethod({
 });
 
 export const lxcShutdown = defineMethod({
-  ...action('shutdown', 'vzshutdown', 'Shuts down the container by sending a request to its init process.'),
+  ...shared.action(
+    'shutdown',
+    'vzshutdown',
+    'Shuts down the container by sending a request to its init process.',
+  ),
   params: Type.Object({
     ...guest,
     timeout: Optional(Type.Integer({ minimum: 0, default: 60, description: 'Seconds to wait.' })),
@@ -288,7 +192,11 @@ export const lxcShutdown = defineMethod({
 });
 
 export const lxcReboot = defineMethod({
-  ...action('reboot', 'vzreboot', 'Shuts down the container and starts it again with pending changes.'),
+  ...shared.action(
+    'reboot',
+    'vzreboot',
+    'Shuts down the container and starts it again with pending changes.',
+  ),
   params: Type.Object({
     ...guest,
     timeout: Optional(Type.Integer({ minimum: 0, description: 'Seconds to wait.' })),
@@ -296,12 +204,12 @@ export const lxcReboot = defineMethod({
 });
 
 export const lxcSuspend = defineMethod({
-  ...action('suspend', 'vzsuspend', 'Suspends all processes of the container. Its memory is kept.'),
+  ...shared.action('suspend', 'vzsuspend', 'Suspends all processes of the container. Its memory is kept.'),
   params: guestOnly,
 });
 
 export const lxcResume = defineMethod({
-  ...action('resume', 'vzresume', 'Resumes a suspended container.'),
+  ...shared.action('resume', 'vzresume', 'Resumes a suspended container.'),
   params: guestOnly,
 });
 

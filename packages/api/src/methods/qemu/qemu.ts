@@ -4,29 +4,13 @@ import { defineMethod } from '../../method.ts';
 import { qemuConfigFields, qemuCreateFields, qemuUpdateFields } from '../../schema/qemu-config.ts';
 import { syncTimeOnResume } from '../../schema/qemu-options.ts';
 import { ConsoleAccess } from '../../schema/resource.ts';
-import {
-  Bit,
-  Bytes,
-  Digest,
-  Enum,
-  Format,
-  Node,
-  Null,
-  StorageId,
-  Subdirs,
-  Texts,
-  Type,
-  Vmid,
-} from '../../schema/types.ts';
-import { PendingRows, pendingColumns } from '../guests/pending-rows.ts';
+import { Bit, Bytes, Digest, Enum, Format, Node, Null, StorageId, Texts, Type } from '../../schema/types.ts';
+import { guest, guestMethodParts } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
 
 const Optional = Type.Optional;
-const guest = { node: Node(), vmid: Vmid() };
-const guestOnly = Type.Object(guest);
+const shared = guestMethodParts('qemu');
 const base = '/nodes/{node}/qemu/{vmid}';
-const audit = { perm: '/vms/{vmid}', privs: ['VM.Audit'] } as const;
-const power = { perm: '/vms/{vmid}', privs: ['VM.PowerMgmt'] } as const;
 const consolePermission = { perm: '/vms/{vmid}', privs: ['VM.Console'] } as const;
 const skiplock = Optional(Type.Boolean({ description: 'Ignore the lock of the guest (root@pam only).' }));
 const withoutQuorum = Optional(
@@ -79,50 +63,28 @@ const status = {
 };
 
 export const qemuList = defineMethod({
-  id: 'qemu.list',
-  verb: 'GET',
-  path: '/nodes/{node}/qemu',
+  ...shared.list,
   description: 'Virtual machines of the node.',
   params: Type.Object({
     node: Node(),
     full: Optional(Type.Boolean({ description: 'Determine the current usage of running guests.' })),
   }),
   returns: Type.Array(Type.Object(status)),
-  permission: { user: 'all' },
-  proxyTo: 'node',
   cli: { command: 'qm list', columns: ['vmid', 'name', 'status', 'maxmem', 'maxdisk', 'pid'] },
 });
 
 export const qemuCreate = defineMethod({
-  id: 'qemu.create',
-  verb: 'POST',
-  path: '/nodes/{node}/qemu',
+  ...shared.create,
   description: 'Creates a virtual machine.',
   params: Type.Object({ ...guest, ...qemuCreateFields, ...qemuConfigFields }),
-  returns: Type.String(),
-  // The required privileges depend on the pool and on the options in the request, so the handler checks them.
-  permission: { user: 'all' },
-  proxyTo: 'node',
   task: { type: 'qmcreate', id: 'vmid', when: { param: 'archive', type: 'qmrestore' } },
-  assigns: 'vmid',
   cli: { command: 'qm create', args: ['vmid'] },
 });
 
-export const qemuIndex = defineMethod({
-  id: 'qemu.index',
-  verb: 'GET',
-  path: base,
-  description: 'Directory of a virtual machine.',
-  params: guestOnly,
-  returns: Subdirs(),
-  permission: { user: 'all' },
-  proxyTo: 'node',
-});
+export const qemuIndex = defineMethod(shared.index);
 
 export const qemuDestroy = defineMethod({
-  id: 'qemu.destroy',
-  verb: 'DELETE',
-  path: base,
+  ...shared.destroy,
   description: 'Destroys a stopped virtual machine and all its disks.',
   params: Type.Object({
     ...guest,
@@ -137,11 +99,6 @@ export const qemuDestroy = defineMethod({
     ),
     skiplock,
   }),
-  returns: Type.String(),
-  permission: { perm: '/vms/{vmid}', privs: ['VM.Allocate'] },
-  proxyTo: 'node',
-  task: { type: 'qmdestroy', id: 'vmid' },
-  cli: { command: 'qm destroy', args: ['vmid'] },
 });
 
 const anyConfigPermission = {
@@ -160,10 +117,7 @@ const anyConfigPermission = {
 } as const;
 
 export const qemuConfigGet = defineMethod({
-  id: 'qemu.config.get',
-  verb: 'GET',
-  path: `${base}/config`,
-  description: 'Returns the configuration, including pending changes unless `current` is set.',
+  ...shared.configGet,
   params: Type.Object({
     ...guest,
     current: Optional(
@@ -176,10 +130,6 @@ export const qemuConfigGet = defineMethod({
       }),
     ),
   }),
-  returns: Type.Object({ digest: Type.String() }, { additionalProperties: true }),
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'qm config', args: ['vmid'] },
 });
 
 export const qemuConfigSetAsync = defineMethod({
@@ -206,28 +156,12 @@ export const qemuConfigSetAsync = defineMethod({
 });
 
 export const qemuConfigSet = defineMethod({
-  id: 'qemu.config.set',
-  verb: 'PUT',
-  path: `${base}/config`,
-  description: 'Changes the configuration synchronously.',
+  ...shared.configSet,
   params: Type.Object({ ...guest, ...qemuUpdateFields, ...qemuConfigFields }),
-  returns: Null(),
   permission: anyConfigPermission,
-  proxyTo: 'node',
-  cli: { command: 'qm set', args: ['vmid'] },
 });
 
-export const qemuPending = defineMethod({
-  id: 'qemu.pending',
-  verb: 'GET',
-  path: `${base}/pending`,
-  description: 'Lists all options with their current value and the pending value for the next start.',
-  params: guestOnly,
-  returns: PendingRows,
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'qm pending', args: ['vmid'], columns: pendingColumns },
-});
+export const qemuPending = defineMethod(shared.pending);
 
 export const qemuUnlink = defineMethod({
   id: 'qemu.unlink',
@@ -246,9 +180,7 @@ export const qemuUnlink = defineMethod({
 });
 
 export const qemuResize = defineMethod({
-  id: 'qemu.resize',
-  verb: 'PUT',
-  path: `${base}/resize`,
+  ...shared.resize,
   description: 'Enlarges a disk. The guest can be running.',
   params: Type.Object({
     ...guest,
@@ -262,30 +194,13 @@ export const qemuResize = defineMethod({
     digest: Optional(Digest()),
     skiplock,
   }),
-  returns: Type.String(),
-  permission: { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] },
-  proxyTo: 'node',
-  task: { type: 'resize', id: 'vmid' },
   cli: { command: 'qm disk resize', args: ['vmid', 'disk', 'size'], aliases: ['qm resize'] },
 });
 
-export const qemuStatusIndex = defineMethod({
-  id: 'qemu.status.index',
-  verb: 'GET',
-  path: `${base}/status`,
-  description: 'Directory of status operations.',
-  params: guestOnly,
-  returns: Subdirs(),
-  permission: { user: 'all' },
-  proxyTo: 'node',
-});
+export const qemuStatusIndex = defineMethod(shared.statusIndex);
 
 export const qemuStatusCurrent = defineMethod({
-  id: 'qemu.status.current',
-  verb: 'GET',
-  path: `${base}/status/current`,
-  description: 'Current status and resource usage of the virtual machine.',
-  params: guestOnly,
+  ...shared.statusCurrent,
   returns: Type.Object({
     ...status,
     ha: Type.Object({ managed: Bit(), state: Optional(Type.String()), group: Optional(Type.String()) }),
@@ -293,26 +208,10 @@ export const qemuStatusCurrent = defineMethod({
     spice: Optional(Bit()),
     clipboard: Optional(Type.String()),
   }),
-  permission: audit,
-  proxyTo: 'node',
-  cli: { command: 'qm status', args: ['vmid'] },
 });
 
-const action = <const T extends string>(name: string, type: T, description: string) =>
-  ({
-    id: `qemu.${name}`,
-    verb: 'POST',
-    path: `${base}/status/${name}`,
-    description,
-    returns: Type.String(),
-    permission: power,
-    proxyTo: 'node',
-    task: { type, id: 'vmid' },
-    cli: { command: `qm ${name}`, args: ['vmid'] },
-  }) as const;
-
 export const qemuStart = defineMethod({
-  ...action('start', 'qmstart', 'Starts the virtual machine.'),
+  ...shared.action('start', 'qmstart', 'Starts the virtual machine.'),
   params: Type.Object({
     ...guest,
     skiplock,
@@ -332,7 +231,7 @@ export const qemuStart = defineMethod({
 });
 
 export const qemuStop = defineMethod({
-  ...action(
+  ...shared.action(
     'stop',
     'qmstop',
     'Stops the virtual machine immediately, without shutting down its operating system.',
@@ -350,12 +249,12 @@ export const qemuStop = defineMethod({
 });
 
 export const qemuReset = defineMethod({
-  ...action('reset', 'qmreset', 'Resets the virtual machine, like a reset button.'),
+  ...shared.action('reset', 'qmreset', 'Resets the virtual machine, like a reset button.'),
   params: Type.Object({ ...guest, skiplock }),
 });
 
 export const qemuShutdown = defineMethod({
-  ...action(
+  ...shared.action(
     'shutdown',
     'qmshutdown',
     'Shuts down the guest with the guest agent if available, otherwise with ACPI.',
@@ -372,12 +271,12 @@ export const qemuShutdown = defineMethod({
 });
 
 export const qemuReboot = defineMethod({
-  ...action('reboot', 'qmreboot', 'Shuts down the guest and starts it again with pending changes.'),
+  ...shared.action('reboot', 'qmreboot', 'Shuts down the guest and starts it again with pending changes.'),
   params: Type.Object({ ...guest, timeout }),
 });
 
 export const qemuSuspend = defineMethod({
-  ...action('suspend', 'qmsuspend', 'Pauses the virtual machine.'),
+  ...shared.action('suspend', 'qmsuspend', 'Pauses the virtual machine.'),
   params: Type.Object({
     ...guest,
     skiplock,
@@ -389,7 +288,7 @@ export const qemuSuspend = defineMethod({
 });
 
 export const qemuResume = defineMethod({
-  ...action('resume', 'qmresume', 'Resumes a paused virtual machine.'),
+  ...shared.action('resume', 'qmresume', 'Resumes a paused virtual machine.'),
   params: Type.Object({
     ...guest,
     skiplock,
