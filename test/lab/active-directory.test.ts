@@ -52,7 +52,7 @@ describe.skipIf(activeDirectorySkipReason !== '')(title, () => {
     bind_dn: `CN=reader,CN=Users,${base}`,
     password: passwordOf('reader'),
     sync_attributes: 'email=mail,firstname=givenName,lastname=sn',
-    // Exclude the built-in groups. Their names contain spaces, so each would cause a warning.
+    // Exclude the built-in groups.
     filter: '(!(isCriticalSystemObject=TRUE))',
     group_filter: '(cn=staff)',
   });

@@ -77,7 +77,7 @@ describe.skipIf(slapdSkipReason !== '')(
           ...bulkUserIds.map((uid) => ({ uid })),
           ...hostileUserIds.map((uid) => ({ uid })),
         ],
-        { staff: ['ann', 'bob', 'comma,name'], everybody: bulkUserIds, 'bad name': ['ann'] },
+        { staff: ['ann', 'bob', 'comma,name'], everybody: bulkUserIds, '営業部 第一': ['ann'] },
       );
     }, 120_000);
     afterAll(async () => {
