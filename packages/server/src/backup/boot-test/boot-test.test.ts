@@ -46,7 +46,7 @@ const register = (text: string) => registerGuest(bed.services.store, 'lxc', 'pve
 test('a test-only job does not test a backup without a uid of an earlier guest', async () => {
   await register('hostname: new\nmeta: ctime=5,uid=aaa\n');
   const results = await testNewest(bed.services, 'all', 'local', [{ type: 'lxc', vmid: 100 }], task);
-  expect(results).toMatchObject([{ test: 'no backup' }]);
+  expect(results).toMatchObject([{ test: { text: 'no backup' } }]);
 });
 
 test.each([
@@ -125,7 +125,9 @@ test('boot tests and the limit of remove=0 ignore the backups of a guest that a 
   const history = store.history.bind(store);
   store.history = async (...args) => (await history(...args)).map((change) => ({ ...change, time: 1 }));
   const guest = { type: 'lxc', vmid: 100 } as const;
-  expect(await testNewest(services, 'all', 'local', [guest], task)).toMatchObject([{ test: 'no backup' }]);
+  expect(await testNewest(services, 'all', 'local', [guest], task)).toMatchObject([
+    { test: { text: 'no backup' } },
+  ]);
 
   const markers = { marker: undefined, screenMarker: undefined, script: undefined };
   const options = { volume, vmid: 100, storage: undefined, timeout: 1, ...markers };
