@@ -4,7 +4,7 @@ import { failureEvent } from '@ryokan/server/ha/runtime/failure-report.ts';
 import { finding } from '@ryokan/server/host/health-check.ts';
 import { eventOf, newFindingsMessage, summaryMessage } from '@ryokan/server/node/health/messages.ts';
 import { testEvent } from '@ryokan/server/notifications/send.ts';
-import { translateEvent } from '@ryokan/server/notifications/templates/wording.ts';
+import { translateEvent } from '@ryokan/server/notifications/templates/translation.ts';
 import { expect, test } from 'vitest';
 import { messages } from '../../packages/web/src/i18n/ja/messages.ts';
 

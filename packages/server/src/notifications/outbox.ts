@@ -35,7 +35,7 @@ import {
   writeQueued,
 } from './queue.ts';
 import { sendEvent, testEvent } from './send.ts';
-import { japaneseCatalog, wantsJapanese } from './templates/wording.ts';
+import { japaneseCatalog, wantsJapanese } from './templates/translation.ts';
 
 const pollIntervalMs = 20_000;
 /** The other documents that a delivery reads, for the addresses of users and the HTTP proxy. */

@@ -12,7 +12,8 @@ import { isHttpTarget, pairsOf, requestOf } from './http-request.ts';
 import type { NotificationEvent } from './match.ts';
 import { jsonEscape, truncate, urlEncode } from './template-helpers.ts';
 import { applyTemplates } from './templates/message-templates.ts';
-import { japaneseCatalog, translateEvent, wantsJapanese, wording } from './templates/wording.ts';
+import { japaneseCatalog, translateEvent, wantsJapanese } from './templates/translation.ts';
+import { wording } from './templates/wording.ts';
 
 export const testEvent = (target: string, node: string): NotificationEvent => ({
   severity: 'info',

@@ -1,38 +1,8 @@
-/** The subject and body of a notification, in English and in the language of a target. */
-import { pathToFileURL } from 'node:url';
-import { type AnyText, joinTexts, localize, type Text, textIn, withTexts } from '@ryokan/api/text.ts';
-import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
-import { installedPath } from '../../host/install-layout.ts';
-import { createLogger } from '../../host/log.ts';
+/** Builds the subject and body of a notification in a form that can be translated for each target. */
+import { type AnyText, joinTexts, type Text, withTexts } from '@ryokan/api/text.ts';
 import type { NotificationEvent } from '../match.ts';
 
-type Catalog = Readonly<Record<string, string>>;
 export type Wording = Pick<NotificationEvent, 'subject' | 'text' | 'texts'>;
-
-const maxSubjectLength = 150;
 
 export const wording = (subject: Text, lines: readonly AnyText[]): Wording =>
   withTexts({ subject, text: joinTexts([...lines, ''], '\n') });
-
-export const wantsJapanese = (target: Section): boolean => sectionValue(target, 'language') === 'ja';
-
-/** Loads the Web UI's translations, which the build bundles. Without them, notifications are still sent, in English. */
-export async function japaneseCatalog(): Promise<Catalog> {
-  try {
-    const loaded: { messages: Catalog } = await import(pathToFileURL(installedPath('messages-ja.js')).href);
-    return loaded.messages;
-  } catch (err) {
-    createLogger('notifications').warn({ err }, 'the Japanese messages cannot be loaded');
-    return {};
-  }
-}
-
-export function translateEvent(event: NotificationEvent, catalog: Catalog): NotificationEvent {
-  const translate = (key: 'subject' | 'text') => localize(textIn(event, key) ?? '', catalog);
-  const subject = translate('subject').replace(/\s+/g, ' ');
-  return {
-    ...event,
-    subject: subject.length > maxSubjectLength ? `${subject.slice(0, maxSubjectLength)}…` : subject,
-    text: translate('text'),
-  };
-}
