@@ -355,7 +355,10 @@ export const qemuVncproxy = defineMethod({
       Type.Boolean({ default: false, description: 'Return a random password instead of using the ticket.' }),
     ),
   }),
-  returns: ConsoleAccess,
+  returns: Type.Object({
+    ...ConsoleAccess.properties,
+    keyboard: Optional(Type.String({ description: 'Keyboard layout that the VM was started with.' })),
+  }),
   permission: consolePermission,
   proxyTo: 'node',
 });

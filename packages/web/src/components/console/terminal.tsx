@@ -9,6 +9,8 @@ import { describeError } from '../feedback/error-notice.tsx';
 import { ConsoleFrame } from './console-frame.tsx';
 import * as protocol from './terminal-protocol.ts';
 import { openTerminal } from './terminal-styles.ts';
+import { terminalData } from './touch-input.ts';
+import { TouchKeyboard } from './touch-keyboard.tsx';
 import { connectSoon, useReconnect } from './use-reconnect.ts';
 
 export interface TerminalAccess {
@@ -126,6 +128,13 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
             {t('console.pasteTerminal')}
           </Button>
           {actions}
+          <TouchKeyboard
+            isDisabled={!available || attempt.status !== 'connected'}
+            onInput={(input, held) => {
+              const term = terminal.current;
+              term?.input(terminalData(input, held, term.modes.applicationCursorKeysMode));
+            }}
+          />
         </>
       }
     >

@@ -1,22 +1,20 @@
 import RFB from '@novnc/novnc';
-import {
-  Button,
-  DropdownItem,
-  DropdownList,
-  TextArea,
-  ToggleGroup,
-  ToggleGroupItem,
-} from '@patternfly/react-core';
+import { Button, DropdownItem, DropdownList, ToggleGroup, ToggleGroupItem } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import { qemuVncproxy, qemuVncwebsocket } from '@ryokan/api/methods/qemu/qemu.ts';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
-import { Dialog } from '../dialog.tsx';
 import { DropdownMenu } from '../dropdown-menu.tsx';
 import { describeError } from '../feedback/error-notice.tsx';
+import { toast } from '../feedback/toasts.tsx';
 import { ConsoleFrame } from './console-frame.tsx';
-import { combinations, type Key, shift, strokesOf } from './keys.ts';
+import { type Chord, chordsOf, untypable } from './keyboard-layout.ts';
+import { combinations, type Key, namedKeys } from './keys.ts';
+import { PasteDialog } from './paste-dialog.tsx';
+import type { Modifier, TouchInput } from './touch-input.ts';
+import { TouchKeyboard } from './touch-keyboard.tsx';
+import { useGuestKeyboard } from './use-guest-keyboard.ts';
 import { connectSoon, useReconnect } from './use-reconnect.ts';
 import { consoleUrl } from './websocket-url.ts';
 
@@ -42,6 +40,10 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
   const [fit, setFit] = useState(true);
   const fitNow = useRef(fit);
   const [pasting, setPasting] = useState(false);
+  const [qemuLayout, setQemuLayout] = useState<string>();
+  const guestKeyboard = useGuestKeyboard(vmid, qemuLayout);
+  const { keyboard, layout } = guestKeyboard;
+  const typing = useRef(Promise.resolve());
   const { connected, lost, failed } = attempt;
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: a change of the attempt number must trigger a new connection
@@ -53,6 +55,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
     const open = async () => {
       const access = await api.call(qemuVncproxy, { node, vmid, websocket: true, 'generate-password': true });
       if (closed) return;
+      setQemuLayout(access.keyboard);
       screen = new RFB(element, consoleUrl(qemuVncwebsocket.path, { node, vmid }, access), {
         shared: true,
         credentials: { password: access.password ?? access.ticket },
@@ -99,10 +102,20 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
     fitNow.current = next;
     if (rfb.current) rfb.current.scaleViewport = next;
   };
-  const press = (keys: readonly Key[]) => {
-    for (const key of keys) rfb.current?.sendKey(key.keysym, key.code, true);
-    for (const key of [...keys].reverse()) rfb.current?.sendKey(key.keysym, key.code, false);
-    rfb.current?.focus();
+  const type = (chords: readonly Chord[]) => {
+    // The rest of a text must not reach the next connection, where the guest may show something else.
+    const screen = rfb.current;
+    typing.current = typing.current.then(async () => {
+      for (const chord of chords) if (screen && screen === rfb.current) await pressChord(screen, chord);
+    });
+    return typing.current;
+  };
+  const typeAndFocus = (chords: readonly Chord[]) => void type(chords).then(() => rfb.current?.focus());
+  const onTouchInput = (input: TouchInput, held: readonly Modifier[]) => {
+    const characters = 'text' in input ? untypable(input.text, keyboard) : '';
+    if (characters) toast({ variant: 'warning', title: t('console.untypable', { layout, characters }) });
+    const chords: Chord[] = 'text' in input ? chordsOf(input.text, keyboard) : [[namedKeys[input.key]]];
+    void type(chords.map((chord) => [...held.map((name) => namedKeys[name]), ...chord]));
   };
   const on = running && attempt.status === 'connected';
   return (
@@ -122,7 +135,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
           >
             Ctrl+Alt+Del
           </Button>
-          <KeyMenu isDisabled={!on} onChoose={press} />
+          <KeyMenu isDisabled={!on} onChoose={(keys) => typeAndFocus([keys])} />
           <Button variant="secondary" size="sm" isDisabled={!on} onClick={() => setPasting(true)}>
             {t('console.paste')}
           </Button>
@@ -131,33 +144,29 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
             <ToggleGroupItem text="1:1" isSelected={!fit} onChange={() => setScale(false)} />
           </ToggleGroup>
           {actions}
+          <TouchKeyboard isDisabled={!on} onInput={onTouchInput} />
         </>
       }
     >
       <div ref={target} className="ry-screen" data-testid="vnc-screen" />
       {pasting ? (
         <PasteDialog
+          {...guestKeyboard}
           onClose={() => setPasting(false)}
           onClipboard={(text) => rfb.current?.clipboardPasteFrom(text)}
-          onType={(text) => typeText(rfb.current, text)}
+          onType={(text) => typeAndFocus(chordsOf(text, keyboard))}
         />
       ) : null}
     </ConsoleFrame>
   );
 }
 
-/**
- * Types text with a short delay between keystrokes, because firmware and installers drop keys that arrive too
- * quickly.
- */
-async function typeText(screen: RFB | null, text: string): Promise<void> {
-  for (const stroke of strokesOf(text)) {
-    if (stroke.shift) screen?.sendKey(shift.keysym, shift.code, true);
-    screen?.sendKey(stroke.keysym, null);
-    if (stroke.shift) screen?.sendKey(shift.keysym, shift.code, false);
-    await new Promise((resolve) => setTimeout(resolve, 12));
-  }
-  screen?.focus();
+/** Presses the keys and then waits, because firmware and installers drop keys that arrive too quickly. */
+async function pressChord(screen: RFB, chord: Chord): Promise<void> {
+  for (const key of chord) screen.sendKey(key.keysym, key.code, true);
+  for (const key of [...chord].reverse()) screen.sendKey(key.releaseKeysym ?? key.keysym, key.code, false);
+  // QEMU passes on one key event per 10 ms, and drops events when its queue is full.
+  await new Promise((resolve) => setTimeout(resolve, 2 * chord.length * 11));
 }
 
 function KeyMenu({
@@ -186,56 +195,5 @@ function KeyMenu({
         </DropdownList>
       )}
     </DropdownMenu>
-  );
-}
-
-function PasteDialog(props: {
-  onClose: () => void;
-  onClipboard: (text: string) => void;
-  onType: (text: string) => void;
-}) {
-  const t = useT();
-  const [text, setText] = useState('');
-  return (
-    <Dialog
-      title={t('console.pasteTitle')}
-      about={t('console.pasteHelp')}
-      focus="#paste-text"
-      onClose={props.onClose}
-      buttons={
-        <>
-          <Button
-            isDisabled={!text}
-            onClick={() => {
-              props.onClose();
-              props.onType(text);
-            }}
-          >
-            {t('console.type')}
-          </Button>
-          <Button
-            variant="secondary"
-            isDisabled={!text}
-            onClick={() => {
-              props.onClose();
-              props.onClipboard(text);
-            }}
-          >
-            {t('console.setClipboard')}
-          </Button>
-          <Button variant="link" onClick={props.onClose}>
-            {t('action.cancel')}
-          </Button>
-        </>
-      }
-    >
-      <TextArea
-        id="paste-text"
-        aria-label={t('console.pasteTitle')}
-        value={text}
-        rows={6}
-        onChange={(_, value) => setText(value)}
-      />
-    </Dialog>
   );
 }

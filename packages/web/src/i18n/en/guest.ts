@@ -14,7 +14,7 @@ export const guest = {
   'console.off': 'Off',
   'console.paste': 'Paste text',
   'console.pasteHelp':
-    'Typing sends the text as key presses of a US keyboard and works with any guest. The clipboard requires an agent in the guest.',
+    'Typing sends the text as key presses and works with any guest. The clipboard requires an agent in the guest.',
   'console.pasteTerminal': 'Paste',
   'console.pasteTitle': 'Send text to the guest',
   'console.popup': 'Open console in a new window',
@@ -134,4 +134,7 @@ export const guest = {
   'summary.ofGuests_one': 'of {{count}} guest',
   'summary.ofGuests_other': 'of {{count}} guests',
   'summary.details': 'Details',
+  'console.keyboard': 'Keyboard',
+  'console.layout': 'Keyboard layout of the guest',
+  'console.untypable': 'The layout {{layout}} has no key for these characters: {{characters}}',
 } as const;

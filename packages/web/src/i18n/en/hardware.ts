@@ -124,7 +124,7 @@ export const hardware = {
   'options.hotplugHelp': 'Devices that can be changed while the guest is running.',
   'options.keyboard': 'Keyboard layout',
   'options.keyboardHelp':
-    'For VNC viewers that send characters instead of key codes. Not required for the console in the browser.',
+    'The layout that the guest uses. Applies to text pasted into the console, and to VNC viewers that send characters.',
   'options.kvm': 'KVM hardware virtualization',
   'options.kvmHelp': 'If disabled, the CPU is emulated, which is many times slower.',
   'options.localtime': 'Use local time for RTC',

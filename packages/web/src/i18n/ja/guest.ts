@@ -14,7 +14,7 @@ export const guest = {
   'console.off': 'オフ',
   'console.paste': 'テキストを貼り付け',
   'console.pasteHelp':
-    '「テキストを入力」は、US キーボードのキー入力としてテキストを送信するため、どのゲストでも使用できます。クリップボードには、ゲスト側のエージェントが必要です。',
+    '「テキストを入力」は、キー入力としてテキストを送信するため、どのゲストでも使用できます。クリップボードには、ゲスト側のエージェントが必要です。',
   'console.pasteTerminal': '貼り付け',
   'console.pasteTitle': 'ゲストにテキストを送信',
   'console.popup': '新しいウィンドウでコンソールを開く',
@@ -132,4 +132,7 @@ export const guest = {
   'summary.runningGuests': '実行中のゲスト',
   'summary.ofGuests_other': '全 {{count}} 台',
   'summary.details': '詳細',
+  'console.keyboard': 'キーボード',
+  'console.layout': 'ゲストのキーボードレイアウト',
+  'console.untypable': 'レイアウト {{layout}} では次の文字を入力できません: {{characters}}',
 } as const;

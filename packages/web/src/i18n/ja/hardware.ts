@@ -127,7 +127,7 @@ export const hardware = {
   'options.hotplugHelp': 'ゲストの実行中に変更できるデバイス。',
   'options.keyboard': 'キーボードレイアウト',
   'options.keyboardHelp':
-    'キーコードではなく文字を送信する VNC ビューア向けです。ブラウザのコンソールには不要です。',
+    'ゲストが使用しているレイアウトです。コンソールに貼り付けるテキストと、文字を送信する VNC ビューアに適用されます。',
   'options.kvm': 'KVM ハードウェア仮想化',
   'options.kvmHelp': '無効にすると CPU がエミュレートされ、大幅に遅くなります。',
   'options.localtime': 'RTC にローカル時刻を使用',

@@ -9,6 +9,7 @@ import { type ConsoleTarget, unixTarget } from '../../../console/sessions.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
+import { commandLine } from '../../../host/process/procfs.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { openConsole } from '../../open-console.ts';
@@ -43,11 +44,13 @@ export function qemuConsoleHandlers(table: HandlerTable, services: QemuDaemonSer
 
   const assertScreenAvailable = (vmid: number) => {
     readGuest(store, 'qemu', settings.node, vmid);
-    requireRunningVm(services, vmid);
+    return requireRunningVm(services, vmid);
   };
   const openScreen = async (params: ParamsOf<typeof qemuVncproxy>, call: Call) => {
     const { vmid } = params;
-    assertScreenAvailable(vmid);
+    // The options of the VM and the datacenter may have changed since the start.
+    const args = commandLine(assertScreenAvailable(vmid).pid);
+    const keyboard = args.findLast((_, index) => args[index - 1] === '-k');
     const { vnc } = qemuRunPaths(services.paths, vmid);
     const opened = open(call, vmid, unixTarget(vnc, false));
     // VNC passwords are limited to 8 characters. Clients that do not request a generated password use the
@@ -57,9 +60,14 @@ export function qemuConsoleHandlers(table: HandlerTable, services: QemuDaemonSer
     await qmp.execute('set_password', { protocol: 'vnc', password });
     await qmp.execute('expire_password', { protocol: 'vnc', time: `+${vncPasswordTtlSeconds}` });
     const { cert: pem } = services.certificate;
-    return { ...opened, cert: pem, ...(params['generate-password'] ? { password } : {}) };
+    return {
+      ...opened,
+      cert: pem,
+      ...(keyboard ? { keyboard } : {}),
+      ...(params['generate-password'] ? { password } : {}),
+    };
   };
-  table.on(qemuVncproxy, openScreen, { plan: ({ vmid }) => assertScreenAvailable(vmid) });
+  table.on(qemuVncproxy, openScreen, { plan: ({ vmid }) => void assertScreenAvailable(vmid) });
 
   const serialSocket = ({ vmid, serial }: ParamsOf<typeof qemuTermproxy>): string => {
     const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
