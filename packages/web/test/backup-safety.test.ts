@@ -54,6 +54,22 @@ test('a job without a selection is not listed as covering all guests, and can be
   });
 });
 
+test('editing a job sends what has changed and deletes what was cleared', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/tasks');
+    await editJob(page, { all: 1, exclude: '100', comment: 'old', 'prune-backups': { 'keep-last': 3 } });
+    await page.locator('#comment').fill('');
+    await page.locator('#guests').selectOption('all');
+    await page.locator('#enabled').uncheck();
+    expect(await saveJob(page)).toEqual({
+      schedule: '22:00',
+      all: '1',
+      enabled: '0',
+      delete: 'comment,exclude',
+    });
+  });
+});
+
 test('a job whose retention is set to 0 keeps all backups instead of following the storage', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/tasks');

@@ -27,6 +27,8 @@ export interface EditForm<M extends Method> {
   readonly values: Partial<ParamsOf<M>>;
   /** The parameters that update the object: the changed values, `delete` for the cleared ones, and `digest`. */
   readonly changes: Partial<ParamsOf<M>>;
+  /** Like `changes`, with parameters that the dialog computes from other state. */
+  changesWith(input: Input<M>): Partial<ParamsOf<M>>;
   readonly isChanged: boolean;
 }
 
@@ -58,6 +60,8 @@ export function useEditForm<M extends Method>(
     set,
     values: parametersOf(method, { ...fallback, ...edits }) as Partial<ParamsOf<M>>,
     changes: changes as Partial<ParamsOf<M>>,
+    changesWith: (input) =>
+      updateOf(method, opened, fallback, { ...edits, ...input }) as Partial<ParamsOf<M>>,
     isChanged: Object.keys(changes).some((name) => name !== 'digest'),
   };
 }

@@ -1,5 +1,4 @@
 import { digestMismatch } from '@ryokan/api/errors.ts';
-import { useState } from 'react';
 
 export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
@@ -8,12 +7,6 @@ export const changedValues = <T extends object>(initial: T, values: T): Partial<
   Object.fromEntries(
     Object.entries(values).filter(([key, value]) => !isSame(value, initial[key as keyof T])),
   ) as Partial<T>;
-
-/** Returns the values that the user has changed since the dialog opened. */
-export function useChangedValues<T extends object>(values: T): Partial<T> {
-  const [initial] = useState(values);
-  return changedValues(initial, values);
-}
 
 /**
  * For dialogs that are opened from a list without a digest. Returns the digest of `current` as a parameter, and

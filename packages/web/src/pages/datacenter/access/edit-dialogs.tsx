@@ -8,11 +8,11 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
-import { useChangedValues } from '../changed-values.ts';
 
 type User = ResultOf<typeof userList>[number];
 type Group = ResultOf<typeof groupList>[number];
@@ -40,26 +40,21 @@ function endOf(day: string): number | undefined {
 
 export function EditUserDialog({ user, onClose }: { user: User; onClose: () => void }) {
   const t = useT();
-  const [values, setValues] = useState({
-    firstname: user.firstname ?? '',
-    lastname: user.lastname ?? '',
-    email: user.email ?? '',
-    groups: user.groups ?? '',
-    comment: user.comment ?? '',
-  });
-  const [enable, setEnable] = useState(user.enable !== 0);
+  const form = useEditForm(userUpdate, user, { enable: true });
   const [day, setDay] = useState(dayOf(user.expire));
   const expire = endOf(day);
   const isRoot = user.userid === 'root@pam';
-  const changes = useChangedValues({ ...values, enable });
-  const field = (key: keyof typeof values, label: string, help?: string) => (
+  const field = (
+    key: 'firstname' | 'lastname' | 'email' | 'groups' | 'comment',
+    label: string,
+    help?: string,
+  ) => (
     <TextField
       id={`user-${key}`}
+      {...form.text(key)}
       name={key === 'groups' ? [key, 'access.noGroup'] : key}
       label={label}
       help={help}
-      value={values[key]}
-      onChange={(value) => setValues({ ...values, [key]: value })}
     />
   );
   return (
@@ -72,16 +67,14 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
       onSubmit={async () => {
         const isExpiryUnchanged = day === dayOf(user.expire);
         await api.call(userUpdate, {
+          ...form.changes,
           userid: user.userid,
-          ...changes,
           ...(isExpiryUnchanged || expire === undefined ? {} : { expire }),
         });
         await invalidate(userList, groupList);
       }}
     >
-      {isRoot ? null : (
-        <CheckField id="user-enable" label={t('access.mayLogIn')} value={enable} onChange={setEnable} />
-      )}
+      {isRoot ? null : <CheckField id="user-enable" label={t('access.mayLogIn')} {...form.flag('enable')} />}
       {field('lastname', t('access.lastname'))}
       {field('firstname', t('access.firstname'))}
       {field('email', t('access.email'))}

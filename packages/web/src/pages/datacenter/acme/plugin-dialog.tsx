@@ -9,11 +9,11 @@ import {
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { useChangedValues } from '../changed-values.ts';
 
 export type PluginRow = ResultOf<typeof acmePluginGet>;
 
@@ -23,21 +23,19 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
   const t = useT();
   const providers = useCall(acmeChallengeSchema, {}).data?.filter(({ type }) => type === 'dns');
   const [id, setId] = useState(row?.plugin ?? '');
-  const [provider, setProvider] = useState(row?.api ?? '');
+  const form = useEditForm(acmePluginUpdate, row, { 'validation-delay': 30 });
+  const provider = form.text('api').value;
   const [data, setData] = useState('');
-  const [delay, setDelay] = useState(String(row?.['validation-delay'] ?? 30));
-  const [enabled, setEnabled] = useState(!row?.disable);
   const selected = providers?.find((candidate) => candidate.id === provider);
   const fields = Object.entries(selected?.schema.fields ?? {});
   const storedKeys = row?.['data-keys'] ?? [];
-  const changed = useChangedValues({ api: provider, 'validation-delay': Number(delay), disable: !enabled });
   const save = async () => {
     const values = {
+      ...form.changes,
       id: id.trim(),
-      ...changed,
       ...(data.trim() === '' ? {} : { data: toBase64(data) }),
     };
-    if (row) await api.call(acmePluginUpdate, { ...values, digest: row.digest });
+    if (row) await api.call(acmePluginUpdate, values);
     else await api.call(acmePluginCreate, { ...values, type: 'dns' });
     await invalidate(acmePluginList);
   };
@@ -46,7 +44,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       title={row ? t('certs.editOf', { name: row.plugin }) : t('certs.addPlugin')}
       submit={t(row ? 'action.save' : 'certs.addPlugin')}
       rules={rulesOf(acmePluginCreate, 'data')}
-      ready={id.trim() !== '' && provider !== '' && /^\d+$/.test(delay)}
+      ready={id.trim() !== '' && provider !== '' && /^\d+$/.test(form.text('validation-delay').value)}
       onClose={onClose}
       onSubmit={save}
     >
@@ -55,12 +53,10 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       )}
       <SelectField
         id="plugin-provider"
-        name="api"
         label={t('certs.provider')}
         required
         problem={providers?.length === 0 ? t('certs.noProviders') : undefined}
-        value={provider}
-        onChange={setProvider}
+        {...form.text('api')}
         choices={[
           ...(selected ? [] : [{ value: provider, label: provider || t('certs.chooseProvider') }]),
           ...(providers ?? []).map(({ id: value, name }) => ({ value, label: `${name} (${value})` })),
@@ -89,16 +85,14 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       />
       <NumberField
         id="plugin-delay"
-        name="validation-delay"
         required
         label={t('certs.delay')}
         help={t('certs.delayHelp')}
         min={0}
         max={172_800}
-        value={delay}
-        onChange={setDelay}
+        {...form.text('validation-delay')}
       />
-      <CheckField id="plugin-enabled" label={t('certs.enabled')} value={enabled} onChange={setEnabled} />
+      <CheckField id="plugin-enabled" label={t('certs.enabled')} {...form.invertedFlag('disable')} />
     </FormDialog>
   );
 }

@@ -14,13 +14,14 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
-import { type BackupMode, backupModes, modeHelp, modeNames } from '../../guest/backups/modes.ts';
-import { isSame, useChangedValues } from '../changed-values.ts';
+import { backupModes, modeHelp, modeNames } from '../../guest/backups/modes.ts';
+import { isSame } from '../changed-values.ts';
 import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';
 import { type BackupStorage, backupStoragesIn, holdsDisks, nodesToAsk } from './backup-storages.ts';
 import {
@@ -63,22 +64,25 @@ export function BackupJobDialog(props: {
   const nodeNames = useNodeNames();
   const { rows } = useResources();
   const storages = backupStoragesIn(rows);
-  const [chosen, setStorage] = useState(job && String(job.storage ?? ''));
+  const form = useEditForm(backupJobUpdate, job, {
+    schedule: '22:00',
+    enabled: true,
+    'boot-test': 'off',
+    ...(job ? {} : { storage: storages[0]?.storage, mode: 'snapshot', 'repeat-missed': true }),
+  });
+  const storage = form.text('storage').value;
+  const node = form.text('node').value;
+  const schedule = form.text('schedule').value.trim();
+  const copyTo = form.text('copy-to').value;
+  const mode = backupModes.find((option) => option === form.text('mode').value);
   // A job without a storage writes to its `dumpdir`, or to the default destination of each node.
   const otherDestination =
     job && job.storage === undefined
       ? [{ value: '', label: String(job.dumpdir ?? t('backupJob.nodeDefault')) }]
       : [];
-  const [node, setNode] = useState(job?.node ?? '');
-  const [schedule, setSchedule] = useState(job?.schedule ?? '22:00');
   const [guests, setGuests] = useState<GuestSelection>(() =>
     vmid === undefined ? selectionOf(job) : { ...selectionOf(undefined), mode: 'some', ids: String(vmid) },
   );
-  const [mode, setMode] = useState(job ? (job.mode as BackupMode | undefined) : 'snapshot');
-  const [comment, setComment] = useState(job?.comment ?? '');
-  const [enabled, setEnabled] = useState(job?.enabled !== 0);
-  const [repeats, setRepeats] = useState(job ? job['repeat-missed'] === 1 : true);
-  const [test, setTest] = useState<Test>((job?.['boot-test'] as Test | undefined) ?? 'off');
   const [enteredKeep, setKeep] = useState<Readonly<Record<string, string>> | undefined>(() => {
     if (!job) return undefined;
     const saved = Object.entries(job['prune-backups'] ?? {});
@@ -87,16 +91,15 @@ export function BackupJobDialog(props: {
     if (saved.length > 0 && counts.length === 0) return { 'keep-last': '0' };
     return Object.fromEntries(counts.map(([key, value]) => [key, String(value)]));
   });
-  const [copyTo, setCopyTo] = useState(String(job?.['copy-to'] ?? ''));
   // A job from the CLI may only verify, without a boot test. Its checkbox stays visible, so that saving keeps it.
   const offersTestsOnly =
-    test !== 'off' || (Number(job?.['test-only']) === 1 && (job?.['boot-test'] ?? 'off') === 'off');
+    form.text('boot-test').value !== 'off' ||
+    (Number(job?.['test-only']) === 1 && (job?.['boot-test'] ?? 'off') === 'off');
   const [testsOnly, setTestsOnly] = useShownState(
     offersTestsOnly,
     Boolean(Number(job?.['test-only'] ?? 0)),
     false,
   );
-  const storage = chosen ?? storages[0]?.storage ?? '';
   const destination = storages.find((entry) => entry.storage === storage);
   const warning = useStorageWarning(destination, guests, node || undefined);
   const copyTargets = useCopyTargets(storage, copyTo);
@@ -112,36 +115,28 @@ export function BackupJobDialog(props: {
   );
   const keep = enteredKeep ?? (proposal === 'apply' ? proposedRetention : {});
   const retention = retentionOf(keep);
-  const values = {
-    ...(storage === '' ? {} : { storage }),
-    enabled,
-    'repeat-missed': repeats,
-    'boot-test': test,
-    'test-only': offersTestsOnly && testsOnly,
-    ...(mode === undefined ? {} : { mode }),
-    ...(node === '' ? {} : { node }),
-    ...(copyTo ? { 'copy-to': copyTo } : {}),
-    ...(comment.trim() ? { comment: comment.trim() } : {}),
-    ...(retention ? { 'prune-backups': retention } : {}),
-  };
+  const [initialRetention] = useState(retention);
   const selection = selectionParams(guests);
-  const changes = useChangedValues(values);
   const save = async () => {
     if (job) {
       const reselects = !isSame(selection, selectionParams(selectionOf(job)));
       if (reselects) await assertSameSelection(job);
-      const gone = [
-        ...(['comment', 'node', 'prune-backups', 'copy-to'] as const).filter((key) => !(key in values)),
-        ...(reselects ? selection.gone : []),
-      ].filter((key) => job[key]);
-      await api.call(backupJobUpdate, {
-        id: job.id,
-        schedule: schedule.trim(),
-        ...changes,
-        ...(reselects ? selection.params : {}),
-        ...(gone.length > 0 ? { delete: gone.join(',') } : {}),
+      const changes = form.changesWith({
+        'test-only': testsOnly,
+        ...(retention === initialRetention ? {} : { 'prune-backups': retention }),
+        ...(reselects ? { exclude: selection.exclude ?? '' } : {}),
       });
-    } else await api.call(backupJobCreate, { schedule: schedule.trim(), ...values, ...selection.params });
+      await api.call(backupJobUpdate, { ...changes, ...(reselects ? selection : {}), id: job.id, schedule });
+    } else {
+      const pruning = retention ? { 'prune-backups': retention } : {};
+      await api.call(backupJobCreate, {
+        ...form.values,
+        ...selection,
+        ...pruning,
+        schedule,
+        'test-only': testsOnly,
+      });
+    }
     await invalidate(backupJobs, guestsNotBackedUp, guestBackupStates);
   };
   return (
@@ -163,8 +158,7 @@ export function BackupJobDialog(props: {
             : undefined
         }
         warning={warning}
-        value={storage}
-        onChange={setStorage}
+        {...form.text('storage')}
         choices={[
           ...otherDestination,
           ...storages.map(({ storage: name, nodes }) => ({
@@ -176,15 +170,14 @@ export function BackupJobDialog(props: {
           })),
         ]}
       />
-      <ScheduleField id="schedule" value={schedule} onChange={setSchedule} suggestions={schedules} />
+      <ScheduleField id="schedule" {...form.text('schedule')} suggestions={schedules} />
       <GuestSelectionFields value={guests} onChange={setGuests} />
-      {job?.node ? <JobNodeField value={node} onChange={setNode} selection={guests} /> : null}
+      {job?.node ? <JobNodeField {...form.text('node')} selection={guests} /> : null}
       <SelectField
         id="mode"
         label={t('backup.mode')}
         help={mode === undefined ? t('backupJob.nodeDefaultMode') : t(modeHelp[mode])}
-        value={mode ?? ''}
-        onChange={(value) => setMode(backupModes.find((option) => option === value))}
+        {...form.text('mode')}
         choices={[
           ...(job && job.mode === undefined ? [{ value: '', label: t('backupJob.nodeDefault') }] : []),
           ...backupModes.map((option) => ({ value: option, label: t(modeNames[option]) })),
@@ -214,8 +207,7 @@ export function BackupJobDialog(props: {
           id="copy-to"
           label={t('backupJob.copyTo')}
           help={t('backupJob.copyToHelp')}
-          value={copyTo}
-          onChange={setCopyTo}
+          {...form.text('copy-to')}
           choices={[{ value: '', label: t('backupJob.copyNowhere') }, ...copyTargets]}
         />
       ) : null}
@@ -223,8 +215,7 @@ export function BackupJobDialog(props: {
         id="boot-test"
         label={t('backupJob.test')}
         help={t('backupJob.testHelp')}
-        value={test}
-        onChange={(value) => setTest(value as Test)}
+        {...form.text('boot-test')}
         choices={(Object.keys(tests) as Test[]).map((option) => ({ value: option, label: t(tests[option]) }))}
       />
       {!offersTestsOnly ? null : (
@@ -240,11 +231,10 @@ export function BackupJobDialog(props: {
         id="repeat"
         label={t('backupJob.repeat')}
         help={t('backupJob.repeatHelp')}
-        value={repeats}
-        onChange={setRepeats}
+        {...form.flag('repeat-missed')}
       />
-      <TextField id="comment" label={t('access.comment')} value={comment} onChange={setComment} />
-      <CheckField id="enabled" label={t('backupJob.enabled')} value={enabled} onChange={setEnabled} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
+      <CheckField id="enabled" label={t('backupJob.enabled')} {...form.flag('enabled')} />
     </FormDialog>
   );
 }

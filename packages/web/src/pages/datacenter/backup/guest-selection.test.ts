@@ -11,16 +11,25 @@ import {
 const job = (selection: object) => ({ id: 'x', type: 'vzdump', enabled: 1, ...selection }) as BackupJob;
 
 it('converts each selection mode from a job to API parameters', () => {
-  for (const [selection, params, gone] of [
-    [{ all: 1 }, { all: true }, ['exclude']],
-    [{ vmid: '100,101' }, { vmid: '100,101' }, ['exclude']],
-    [{ all: 1, exclude: '100,101' }, { all: true, exclude: '100,101' }, []],
-    [{ tags: 'db,prod' }, { tags: 'db,prod' }, ['exclude']],
-    [{ pool: 'web' }, { pool: 'web' }, ['exclude']],
-    [{ pool: 'web', exclude: '100' }, { pool: 'web', exclude: '100' }, []],
-    [{ tags: 'db', exclude: '100,101' }, { tags: 'db', exclude: '100,101' }, []],
+  for (const [selection, params] of [
+    [{ all: 1 }, { all: true }],
+    [{ vmid: '100,101' }, { vmid: '100,101' }],
+    [
+      { all: 1, exclude: '100,101' },
+      { all: true, exclude: '100,101' },
+    ],
+    [{ tags: 'db,prod' }, { tags: 'db,prod' }],
+    [{ pool: 'web' }, { pool: 'web' }],
+    [
+      { pool: 'web', exclude: '100' },
+      { pool: 'web', exclude: '100' },
+    ],
+    [
+      { tags: 'db', exclude: '100,101' },
+      { tags: 'db', exclude: '100,101' },
+    ],
   ] as const) {
-    expect(selectionParams(selectionOf(job(selection)))).toEqual({ params, gone });
+    expect(selectionParams(selectionOf(job(selection)))).toEqual(params);
   }
 });
 

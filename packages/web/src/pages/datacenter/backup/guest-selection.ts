@@ -88,28 +88,27 @@ export function changeToInclude(
   return rest.length > 0 ? { exclude: rest.join(',') } : { all: true, delete: 'exclude' };
 }
 
-interface SelectionUpdate {
-  readonly params: { all?: true; vmid?: string; exclude?: string; pool?: string; tags?: string };
-  /** Options to delete from an existing job. */
-  readonly gone: readonly 'exclude'[];
-}
-
 /** Converts the selection to API parameters. */
-export function selectionParams(selection: GuestSelection): SelectionUpdate {
+export function selectionParams(selection: GuestSelection): {
+  all?: true;
+  vmid?: string;
+  exclude?: string;
+  pool?: string;
+  tags?: string;
+} {
   const ids = idsIn(selection).join(',');
   const exclude = excludedIn(selection).join(',');
-  const withExcluded = (params: SelectionUpdate['params']): SelectionUpdate =>
-    exclude === '' ? { params, gone: ['exclude'] } : { params: { ...params, exclude }, gone: [] };
+  const excluded = exclude === '' ? {} : { exclude };
   switch (selection.mode) {
     case 'some':
-      return withExcluded({ vmid: ids });
+      return { vmid: ids, ...excluded };
     case 'pool':
-      return withExcluded({ pool: selection.pool });
+      return { pool: selection.pool, ...excluded };
     case 'tags':
-      return withExcluded({ tags: tagsIn(selection).join(',') });
+      return { tags: tagsIn(selection).join(','), ...excluded };
     case 'others':
-      return { params: { all: true, exclude: ids }, gone: [] };
+      return { all: true, exclude: ids };
     default:
-      return { params: { all: true }, gone: ['exclude'] };
+      return { all: true };
   }
 }

@@ -4,6 +4,7 @@ import { useNodeNames } from '../../../api/hooks.ts';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { RowButton } from '../../../components/tables/value-table.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -18,7 +19,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   const nodes = useNodeNames();
   const [kind, setKind] = useState<MappingKind>(row?.kind ?? 'pci');
   const [id, setId] = useState(row?.id ?? '');
-  const [description, setDescription] = useState(row?.description ?? '');
+  const { methods } = mappingKinds[kind];
+  const form = useEditForm(methods.update, row);
   const [mdev, setMdev] = useShownState(kind === 'pci', row?.mdev ?? false);
   const [map, setMap] = useState<readonly string[]>(row?.map ?? []);
   const [chosenNode, setNode] = useState('');
@@ -28,14 +30,17 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   const node = chosenNode || (nodes[0] ?? '');
   const allEntries = draft === '' ? map : [...map, draft];
   const save = async () => {
-    await saveMapping(row, { kind, id: id.trim(), description: description.trim(), mdev, map: allEntries });
+    const flag = kind === 'pci' && mdev !== row?.mdev ? { mdev } : {};
+    const values = { ...form.changes, ...flag, id: id.trim(), map: [...allEntries] };
+    if (row) await api.call(methods.update, values);
+    else await api.call(methods.create, values);
     await invalidate(...mappingLists);
   };
   return (
     <FormDialog
       title={row ? t('mappings.edit', { name: row.id }) : t('mappings.add')}
       submit={row ? t('action.save') : t('access.add')}
-      rules={rulesOf(mappingKinds[kind].methods.create)}
+      rules={rulesOf(methods.create)}
       ready={id.trim() !== '' && allEntries.length > 0}
       onClose={onClose}
       onSubmit={save}
@@ -64,12 +69,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
           />
         </>
       )}
-      <TextField
-        id="mapping-description"
-        label={t('access.comment')}
-        value={description}
-        onChange={setDescription}
-      />
+      <TextField id="mapping-description" label={t('access.comment')} {...form.text('description')} />
       {map.length === 0 ? null : (
         <ul aria-label={t('mappings.entries')}>
           {map.map((text) => (
@@ -130,19 +130,4 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
       ) : null}
     </FormDialog>
   );
-}
-
-async function saveMapping(
-  row: MappingRow | undefined,
-  { kind, id, description, mdev, map }: Pick<MappingRow, 'kind' | 'id' | 'description' | 'mdev' | 'map'>,
-): Promise<void> {
-  const { methods } = mappingKinds[kind];
-  const values = { id, map: [...map], ...(description === '' ? {} : { description }) };
-  const full = kind === 'pci' && mdev !== row?.mdev ? { ...values, mdev } : values;
-  if (!row) return void (await api.call(methods.create, full));
-  await api.call(methods.update, {
-    ...full,
-    ...(description === '' && row.description !== '' ? { delete: 'description' } : {}),
-    ...(row.digest === undefined ? {} : { digest: row.digest }),
-  });
 }

@@ -7,6 +7,8 @@ import {
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
+import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -20,23 +22,11 @@ const schedules = ['hourly', 'daily', '2:30', 'mon..fri 22:00', '8..18:0/30', 's
 /** Options that a job can override. The realm's settings apply when they are unset. */
 const overrideKeys = ['scope', 'enable-new', 'remove-vanished'] as const;
 
-interface Draft {
-  readonly realm: string;
-  readonly schedule: string;
-  readonly enabled: boolean;
-  readonly comment: string;
-  /** The job's sync options, or undefined to use the realm's settings. */
-  readonly overrides: SyncChoice | undefined;
-}
-
-function draftOf(job: SyncJob | undefined): Draft {
-  if (!job) return { realm: '', schedule: 'daily', enabled: true, comment: '', overrides: undefined };
-  const { realm, schedule, enabled, comment = '', scope = 'both', 'remove-vanished': removed = 'none' } = job;
-  const remove = new Set(removed.split(';'));
-  const own = overrideKeys.some((key) => job[key] !== undefined)
-    ? { scope, enableNew: job['enable-new'] !== 0, remove }
-    : undefined;
-  return { realm, schedule, enabled: enabled === 1, comment, overrides: own };
+/** Returns the job's own sync options, or undefined if it uses the realm's settings. */
+function overridesOf(job: SyncJob | undefined): SyncChoice | undefined {
+  if (!job || overrideKeys.every((key) => job[key] === undefined)) return undefined;
+  const { scope = 'both', 'remove-vanished': removed = 'none' } = job;
+  return { scope, enableNew: job['enable-new'] !== 0, remove: new Set(removed.split(';')) };
 }
 
 /** Returns an unused job ID, such as `sync-corp` or `sync-corp-2`. */
@@ -49,45 +39,35 @@ function unusedJobId(realm: string, jobs: readonly SyncJob[]): string {
   }
 }
 
-async function save(job: SyncJob | undefined, draft: Draft, jobs: readonly SyncJob[]): Promise<void> {
-  const { realm, schedule, enabled, comment, overrides: own } = draft;
-  // A job may override only some options. The form shows defaults for the others, which must stay unset.
-  const before = draftOf(job).overrides;
-  const overrides = own && !isSame(syncParams(own), before && syncParams(before)) ? syncParams(own) : {};
-  const settings = { schedule: schedule.trim(), enabled, ...overrides };
-  if (!job) {
-    const about = comment === '' ? {} : { comment };
-    await api.call(realmSyncJobCreate, { id: unusedJobId(realm, jobs), realm, ...settings, ...about });
-  } else {
-    const unset = [...(own ? [] : overrideKeys.filter((key) => job[key] !== undefined))];
-    const removed = [...unset, ...(comment === '' && job.comment !== undefined ? ['comment'] : [])];
-    await api.call(realmSyncJobUpdate, {
-      id: job.id,
-      ...settings,
-      ...(comment === '' ? {} : { comment }),
-      ...(removed.length === 0 ? {} : { delete: removed.join(',') }),
-    });
-  }
-  await invalidate(realmSyncJobs);
-}
-
 /** Dialog for adding or editing a scheduled sync job. Shows when the job would run next. */
 export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; onClose: () => void }) {
   const t = useT();
-  const [{ job, jobs }] = useState(props);
-  const [draft, setDraft] = useState(() => draftOf(job));
+  const [job] = useState(props.job);
+  const form = useEditForm(realmSyncJobUpdate, job, { schedule: 'daily', enabled: true });
+  const schedule = form.text('schedule').value.trim();
+  const [overrides, setOverrides] = useState(() => overridesOf(job));
   const { data: realms = [] } = useCall(accessRealms, {});
   const directories = realms.filter(({ type }) => isDirectory(type)).map(({ realm }) => realm);
-  const realm = draft.realm || (directories[0] ?? '');
-  const set = (change: Partial<Draft>) => setDraft({ ...draft, ...change });
+  const [realm, setRealm] = useChoice(job ? [job.realm] : directories);
+  const save = async () => {
+    // A job may override only some options. The form shows defaults for the others, which must stay unset.
+    const before = overridesOf(job);
+    const own =
+      overrides && !isSame(syncParams(overrides), before && syncParams(before)) ? syncParams(overrides) : {};
+    const changes = form.changesWith(overrides ? {} : { scope: '', 'enable-new': '', 'remove-vanished': '' });
+    const id = job?.id ?? unusedJobId(realm, props.jobs);
+    if (job) await api.call(realmSyncJobUpdate, { ...changes, ...own, id, schedule });
+    else await api.call(realmSyncJobCreate, { ...form.values, ...own, id, schedule, realm });
+    await invalidate(realmSyncJobs);
+  };
   return (
     <FormDialog
       wide
       title={job ? t('realms.job.edit', { id: job.id }) : t('realms.job.add')}
       submit={t(job ? 'action.save' : 'access.add')}
-      ready={realm !== '' && isSchedule(draft.schedule)}
+      ready={realm !== '' && isSchedule(schedule)}
       onClose={props.onClose}
-      onSubmit={() => save(job, { ...draft, realm }, jobs)}
+      onSubmit={save}
     >
       <SelectField
         id="job-realm"
@@ -95,37 +75,20 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         value={realm}
         disabled={job !== undefined}
         help={directories.length === 0 ? t('realms.job.noDirectory') : null}
-        onChange={(value) => set({ realm: value })}
+        onChange={setRealm}
         choices={(job ? [job.realm] : directories).map((name) => ({ value: name, label: name }))}
       />
-      <ScheduleField
-        id="job-schedule"
-        value={draft.schedule}
-        suggestions={schedules}
-        onChange={(schedule) => set({ schedule })}
-      />
-      <CheckField
-        id="job-enabled"
-        label={t('realms.job.enabled')}
-        value={draft.enabled}
-        onChange={(enabled) => set({ enabled })}
-      />
-      <TextField
-        id="job-comment"
-        label={t('access.comment')}
-        value={draft.comment}
-        onChange={(comment) => set({ comment })}
-      />
+      <ScheduleField id="job-schedule" suggestions={schedules} {...form.text('schedule')} />
+      <CheckField id="job-enabled" label={t('realms.job.enabled')} {...form.flag('enabled')} />
+      <TextField id="job-comment" label={t('access.comment')} {...form.text('comment')} />
       <CheckField
         id="job-own"
         label={t('realms.job.own')}
         help={t('realms.job.ownHelp')}
-        value={draft.overrides !== undefined}
-        onChange={(on) => set({ overrides: on ? defaultSyncChoice : undefined })}
+        value={overrides !== undefined}
+        onChange={(on) => setOverrides(on ? defaultSyncChoice : undefined)}
       />
-      {draft.overrides ? (
-        <SyncOptions value={draft.overrides} onChange={(own) => set({ overrides: own })} />
-      ) : null}
+      {overrides ? <SyncOptions value={overrides} onChange={setOverrides} /> : null}
     </FormDialog>
   );
 }

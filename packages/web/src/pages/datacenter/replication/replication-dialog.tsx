@@ -4,18 +4,18 @@ import {
   replicationRead,
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
-import { useState } from 'react';
 import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type Guest, isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { digestIfUnchanged, useChangedValues } from '../changed-values.ts';
+import { digestIfUnchanged } from '../changed-values.ts';
 import type { ReplicationJob } from './job-state.tsx';
 import { localStoragesOf } from './local-storages.ts';
 
@@ -35,9 +35,7 @@ export default function ReplicationDialog(props: {
     .filter(isGuest)
     .filter((candidate) => !candidate.template && candidate.vmid === (vmid ?? candidate.vmid));
   const [chosen, setChosen] = useChoice(guests.map((candidate) => String(candidate.vmid)));
-  const [schedule, setSchedule] = useState(job?.schedule ?? defaultSchedule);
-  const [rate, setRate] = useState(job?.rate === undefined ? '' : String(job.rate));
-  const [enabled, setEnabled] = useState(!job?.disable);
+  const form = useEditForm(replicationUpdate, job, { schedule: defaultSchedule });
   const guest = job ? undefined : guests.find((candidate) => String(candidate.vmid) === chosen);
   const own = jobs.filter((other) => other.guest === guest?.vmid);
   const others = useNodeNames().filter((name) => name !== guest?.node);
@@ -47,23 +45,19 @@ export default function ReplicationDialog(props: {
     nodes,
     nodes.find((name) => warningFor(name) === undefined),
   );
-  const changes = useChangedValues({ schedule, rate, enabled });
   const save = async () => {
-    if (job && Object.keys(changes).length === 0) return;
-    const common = { schedule: schedule.trim(), disable: !enabled };
-    const limit = rate.trim() === '' ? {} : { rate: Number(rate) };
     if (job) {
-      const removed = rate.trim() === '' && job.rate !== undefined ? { delete: 'rate' } : {};
+      if (!form.isChanged) return;
       const current = await api.call(replicationRead, { id: job.id });
       const digest = digestIfUnchanged(current, {
         schedule: job.schedule,
         rate: job.rate,
         disable: job.disable,
       });
-      await api.call(replicationUpdate, { id: job.id, ...common, ...limit, ...removed, ...digest });
+      await api.call(replicationUpdate, { ...form.changes, id: job.id, ...digest });
     } else if (guest) {
       const id = `${guest.vmid}-${Math.max(-1, ...own.map(({ jobnum }) => jobnum)) + 1}`;
-      await api.call(replicationCreate, { id, target, ...common, ...limit });
+      await api.call(replicationCreate, { ...form.values, id, target });
     }
     await invalidate(replicationList);
   };
@@ -76,7 +70,10 @@ export default function ReplicationDialog(props: {
     <FormDialog
       title={job ? t('replication.edit', { id: job.id }) : addTitle}
       submit={job ? t('action.save') : t('access.add')}
-      ready={isSchedule(schedule) && (job !== undefined || (guest !== undefined && target !== ''))}
+      ready={
+        isSchedule(form.text('schedule').value) &&
+        (job !== undefined || (guest !== undefined && target !== ''))
+      }
       checking={isLoading}
       onClose={onClose}
       onSubmit={save}
@@ -110,8 +107,7 @@ export default function ReplicationDialog(props: {
       )}
       <ScheduleField
         id="replication-schedule"
-        value={schedule}
-        onChange={setSchedule}
+        {...form.text('schedule')}
         suggestions={['*/5', defaultSchedule, 'hourly', '2:30']}
       />
       <NumberField
@@ -120,14 +116,12 @@ export default function ReplicationDialog(props: {
         help={t('replication.rateHelp')}
         unit="MB/s"
         min={1}
-        value={rate}
-        onChange={setRate}
+        {...form.text('rate')}
       />
       <CheckField
         id="replication-enabled"
         label={t('replication.enabled')}
-        value={enabled}
-        onChange={setEnabled}
+        {...form.invertedFlag('disable')}
       />
     </FormDialog>
   );

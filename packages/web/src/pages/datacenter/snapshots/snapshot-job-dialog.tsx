@@ -7,6 +7,7 @@ import {
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -32,35 +33,26 @@ function countsIn(retention: string): Readonly<Record<string, string>> {
 export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefined; onClose: () => void }) {
   const t = useT();
   const [id, setId] = useState(job?.id ?? '');
-  const [schedule, setSchedule] = useState(job?.schedule ?? '*/6:00');
+  const form = useEditForm(snapshotJobUpdate, job, {
+    schedule: '*/6:00',
+    enabled: true,
+    'repeat-missed': true,
+  });
+  const schedule = form.text('schedule').value.trim();
   const [guests, setGuests] = useState(() => selectionOf(job));
   const [keep, setKeep] = useState(() => countsIn(job?.retention ?? 'keep-last=4,keep-daily=3'));
-  const [comment, setComment] = useState(job?.comment ?? '');
-  const [repeats, setRepeats] = useState(job?.['repeat-missed'] !== 0);
-  const [enabled, setEnabled] = useState(job?.enabled !== 0);
   const retention = retentionOf(keep);
-  const { params, gone } = selectionParams(guests);
+  const params = selectionParams(guests);
   const limits = useSnapshotLimits(params, isSelectionComplete(guests));
   const isValidId = /^[a-z][\w-]{1,63}$/i.test(id);
   const save = async () => {
-    const text = comment.trim();
-    const values = {
-      id,
-      schedule: schedule.trim(),
-      retention,
-      enabled,
-      'repeat-missed': repeats,
-      ...params,
-      ...(text ? { comment: text } : {}),
-    };
-    const removed = [...gone, ...(text ? [] : ['comment'])].join(',');
+    const values = { id, schedule, retention, ...params };
     if (job)
       await api.call(snapshotJobUpdate, {
+        ...form.changesWith({ exclude: params.exclude ?? '' }),
         ...values,
-        digest: job.digest,
-        ...(removed ? { delete: removed } : {}),
       });
-    else await api.call(snapshotJobCreate, values);
+    else await api.call(snapshotJobCreate, { ...form.values, ...values });
     await invalidate(snapshotJobs);
   };
   return (
@@ -86,15 +78,15 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
         value={id}
         onChange={(value) => setId(value.trim())}
       />
-      <ScheduleField id="schedule" value={schedule} onChange={setSchedule} suggestions={schedules} />
+      <ScheduleField id="schedule" {...form.text('schedule')} suggestions={schedules} />
       <GuestSelectionFields value={guests} onChange={setGuests} />
       <div className="ry-form-grid ry-form-pairs">
         <RetentionFields rules={rules} value={keep} onChange={setKeep} />
       </div>
       <p className="ry-subtle">{t('snapshotJob.retentionHelp')}</p>
-      <CheckField id="repeat" label={t('backupJob.repeat')} value={repeats} onChange={setRepeats} />
-      <TextField id="comment" label={t('access.comment')} value={comment} onChange={setComment} />
-      <CheckField id="enabled" label={t('backupJob.enabled')} value={enabled} onChange={setEnabled} />
+      <CheckField id="repeat" label={t('backupJob.repeat')} {...form.flag('repeat-missed')} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
+      <CheckField id="enabled" label={t('backupJob.enabled')} {...form.flag('enabled')} />
     </FormDialog>
   );
 }

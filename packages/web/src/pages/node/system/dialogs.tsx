@@ -9,6 +9,7 @@ import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/pro
 import { type ReactNode, useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -186,19 +187,15 @@ export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof n
     const result = readPropertyString(wakeOnLanFields, present.wakeonlan ?? '');
     return result.errors ? {} : result.value;
   });
-  // The digest must belong to the values that the form started with.
-  const [{ digest }] = useState(present);
+  const form = useEditForm(nodeConfigSet, present);
   const { mac, ...sender } = filled(values);
-  const change =
-    mac === undefined
-      ? { delete: 'wakeonlan' }
-      : { wakeonlan: formatPropertyString(wakeOnLanFields, { mac, ...sender }) };
+  const wakeonlan = mac === undefined ? '' : formatPropertyString(wakeOnLanFields, { mac, ...sender });
   return (
     <SettingsDialog
       title={t('system.wakeOnLan')}
       ready={mac !== undefined || Object.keys(sender).length === 0}
       method={nodeConfigSet}
-      save={() => api.call(nodeConfigSet, { node, ...change, ...(digest ? { digest } : {}) })}
+      save={() => api.call(nodeConfigSet, { ...form.changesWith({ wakeonlan }), node })}
       shownBy={nodeConfigGet}
       onClose={onClose}
     >
@@ -227,15 +224,13 @@ export const ksmLabels = {
 
 export function KsmDialog({ node, present, onClose }: DialogProps<typeof nodeConfigGet>) {
   const t = useT();
-  const [mode, setMode] = useState<keyof typeof ksmLabels>(present.ksm ?? 'unset');
+  const form = useEditForm(nodeConfigSet, present);
   return (
     <SettingsDialog
       title={t('system.ksm')}
       ready
       method={nodeConfigSet}
-      save={() =>
-        api.call(nodeConfigSet, { node, ...(mode === 'unset' ? { delete: 'ksm' } : { ksm: mode }) })
-      }
+      save={() => api.call(nodeConfigSet, { ...form.changes, node })}
       shownBy={nodeConfigGet}
       onClose={onClose}
     >
@@ -243,9 +238,11 @@ export function KsmDialog({ node, present, onClose }: DialogProps<typeof nodeCon
         id="system-ksm"
         label={t('system.ksmMode')}
         help={t('system.ksmHelp')}
-        value={mode}
-        onChange={(value) => setMode(value as keyof typeof ksmLabels)}
-        choices={Object.entries(ksmLabels).map(([value, label]) => ({ value, label: t(label) }))}
+        {...form.text('ksm')}
+        choices={Object.entries(ksmLabels).map(([value, label]) => ({
+          value: value === 'unset' ? '' : value,
+          label: t(label),
+        }))}
       />
     </SettingsDialog>
   );
