@@ -2,6 +2,7 @@
  * Charts of metrics over time. Loaded on demand, because the first page does not need the plotting library.
  */
 import { FormSelect, FormSelectOption } from '@patternfly/react-core';
+import { ApiError } from '@ryokan/api/client.ts';
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { useState } from 'react';
@@ -9,6 +10,7 @@ import { useCall } from '../../api/query.ts';
 import { useT } from '../../i18n/index.ts';
 import { useVisible } from '../../util/use-visible.ts';
 import { Panel } from '../facts.tsx';
+import { ErrorNotice } from '../feedback/error-notice.tsx';
 import { Plot, type PlotSeries, type PlotUnit, type Sample } from './plot.tsx';
 
 export type Timeframe = 'hour' | 'day' | 'week' | 'month' | 'year';
@@ -50,11 +52,15 @@ export default function Plots<P extends TObject, R extends TSchema>({ read, plot
         </FormSelect>
       }
     >
-      <div className="ry-plots">
-        {plots.map((plot) => (
-          <Plot key={plot.title} {...plot} samples={error ? [] : data && samples} />
-        ))}
-      </div>
+      {error instanceof ApiError && error.code === 'forbidden' ? (
+        <ErrorNotice error={error} />
+      ) : (
+        <div className="ry-plots">
+          {plots.map((plot) => (
+            <Plot key={plot.title} {...plot} samples={error ? [] : data && samples} />
+          ))}
+        </div>
+      )}
     </Panel>
   );
 }
