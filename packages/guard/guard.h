@@ -31,6 +31,8 @@ bool guest_is_frozen(unsigned vmid);
 bool plug_container(unsigned vmid, bool plugged);
 /* Blocks or unblocks the node's NFS traffic, without waiting. Call it until it returns true. */
 bool hold_nfs(bool wanted);
+/* Returns whether an earlier guard has left NFS blocked. Waits for nft, so it is only for the startup. */
+bool is_nfs_held(void);
 
 /* watchdog.c */
 struct watchdog {

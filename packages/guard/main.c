@@ -50,6 +50,8 @@
 #define KILL_INTERVAL (20 * MILLISECOND)
 /* Timeout for the heartbeat process to confirm an `end` request. */
 #define END_TIMEOUT (4 * SECOND)
+/* Time for the heartbeat process to log the reason for a reset. */
+#define LOG_TIME (250 * MILLISECOND)
 
 /*
  * WAITING: no heartbeat has succeeded yet, and the watchdog is not armed.
@@ -314,6 +316,12 @@ static void begin_killing(const char *reason, int64_t latest) {
   log_line("%s: killing %zu HA guests%s", reason, running, must_reset ? ", and the watchdog resets this node" : "");
 }
 
+/* A reset that is certain does not wait for the watchdog, whose timer the kernel would restart if the guard died. */
+static void advance_reset(void) {
+  if (must_reset && reset_at > now() + LOG_TIME)
+    reset_at = now() + LOG_TIME;
+}
+
 static void continue_killing(void) {
   bool gone = true;
   for (size_t at = 0; at < guest_count; at++)
@@ -365,8 +373,9 @@ static void expire(const char *reason, int64_t latest) {
     needs_reset = needs_reset || guests[at].method == RESET;
     must_hold = must_hold || guests[at].method == HOLD;
   }
-  if (freezable == 0 || needs_reset || now() >= latest) {
+  if ((freezable == 0 && !must_hold) || needs_reset || now() >= latest) {
     begin_killing(reason, latest);
+    advance_reset();
     return;
   }
   phase = FROZEN;
@@ -387,6 +396,9 @@ static void adopt_frozen_guests(void) {
     else if (phase == WAITING && can_freeze(&guests[at]))
       expire("found frozen guests", now() + watchdog_timeout * SECOND);
   }
+  /* The guests may have exited, but their writes are still queued behind the hold. */
+  if (phase == WAITING && must_hold)
+    expire("found NFS blocked", now() + watchdog_timeout * SECOND);
 }
 
 static void kill_all(const char *reason) {
@@ -480,6 +492,7 @@ static void handle_heartbeat_line(char *line) {
       send_to_heartbeat("gone\n", 5);
   } else if (strcmp(line, "ended") == 0)
     ending_until = 0;
+  advance_reset();
 }
 
 static void answer(struct stream *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -786,6 +799,7 @@ int main(int argc, char **argv) {
     perror("ryokan-guard: socket");
     return 1;
   }
+  must_hold = is_nfs_held();
   raise_priority();
   serve(listener);
 }

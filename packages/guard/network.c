@@ -59,8 +59,17 @@ static pid_t start_nft(const char *argument, int input) {
     return child;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   dup2(input, 0);
+  int discard = open("/dev/null", O_WRONLY | O_CLOEXEC);
+  dup2(discard, 1);
+  dup2(discard, 2);
   execlp("nft", "nft", argument, (char *)NULL);
   _exit(127);
+}
+
+bool is_nfs_held(void) {
+  int status;
+  pid_t child = start_nft("list table inet ryokan-hold", 0);
+  return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
 static void keep_owned_table(bool wanted) {

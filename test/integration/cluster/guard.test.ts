@@ -84,13 +84,18 @@ beforeEach(async () => {
 });
 
 /** The guard gets its own network namespace, because it changes devices and firewall rules. */
-async function startGuard(groupParents = parents, watchdogSeconds = timeout): Promise<void> {
+async function startGuard(
+  groupParents = parents,
+  watchdogSeconds = timeout,
+  launcher = 'unshare',
+  network = ['--net'],
+): Promise<void> {
   parents = groupParents;
   rmSync(join(folder, 'guard'), { force: true });
   guard = spawn(
-    'unshare',
+    launcher,
     [
-      '--net',
+      ...network,
       program,
       ...[
         'serve',
@@ -251,10 +256,9 @@ test('stops feeding the watchdog and resets the node when killing a guest is not
   const guest = await runGuest(100);
   setHeartbeat(false);
   await waitFor(() => !isRunning(guest), { timeout: 10, what: 'the end of the guest' });
-  await sleep(200);
-  const before = watchdogLog;
   await waitFor(() => watchdogLog.endsWith('R'), { timeout: 10, what: 'the reset' });
-  expect(watchdogLog.slice(before.length)).toMatch(/^R+$/);
+  await sleep(timeout * 1000);
+  expect(watchdogLog).toMatch(/^TF+R+$/);
   expect(await phase()).toBe('killing');
 });
 
@@ -387,6 +391,38 @@ test('holds back NFS traffic until the thaw, and resets a fenced node without re
   await until('the reset', () => watchdogLog.endsWith('R'));
   expect(await queryGuard('end fenced')).not.toBe('ended');
   expect([readLog('nas'), heartbeatInput().includes('gone\n')]).toEqual(['ab', false]);
+});
+
+/** Kills the guard while it holds the writes of a guest that has exited, and starts another in the same network. */
+async function inheritHold(): Promise<void> {
+  // The freezer of cgroup v1 would keep the guest from exiting.
+  await replaceGuard(hierarchies[0]?.groups);
+  const keeper = spawn('nsenter', inGuardNetwork('sh', '-c', 'echo; exec sleep 300'));
+  guests.push(keeper);
+  await once(keeper.stdout, 'data');
+  await queryGuard('guests 100~');
+  await renew();
+  const guest = await runGuest(100, '100', 'exec sleep 300');
+  await freeze();
+  for (const child of [guard, guest]) {
+    child.kill('SIGKILL');
+    await once(child, 'exit');
+  }
+  await startGuard(parents, 60, 'nsenter', ['--target', String(keeper.pid), '--net']);
+  await queryGuard('guests 100~');
+}
+
+test('resets a fenced node without delay if the previous guard has died while it held writes', async () => {
+  await inheritHold();
+  say('fenced 100');
+  await until('the reset', () => watchdogLog.endsWith('R'));
+  expect(heartbeatInput()).not.toContain('gone\n');
+});
+
+test('releases the hold of the previous guard if the node was not fenced', async () => {
+  await inheritHold();
+  await renew();
+  await until('the release', async () => (await shell('nft list tables')).trim() === '');
 });
 
 test.each([

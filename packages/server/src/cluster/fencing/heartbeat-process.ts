@@ -27,7 +27,8 @@ function createGuardLog(logFile: string): (line: string) => void {
   async function write(line: string): Promise<void> {
     const { size } = await stat(logFile).catch(() => ({ size: 0 }));
     if (size > maxLogBytes) await truncate(logFile);
-    await appendFile(logFile, line, { mode: 0o640 });
+    // The last line before a reset explains it, so it must reach the disk.
+    await appendFile(logFile, line, { mode: 0o640, flag: line.includes('resets this node') ? 'as' : 'a' });
   }
   return (line) => {
     if (line === lastLine) return;
