@@ -33,7 +33,6 @@ export async function buildGuardMachine(
 }
 
 async function buildTools(cacheDir: string): Promise<string> {
-  await run('apt-get', ['install', '-y', '--no-install-recommends', 'socat'], { timeout: 300_000 });
   const kernel = await cloudKernel();
   const built = await cachedAsset(cacheDir, {
     name: 'guard-machine',
