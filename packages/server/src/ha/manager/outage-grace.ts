@@ -25,6 +25,7 @@ export class OutageGrace {
   private lostSince: number | undefined = Number.NEGATIVE_INFINITY;
   /** Nodes that have not responded since the quorum returned, each with the start of its wait. */
   private readonly awaited = new Map<string, { readonly time: number; readonly date: number }>();
+  private hadFenceGrace = false;
 
   constructor(
     private readonly env: ManagerEnv,
@@ -41,6 +42,11 @@ export class OutageGrace {
     if (this.lostSince !== undefined && env.now() - this.lostSince >= minOutageSeconds)
       for (const { name } of env.nodes()) this.setWaited(name, 0);
     this.lostSince = undefined;
+    // On a slow CPU, the quorum probe waits so long that it can miss an outage. The heartbeats have fixed timers.
+    const hasFenceGrace = (env.fenceGrace?.() ?? 0) > 0;
+    if (hasFenceGrace && !this.hadFenceGrace)
+      for (const { name } of env.nodes()) if (!this.awaited.has(name)) this.setWaited(name, 0);
+    this.hadFenceGrace = hasFenceGrace;
     this.forgetReturnedNodes();
   }
 
