@@ -138,7 +138,8 @@ async function recoverGuest(
     );
   }
   try {
-    await fenceDisks(services, config, vmid);
+    // The user has confirmed that the node is powered off.
+    await fenceDisks(services, config, vmid).catch((error: unknown) => context.warn(textOf(error)));
     await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
     const { lock, vmstate } = readGuest(store, type, to, vmid).file.properties;
     if (lock !== 'suspended' || vmstate === undefined || (await isOnThisNode(services, vmstate)))

@@ -87,3 +87,17 @@ test('a disk that another guest has attached is not fenced', async () => {
   await fenceDisks(services, vmConfigRules, 100);
   expect(fenced).toEqual(['vm-100-disk-1']);
 });
+
+test('an HA start opens no disk if the fence keeps failing', async () => {
+  const seize = () => Promise.reject(new Error('access denied'));
+  vi.spyOn(services.storage, 'driver').mockResolvedValue(partial({ seize }));
+  await expect(startUntilDisksOpen()).rejects.toThrow(/could not be locked out.*access denied/);
+});
+
+test('a failed fence is repeated under a new claim', async () => {
+  vi.spyOn(services.storage, 'driver').mockRejectedValueOnce(new Error('no response'));
+  const claim = vi.fn(async () => {});
+  await fenceDisks(services, vmConfigRules, 100, claim);
+  expect(fenced).toContain('vm-100-disk-0');
+  expect(claim).toHaveBeenCalledTimes(2);
+});

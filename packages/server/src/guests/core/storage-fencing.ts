@@ -3,18 +3,28 @@
  * to its disks.
  */
 
-import { messageOf } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { StorageConfig } from '../../storage/driver.ts';
+import { isOn } from '../../storage/storage-config.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { readGuest } from './guest-store.ts';
+import { type GuestType, readGuest } from './guest-store.ts';
 import { attachedVolumesIn } from './owned-volumes.ts';
 import { isAttachedElsewhere } from './snapshots/shared-disks.ts';
 
+/** An attempt can time out while Ceph still waits for the OSDs of the failed node. */
+const maxAttempts = 3;
+
+/** Returns whether a failed node only freezes such a guest, so that nothing else stops its queued writes. */
+export const reliesOnStorageFence = (type: GuestType, storage: StorageConfig): boolean =>
+  type === 'qemu' && storage.type === 'rbd' && !isOn(storage.properties.krbd);
+
 /**
  * Fences a guest's disks. A transaction must have decided the guest's start or new owner, so that no other node is
- * entitled to have the disks open. `claim` may commit it, and runs only if there is a disk to fence. For storages
- * without fencing and for disks that another guest also uses, safety relies on the watchdog timeout alone.
+ * entitled to have the disks open. `claim` may commit it, and runs before each attempt. Throws 'state' if a disk relies
+ * on a fence that has failed. A disk that another guest also uses is skipped, because the failed node resets instead.
  */
 export async function fenceDisks(
   services: GuestServices,
@@ -22,19 +32,49 @@ export async function fenceDisks(
   vmid: number,
   claim?: () => Promise<void>,
 ): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const [failure] = await attemptFences(services, rules, vmid, claim);
+    if (!failure) return;
+    if (attempt === maxAttempts) throw failure;
+  }
+}
+
+/** Returns the failures of the fences that the guest relies on. */
+async function attemptFences(
+  services: GuestServices,
+  rules: ConfigRules,
+  vmid: number,
+  claim: (() => Promise<void>) | undefined,
+): Promise<RyokanError[]> {
   const { store, settings, storage, log } = services;
   const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
-  const warnOf = (volid: string) => (error: unknown) =>
-    void log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
+  const failures: RyokanError[] = [];
+  const noteFailure =
+    (volid: string) =>
+    (error: unknown): undefined => {
+      log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
+      const config = storage.configs().find(({ storage: id }) => volid.startsWith(`${id}:`));
+      if (config && reliesOnStorageFence(rules.type, config)) failures.push(notFencedError(volid, error));
+    };
   const fenceOf = async (volid: string) => {
     const { storage: storageId, name } = parseVolumeId(volid);
     const driver = await storage.driver(storageId);
     if (!driver.seize || isAttachedElsewhere(services, vmid, volid)) return undefined;
-    return () => driver.seize?.(name).catch(warnOf(volid));
+    return () => driver.seize?.(name).catch(noteFailure(volid));
   };
   const fences = await Promise.all(
-    attachedVolumesIn(properties, rules).map(({ volid }) => fenceOf(volid).catch(warnOf(volid))),
+    attachedVolumesIn(properties, rules).map(({ volid }) => fenceOf(volid).catch(noteFailure(volid))),
   );
   if (fences.some(Boolean)) await claim?.();
   await Promise.all(fences.map((fence) => fence?.()));
+  return failures;
 }
+
+const notFencedError = (volid: string, cause: unknown): RyokanError =>
+  new RyokanError(
+    'state',
+    msg(
+      'ha.diskNotFenced',
+    )`Other nodes could not be locked out of the disk '${volid}', and may still write to it. Check that Ceph responds, and that the storage's user has the monitor capability 'profile rbd'. The cause: ${textOf(cause)}`,
+    { cause },
+  );

@@ -67,6 +67,8 @@ test.each([
   ['lvmthin', '', '', '[PENDING]\nhostpci0: 0000:01:00.0', 'freeze'],
   ['lvm', 'shared', '', '', 'reset'],
   ['rbd', '', '', '', 'freeze'],
+  ['rbd', '', '', 'scsi1: nas:vm-101-disk-0', 'reset'],
+  ['rbd', '', '', 'scsi1: nas:vm-101-disk-0,ro=1', 'freeze'],
   ['rbd', 'krbd', '', '', 'reset'],
   ['cifs', '', 'cifs hard', '', 'reset'],
   ['nfs', '', nfs, '', 'hold'],
@@ -97,9 +99,13 @@ test.each([
         { path: 'cluster.json', text: JSON.stringify({ name: 'a', version: 1, nodes: { pve1 } }) },
         { path: 'vmlist/100', text: 'qemu pve1\n' },
         { path: 'nodes/pve1/qemu-server/100.conf', text: `scsi0: nas:vm-100-disk-0\n${line}\n` },
+        { path: 'nodes/pve2/qemu-server/101.conf', text: 'scsi0: nas:vm-101-disk-0\n' },
       ],
     );
-    const storage = { config: () => ({ storage: 'nas', type, properties: { [flag]: '1', server: flag } }) };
+    const storage = {
+      configs: () => [],
+      config: () => ({ storage: 'nas', type, properties: { [flag]: '1', server: flag } }),
+    };
     const [fileSystem = '', options = ''] = mount.split(' ');
     const mounts = [
       {

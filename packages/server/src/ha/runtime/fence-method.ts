@@ -12,18 +12,21 @@ import { datacenterOption } from '../../config-store/documents/datacenter-option
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
+import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disks.ts';
+import { reliesOnStorageFence } from '../../guests/core/storage-fencing.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import { nfsPortsOf } from '../../storage/nfs/server-ports.ts';
-import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
+import { isShared, mountPointOf } from '../../storage/storage-config.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'paths'> & { readonly settings: NodeSettings };
 type Disk = ReturnType<Guest['disks']>[number];
 
 /** Matches the cache modes that use the host's page cache. */
 const cachedMode = /(?:^|,)cache=(?!(?:none|directsync)(?:,|$))/;
+const readOnlyOption = /,ro=(?:1|on|yes|true)\b/;
 /** These devices work on while QEMU is frozen. */
 const independentDevice = /^(?:hostpci|virtiofs)\d+$/;
 /** The only TCP port that the guard blocks. */
@@ -50,7 +53,12 @@ export async function announceFenceMethod(services: Services, vmid: number): Pro
 }
 
 /** Never touches a storage, which may be hanging. */
-export function fenceMethod(services: Services, vmid: number, mounts: readonly Mount[]): FenceMethod {
+export function fenceMethod(
+  services: Services,
+  vmid: number,
+  mounts: readonly Mount[],
+  isAttachedElsewhere = attachedElsewhereLookup(services),
+): FenceMethod {
   try {
     // Read before the config, because a move deletes this record after it has changed the config.
     const moved = guestDriver(services, vmid).lifecycle.moveTarget?.(services.paths, vmid);
@@ -62,7 +70,13 @@ export function fenceMethod(services: Services, vmid: number, mounts: readonly M
     );
     if (!ridesOutOutages(services.store))
       return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
-    const methods = shared.map((disk) => diskMethod(services, guest, disk, mounts));
+    const methods = shared.map((disk): FenceMethod => {
+      if (!reliesOnStorageFence(guest.driver.type, storageOf(services, disk)))
+        return diskMethod(services, guest, disk, mounts);
+      const isReadOnly = readOnlyOption.test(guest.config.properties[disk.key] ?? '');
+      // Fencing a disk that two guests use would lock out the other guest too.
+      return !isReadOnly && isAttachedElsewhere(vmid, disk.volid) ? 'reset' : 'freeze';
+    });
     const canFreeze = !Object.keys(guest.config.properties).some((key) => independentDevice.test(key));
     if (methods.includes('reset')) return 'reset';
     if (methods.includes('hold')) return canFreeze ? 'hold' : 'reset';
@@ -77,8 +91,6 @@ const storageOf = ({ storage }: Services, { volid }: Disk) => storage.config(par
 
 function diskMethod(services: Services, guest: Guest, disk: Disk, mounts: readonly Mount[]): FenceMethod {
   const config = storageOf(services, disk);
-  if (config.type === 'rbd')
-    return guest.driver.type === 'qemu' && !isOn(config.properties.krbd) ? 'freeze' : 'reset';
   if (config.type !== 'nfs' && config.type !== 'dir') return 'reset';
   const folder = posix.join(mountPointOf(config), '/');
   const { type = '', options = [] } =

@@ -16,6 +16,7 @@ import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing
 import { addressesOf, readMembers, votersOf } from '../../cluster/members-document.ts';
 import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { beginEpoch, haGuests } from '../../guests/core/ha-start.ts';
+import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disks.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
@@ -114,9 +115,12 @@ export class LocalGuardHost implements GuardHost {
     if (!this.isClustered()) await abandonFrozenGuests(services.paths);
     const mounts = await readMounts();
     const running = new Set(vmids.filter(this.isRunning));
+    const isAttachedElsewhere = attachedElsewhereLookup(services);
     // A guest that arrives before the next round gets the method that is always safe.
     const methodOf = (vmid: number): FenceMethod =>
-      running.has(vmid) || this.isOwner(vmid) ? fenceMethod(services, vmid, mounts) : 'reset';
+      running.has(vmid) || this.isOwner(vmid)
+        ? fenceMethod(services, vmid, mounts, isAttachedElsewhere)
+        : 'reset';
     const methods = new Map(vmids.map((vmid) => [vmid, methodOf(vmid)]));
     this.unfreezable = Object.fromEntries(
       [...methods].filter(([vmid, method]) => running.has(vmid) && (method === 'kill' || method === 'reset')),

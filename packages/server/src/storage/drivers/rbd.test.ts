@@ -188,7 +188,10 @@ it('fences the holder of the lock even if its watch has expired', async () => {
   await writeFile(join(root, 'status'), '{"watchers":[{"address":"192.0.2.1:0/1"}]}');
   await writeFile(join(root, 'locks'), '[{"id":"auto 1","locker":"client.7","address":"192.0.2.2:0/2"}]');
   await (await driverOf('aaaa', '0')).seize?.(disk);
-  expect((await calls()).match(/(?<=blocklist add ).*/g)).toEqual(['192.0.2.1:0/1', '192.0.2.2:0/2']);
+  expect((await calls()).match(/(?<=blocklist add )\S+(?= 31536000)/g)).toEqual([
+    '192.0.2.1:0/1',
+    '192.0.2.2:0/2',
+  ]);
 });
 
 it('unmaps a leftover device of this node before it fences the image', async () => {
@@ -210,7 +213,7 @@ it.each([
   await driver.mapDevice?.(disk);
   await writeFile(join(root, `fail-${command}`), '');
   await expect(driver.seize?.(disk)).rejects.toThrow();
-  expect((await calls()).match(/(?<=blocklist add ).*/g)).toEqual(expected);
+  expect((await calls()).match(/(?<=blocklist add )\S+(?= 31536000)/g)).toEqual(expected);
 });
 
 it.each([

@@ -26,6 +26,9 @@ import {
 } from './block-base.ts';
 import { KernelMappings } from './rbd-mappings.ts';
 
+/** Ceph's default of an hour is too short: a frozen node's kernel client resends its writes whenever the network returns. */
+const blocklistSeconds = 365 * 24 * 3600;
+
 /** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
 export const createRbdDriver = (
   config: StorageConfig,
@@ -280,7 +283,9 @@ class CephPool implements FlatBackend {
       this.lockHolders(file).catch(recordError),
     ]);
     for (const address of new Set(clients.flat()))
-      await this.client.run('ceph', ['osd', 'blocklist', 'add', address]).catch(recordError);
+      await this.client
+        .run('ceph', ['osd', 'blocklist', 'add', address, String(blocklistSeconds)])
+        .catch(recordError);
     if (errors.length > 0) throw errors[0];
   }
 

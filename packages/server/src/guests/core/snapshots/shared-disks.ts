@@ -1,6 +1,7 @@
 /** Keeps snapshots, resizes and other writes of the node away from disks that another guest uses. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import {
@@ -8,6 +9,7 @@ import {
   indexVolumeUsers,
   isAttached,
   type VolumeUser,
+  type VolumeUserServices,
   volumeInUseError,
 } from '../../../storage/deletion/volume-users.ts';
 import type { ConfigRules, GuestDriver } from '../driver.ts';
@@ -24,7 +26,20 @@ const isCurrentUser = (user: VolumeUser): boolean =>
 
 /** Returns true if a guest other than `vmid` has the volume in its current or pending config. */
 export const isAttachedElsewhere = (services: GuestServices, vmid: number, volid: string): boolean =>
-  currentUsers(services, volid).some((user) => user.vmid !== vmid);
+  attachedElsewhereLookup(services)(vmid, volid);
+
+/** Like `isAttachedElsewhere`, for many volumes. The lookup reads the configs only once per storage. */
+export function attachedElsewhereLookup(
+  services: VolumeUserServices,
+): (vmid: number, volid: string) => boolean {
+  const indexes = new Map<string, (volid: string) => VolumeUser[]>();
+  return (vmid, volid) => {
+    const { storage } = parseVolumeId(volid);
+    const usersOf = indexes.get(storage) ?? indexVolumeUsers(services, storage);
+    indexes.set(storage, usersOf);
+    return usersOf(volid).some((user) => user.vmid !== vmid && isCurrentUser(user));
+  };
+}
 
 /** Throws 'state' if a rollback of the volume would discard data that another guest has written, or may have. */
 export function assertRollbackAffectsNoOther(services: GuestServices, vmid: number, volid: string): void {

@@ -10,6 +10,8 @@ export const ha = {
     '2 つ目のネットワークを用意するか、ha-manager crm-command arm-ha --accept-single-link 1 を実行するまで、HA はゲストを起動しません。',
   'ha.adviceReset':
     'ゲスト {0} から共有ストレージへの書き込みは保留できません。クラスタと {1} 秒間通信できないと、ノードはすべてのゲストとともにリセットされ、フェイルオーバーはそれを待ってから行われます。この時間は、データセンターのオプション ha の reset-deadline で設定できます。',
+  'ha.diskNotFenced':
+    'ほかのノードからディスク「{0}」へのアクセスを遮断できなかったため、まだ書き込まれるおそれがあります。Ceph が応答していることと、ストレージのユーザーに mon の権限 profile rbd があることを確認してください。原因: {1}',
   'ha.oneLink':
     'ノード間のネットワークは 1 つだけです。障害が起きると、すべてのノードが HA ゲストを凍結または停止します。2 つ目のネットワークを用意するか (各ノードで pvecm links --link1 アドレス)、ha-manager crm-command arm-ha --accept-single-link 1 で同意してください。',
   'ha.guardStays': 'このノードの HA ゲストを監視するプロセスは、今は終了できません',
