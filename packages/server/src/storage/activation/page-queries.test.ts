@@ -22,11 +22,16 @@ async function resultAfter<T>(ms: number, work: Promise<T>): Promise<T | string>
   return Promise.race([settled, 'pending']);
 }
 
-it('reports a silent Ceph storage as offline after 4 s, then after 1 s, with a single query', async () => {
+it('reports a silent Ceph storage as offline after 4 s, then at once, with a single query', async () => {
   const { pages, responses } = silentStorage('rbd');
   expect(await resultAfter(4000, pages.summary('a'))).toMatchObject({ active: false, content: ['images'] });
-  expect(await resultAfter(1000, pages.summary('a'))).toMatchObject({ active: false });
+  expect(await resultAfter(0, pages.summary('a'))).toMatchObject({ active: false });
   expect(responses).toHaveLength(1);
+  responses[0]?.();
+  await vi.advanceTimersByTimeAsync(0);
+  const recovered = pages.summary('a');
+  responses[1]?.();
+  expect(await recovered).toMatchObject({ active: true });
 });
 
 it('rejects a listing on a silent storage, but waits for a slow one once the storage responds', async () => {

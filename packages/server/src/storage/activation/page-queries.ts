@@ -17,6 +17,8 @@ const repeatedTimeoutMs = () => 1000 * storageTimeoutFactor();
 
 export class PageQueries {
   private readonly silent = new Set<string>();
+  /** Storages whose pending query has already timed out. Waiting for it again would delay every list. */
+  private readonly overdue = new Set<string>();
   private readonly pending = new Map<string, Promise<StorageSummary>>();
 
   constructor(private readonly manager: Pick<StorageManager, 'config' | 'summary'>) {}
@@ -37,7 +39,8 @@ export class PageQueries {
     const config = this.manager.config(storage);
     const content = contentOf(config, storageTypes[config.type]?.defaultContent);
     const offline = { config, content, enabled: true, shared: isShared(config), active: false };
-    return (await this.summaryInTime(storage)) ?? { ...offline, total: 0, used: 0, available: 0 };
+    const summary = this.overdue.has(storage) ? undefined : await this.summaryInTime(storage);
+    return summary ?? { ...offline, total: 0, used: 0, available: 0 };
   }
 
   /** Waits for `work`, which may be slow on a large storage, but rejects early if the storage does not respond. */
@@ -62,6 +65,7 @@ export class PageQueries {
     return new Promise((resolve, reject) => {
       const onTimeout = () => {
         this.silent.add(storage);
+        this.overdue.add(storage);
         resolve(undefined);
       };
       const timer = setTimeout(onTimeout, this.silent.has(storage) ? repeatedTimeoutMs() : firstTimeoutMs());
@@ -81,7 +85,10 @@ export class PageQueries {
           if (summary.active) this.silent.delete(storage);
           return summary;
         })
-        .finally(() => this.pending.delete(storage));
+        .finally(() => {
+          this.pending.delete(storage);
+          this.overdue.delete(storage);
+        });
     this.pending.set(storage, query);
     return query;
   }

@@ -52,20 +52,24 @@ export interface FolderDatastoreOptions extends DatastoreKeys {
   readonly isTarget?: boolean;
   /** Number of days during which a new backup cannot be removed. */
   readonly immutableDays?: number | undefined;
+  /** Rejects if the file system hangs. Each read from it would take one of the process's few I/O threads for good. */
+  readonly assertResponds?: (() => Promise<unknown>) | undefined;
 }
 
 export class FolderDatastore implements Datastore {
   readonly isTarget: boolean;
   private readonly keys: DatastoreKeys;
   private readonly immutableDays: number | undefined;
+  private readonly assertResponds: FolderDatastoreOptions['assertResponds'];
 
   constructor(
     readonly place: string,
-    { isTarget = false, immutableDays, ...keys }: FolderDatastoreOptions = {},
+    { isTarget = false, immutableDays, assertResponds, ...keys }: FolderDatastoreOptions = {},
   ) {
     this.isTarget = isTarget;
     this.keys = keys;
     this.immutableDays = immutableDays;
+    this.assertResponds = assertResponds;
   }
 
   async begin(
@@ -88,12 +92,14 @@ export class FolderDatastore implements Datastore {
   }
 
   async open(name: string): Promise<StoredBackup> {
+    await this.assertResponds?.();
     const blob = await readFile(join(this.place, name, manifestFile));
     const { manifest, key } = await openManifest(blob, this.keys);
     return new FolderBackup(new ChunkStore(this.place, key), name, manifest.files);
   }
 
-  mayLackChunks(): Promise<boolean> {
+  async mayLackChunks(): Promise<boolean> {
+    await this.assertResponds?.();
     return mayLackChunks(new ChunkStore(this.place));
   }
 

@@ -73,6 +73,8 @@ export interface DirOptions {
   readonly owner?: Owner;
   /** Encryption keys for deduplicated backups. */
   readonly backupKeys?: DatastoreKeys;
+  /** See `FolderDatastoreOptions`. */
+  readonly assertResponds?: () => Promise<unknown>;
 }
 
 export function createDirDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
@@ -111,6 +113,7 @@ class DirDriver implements StorageDriver {
     this.datastore = new DirDatastore(this.layout.folder('backup'), {
       isTarget: isOn(config.properties.deduplicate),
       ...options.backupKeys,
+      assertResponds: options.assertResponds,
       immutableDays: Number(config.properties['immutable-days'] ?? 0),
     });
     this.owner = options.owner ?? findUser(guestUser);

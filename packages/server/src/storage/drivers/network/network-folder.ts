@@ -53,7 +53,7 @@ class NetworkFolder implements StorageDriver {
   readonly layers?: LayeredSnapshots;
   readonly datastore?: Datastore;
   readonly finishRename?: StorageDriver['finishRename'];
-  /** Local `dir` driver, used only to resolve names and paths. It never accesses the mount. */
+  /** Local `dir` driver, which resolves names and paths. Only its datastore accesses the mount. */
   private readonly names: StorageDriver;
   private readonly process: FolderProcess;
 
@@ -68,7 +68,7 @@ class NetworkFolder implements StorageDriver {
       ? { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' }
       : config.properties;
     const folder = { ...config, type: 'dir', properties };
-    this.names = createDirDriver(folder, { backupKeys: keysOf(host) });
+    this.names = createDirDriver(folder, { backupKeys: keysOf(host), assertResponds: () => this.status() });
     this.capabilities = {
       ...this.names.capabilities,
       avoidIoUring: ['cifs', 'smb3'].includes(fileSystem) ? 'always' : undefined,

@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
@@ -12,7 +13,7 @@ import type { UndoArgs } from '../../../tasks/undo.ts';
 import { DriverCache } from '../../activation/driver-cache.ts';
 import type { DriverHost } from '../../driver.ts';
 import { storageTypes } from '../../registry.ts';
-import { createCifsDriver } from './network-folder.ts';
+import { createCifsDriver, createNetworkDirDriver } from './network-folder.ts';
 import { FolderProcess } from './network-process.ts';
 
 /** A mount point that exists on every Linux system, used in place of a network share. */
@@ -148,3 +149,11 @@ it('treats a dir storage as a network storage once a share is mounted behind its
     await driver.deactivate();
   }
 }, 60_000);
+
+it('opens no backup in this process while the helper gets no response', async () => {
+  const { datastore } = createNetworkDirDriver(config(folder), partial({ secret: () => undefined }), 'nfs');
+  const call = vi.spyOn(FolderProcess.prototype, 'call').mockRejectedValue(new Error('offline'));
+  await expect.soft(datastore?.open('vm/100/2026-01-31T23:59:59Z')).rejects.toThrow('offline');
+  await expect.soft(datastore?.mayLackChunks?.()).rejects.toThrow('offline');
+  call.mockRestore();
+});
