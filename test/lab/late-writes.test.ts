@@ -47,7 +47,6 @@ async function boot(
   ];
   const qemu = await startRawQemu({ directory, args, memory: 256, serialInput: true });
   started.push(qemu);
-  await qemu.waitForSerial(/ready boot=[\s\S]*# /, 180);
   async function sh(...commands: string[]): Promise<string> {
     let output = '';
     for (const command of commands) {
@@ -56,8 +55,12 @@ async function boot(
     }
     return output;
   }
-  await sh('sh -e /modules/load', `ip address add ${address}/24 dev eth0`, 'mkdir /nas');
   return { qemu, sh };
+}
+
+async function configure({ qemu, sh }: Machine, address: string): Promise<void> {
+  await qemu.waitForSerial(/ready boot=[\s\S]*# /, 180);
+  await sh('sh -e /modules/load', `ip address add ${address}/24 dev eth0`, 'mkdir /nas');
 }
 
 /** Fills the kernel's export caches directly, in place of rpc.mountd. */
@@ -80,11 +83,13 @@ beforeAll(async () => {
   folder = await mkdtemp('/tmp/ryokan-late-');
   const image = await buildGuardMachine(testCacheDir(), folder);
   nas = await boot(image, nasAddress);
-  await startNfsServer();
   node = await boot(image, nodeAddress);
+  await Promise.all([configure(nas, nasAddress), configure(node, nodeAddress)]);
+  await startNfsServer();
   await node.sh(
     `mount -t nfs4 -o vers=4.2,hard,addr=${nasAddress},clientaddr=${nodeAddress} ${nasAddress}:/ /nas`,
-    'sysctl -w vm.dirty_writeback_centisecs=0',
+    // An interval of 0 would wake the flusher as soon as the first file is dirty.
+    'sysctl -w vm.dirty_writeback_centisecs=360000 vm.dirty_expire_centisecs=360000',
     'mount -t cgroup2 none /sys/fs/cgroup && mkfifo /heartbeat',
     // The guard would restart a heartbeat process that closes its input, so descriptor 3 keeps it open.
     `(ryokan-guard serve /guard /dev/watchdog 600000 ${watchdogSeconds} /sys/fs/cgroup -- sh -c 'cat 3<&0 <> /heartbeat' &)`,
@@ -112,7 +117,7 @@ const waitForPages = (counter: string, count: number) =>
 const readDisks = (vmid: number) => nas.sh(`echo $(cat /nas/${vmid}-socket /nas/${vmid}-cache)`);
 
 /**
- * Cuts the cable while a guest has written "old" to two files. One write reaches the socket, and the other stays in the
+ * Cuts the cable and lets a guest write "old" to two files. One write reaches the socket, and the other stays in the
  * page cache until the cable is back. Meanwhile the guard freezes the guest, and both files on the NAS become "new".
  */
 async function runOutage(vmid: number, method: 'freeze' | 'hold'): Promise<void> {
@@ -120,18 +125,21 @@ async function runOutage(vmid: number, method: 'freeze' | 'hold'): Promise<void>
   await eventually(() => queryGuard(`guests ${vmid}${method === 'hold' ? '~' : '*'}`));
   await report('sent NOW');
   await waitForPhase('alive');
-  // Closing a file would flush it, so the guest keeps both open. It syncs one of them when /flush appears.
-  const writer = (until: string, file: string | undefined) =>
-    `(echo old; ${until}) | dd bs=4 conv=fsync status=none of=${file}`;
-  const guest = `${writer('until [ -e /flush ]; do sleep 1; done', files[0])} & ${writer('sleep 900', files[1])}`;
+  // Closing a file would flush it, so the guest keeps both open. It writes when /write appears, and syncs the first.
+  const writer = (then: string, file: string | undefined) =>
+    `(until [ -e /write ]; do sleep 1; done; echo old; ${then}) | dd bs=4 conv=fsync status=none of=${file}`;
+  const guest = `${writer('true', files[0])} & ${writer('sleep 900', files[1])}`;
   await node.sh(
-    `mkdir ${group} && rm -f /flush`,
+    `mkdir ${group} && rm -f /write`,
     `(ryokan-guard enter /guard ${vmid} ${group} -- sh -c '${guest}' &)`,
   );
-  await waitForPages('nr_dirty', 2);
+  await eventually(async () =>
+    expect(await node.sh(`ls -l /proc/*/fd 2>&1 | grep -c /nas/${vmid}`)).toBe('2'),
+  );
   await nas.qemu.command('set_link', { name: 'nic', up: false });
-  await node.sh('touch /flush');
+  await node.sh('touch /write');
   await waitForPages('nr_writeback', 1);
+  await waitForPages('nr_dirty', 1);
   await report('limit NOW 1');
   await waitForPhase('frozen');
   if (method === 'hold') await eventually(() => node.sh('nft list table inet ryokan-hold'));
