@@ -19,6 +19,18 @@ const template = (name: string, version: string, section: string, headline: stri
 });
 
 export const containerRoutes: readonly Route[] = [
+  [
+    'GET /cluster/quotas',
+    () =>
+      ok([
+        {
+          poolid: 'web',
+          limits: { guests: 5, disk: 200 },
+          used: { guests: 2, disk: 64 },
+          left: { guests: 3, disk: 136 },
+        },
+      ]),
+  ],
   ['GET /pools', () => ok([{ poolid: 'web', comment: 'Shop and its database' }])],
   [
     'POST /nodes/([^/]+)/lxc',

@@ -4,7 +4,7 @@ import { lazy, Suspense } from 'react';
 import { createBrowserRouter, Navigate, RouterProvider } from 'react-router';
 import { receiveOpenIdResponse } from './api/openid-login.ts';
 import { prefetchCall, queryClient } from './api/query.ts';
-import { session } from './api/session.ts';
+import { hasAreaPrivilege, session } from './api/session.ts';
 import { Loading } from './components/feedback/loading.tsx';
 import { PageCrash } from './components/feedback/page-crash.tsx';
 import { Frame } from './frame/frame.tsx';
@@ -23,7 +23,17 @@ const AccountPage = lazyPage('account', () => import('./pages/account/account-pa
 const ConsoleWindow = lazy(() => import('./pages/console-window.tsx'));
 const ConfirmNetwork = lazyPage('hostNetwork', () => import('./pages/confirm-network.tsx'));
 const LoginLinkPage = lazy(() => import('./pages/login-link.tsx'));
+const MyMachines = lazyPage(['guests', 'quotas'], () => import('./pages/quotas/my-machines.tsx'));
+const MemberHome = lazy(() => import('./pages/quotas/home.tsx'));
 const NotFound = lazy(() => import('./pages/not-found.tsx'));
+
+function Home() {
+  return hasAreaPrivilege('nodes', 'Sys.Audit') ? (
+    <Navigate to="/datacenter/summary" replace />
+  ) : (
+    <MemberHome />
+  );
+}
 
 // Must run first, because the router reads the URL as soon as it is created.
 receiveOpenIdResponse();
@@ -64,7 +74,8 @@ const router = createBrowserRouter([
       {
         errorElement: <PageCrash />,
         children: [
-          { index: true, element: <Navigate to="/datacenter/summary" replace /> },
+          { index: true, element: <Home /> },
+          { path: 'my-machines', element: <MyMachines /> },
           { path: 'datacenter/:tab?', element: <DatacenterPage /> },
           { path: 'node/:node/:tab?', element: <NodePage /> },
           { path: 'storage/:node/:storage/:tab?', element: <StoragePage /> },

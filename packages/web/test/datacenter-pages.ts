@@ -4,6 +4,7 @@ import { chooseStorageType, type PageScenario, settle, submitDialog } from './pa
 
 export const datacenterPages: readonly PageScenario[] = [
   { name: 'datacenter-summary', path: '/datacenter/summary' },
+  { name: 'my-machines', path: '/my-machines' },
   { name: 'datacenter-health', path: '/datacenter/health' },
   { name: 'datacenter-health-checks', path: '/datacenter/health?part=checks' },
   { name: 'datacenter-health-history', path: '/datacenter/health?part=history' },

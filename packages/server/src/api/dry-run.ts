@@ -14,6 +14,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
+import { catalog } from '../config-store/catalog/catalog.ts';
 import { usedGuestIdsPath } from '../config-store/documents/used-guest-ids.ts';
 import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
 import type { Services } from '../node/services.ts';
@@ -187,7 +188,7 @@ function shownChanges(
 ): ShownChange[] {
   return changes
     .filter(({ path }) => entry.kind === 'call' || !path.startsWith('vmlist/'))
-    .filter(({ path }) => path !== usedGuestIdsPath)
+    .filter(({ path }) => path !== usedGuestIdsPath && !path.startsWith(catalog.guestUsage.prefix))
     .map(({ path, before, after }) => {
       const change = before === null ? 'create' : after === null ? 'delete' : 'modify';
       if (isSecret(path)) return { document: path, change };

@@ -43,6 +43,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'lxc/network': 'network-reference#network-devices-of-guests',
   'lxc/resources': 'containers#disks',
   'lxc/snapshots': 'snapshots#containers',
+  'my-machines': 'quotas',
   node: 'system',
   'node/ceph': 'ceph',
   'node/certificates': 'certificates',

@@ -27,7 +27,7 @@ export function AppMasthead(props: { treeShown: boolean; onToggleTree: () => voi
         icon={<BarsIcon />}
         onClick={props.onToggleTree}
       />
-      <Link to="/datacenter" className="ry-brand" aria-label={t('nav.home')}>
+      <Link to="/" className="ry-brand" aria-label={t('nav.home')}>
         <Logo />
         <span className="ry-brand-name">Ryokan</span>
       </Link>
@@ -164,6 +164,14 @@ function UserMenu() {
               }}
             >
               {t('nav.account')}
+            </DropdownItem>
+            <DropdownItem
+              onClick={() => {
+                close();
+                navigate('/my-machines');
+              }}
+            >
+              {t('nav.myMachines')}
             </DropdownItem>
             <DropdownItem
               onClick={() => {

@@ -36,7 +36,7 @@ function filesReachableWithout(part: Part): string[] {
     const text = sources.get(name);
     if (text === undefined || seen.has(name)) continue;
     seen.add(name);
-    const guarded = new RegExp(`lazyPage\\('${part}', \\(\\) => import\\('[^']+'\\)`, 'g');
+    const guarded = new RegExp(`lazyPage\\([^()]*'${part}'[^()]*, \\(\\) => import\\('[^']+'\\)`, 'g');
     const open = text.replaceAll(guarded, '').replaceAll(/import type [^;]*;/g, '');
     for (const [, path] of open.matchAll(/(?:from|import\(|import) ?'(\.[^']+)'/g))
       todo.push(join(dirname(name), path as string));
@@ -64,7 +64,7 @@ describe('dictionaries', () => {
     const quoted = new Set([...sources.values()].join('\n').match(/(?<=')[^'\s]+(?=')/g));
     expect(bases(english).filter((key) => !quoted.has(key))).toEqual([]);
   });
-  it.each(['guests', 'apiDocs', 'rights', 'realms', 'cluster', 'ceph'] as const)(
+  it.each(['guests', 'apiDocs', 'rights', 'quotas', 'realms', 'cluster', 'ceph'] as const)(
     'load the %s part before any code that uses its keys',
     async (part) => {
       const keys = bases(await loadPart('en', part));

@@ -2,13 +2,13 @@ import { type ComponentType, type LazyExoticComponent, lazy } from 'react';
 import { loadTexts } from './index.ts';
 import type { Part } from './parts.ts';
 
-/** Lazily loads a page together with the dictionary part that the page and its children need. */
+/** Lazily loads a page together with the dictionary parts that the page and its children need. */
 export function lazyPage<P extends object>(
-  part: Part,
+  parts: Part | Part[],
   load: () => Promise<{ default: ComponentType<P> }>,
 ): LazyExoticComponent<ComponentType<P>> {
   return lazy(async () => {
-    const [page] = await Promise.all([load(), loadTexts(part)]);
+    const [page] = await Promise.all([load(), ...[parts].flat().map((part) => loadTexts(part))]);
     return page;
   });
 }

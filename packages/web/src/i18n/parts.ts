@@ -15,6 +15,7 @@ import type { hostNetwork } from './en/host-network.ts';
 import type { logs } from './en/logs.ts';
 import type { metrics } from './en/metrics.ts';
 import type { notifications } from './en/notifications.ts';
+import type { quotas } from './en/quotas.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
 import type { storages } from './en/storages.ts';
@@ -27,6 +28,7 @@ export type Dictionary = typeof en &
   typeof enGuests &
   typeof apiDocs &
   typeof rights &
+  typeof quotas &
   typeof logs &
   typeof realms &
   typeof metrics &
@@ -47,6 +49,7 @@ export const allParts = [
   'guests',
   'apiDocs',
   'rights',
+  'quotas',
   'logs',
   'realms',
   'metrics',
@@ -72,6 +75,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./en-guests.ts')).enGuests,
     apiDocs: async () => (await import('./en/api-docs.ts')).apiDocs,
     rights: async () => (await import('./en/rights.ts')).rights,
+    quotas: async () => (await import('./en/quotas.ts')).quotas,
     logs: async () => (await import('./en/logs.ts')).logs,
     realms: async () => (await import('./en/realms.ts')).realms,
     metrics: async () => (await import('./en/metrics.ts')).metrics,
@@ -95,6 +99,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./ja-guests.ts')).jaGuests,
     apiDocs: async () => (await import('./ja/api-docs.ts')).apiDocs,
     rights: async () => (await import('./ja/rights.ts')).rights,
+    quotas: async () => (await import('./ja/quotas.ts')).quotas,
     logs: async () => (await import('./ja/logs.ts')).logs,
     realms: async () => (await import('./ja/realms.ts')).realms,
     metrics: async () => (await import('./ja/metrics.ts')).metrics,

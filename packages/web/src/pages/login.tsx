@@ -28,9 +28,7 @@ const lastKey = 'ryokan.login';
 
 /** Returns `next` only if it is a path on this server, which prevents open redirects after login. */
 export function safeNext(next: string | null): string {
-  return next?.startsWith('/') && !next.startsWith('//') && !next.includes('\\')
-    ? next
-    : '/datacenter/summary';
+  return next?.startsWith('/') && !next.startsWith('//') && !next.includes('\\') ? next : '/';
 }
 
 export default function LoginPage() {

@@ -39,6 +39,7 @@ export const frame = {
   'nav.group.settings': 'Settings',
   'nav.group.software': 'Software',
   'nav.home': 'Ryokan home',
+  'nav.myMachines': 'My machines',
   'nav.skip': 'Skip to main content',
   'nav.tabs': 'Views',
   'palette.action': 'Action',

@@ -39,6 +39,7 @@ export const frame = {
   'nav.group.settings': '設定',
   'nav.group.software': 'ソフトウェア',
   'nav.home': 'Ryokan ホーム',
+  'nav.myMachines': 'マイマシン',
   'nav.skip': '本文へ移動',
   'nav.tabs': 'ビュー',
   'palette.action': 'アクション',

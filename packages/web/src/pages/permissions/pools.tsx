@@ -2,12 +2,14 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { poolCreate, poolDelete, poolList } from '@ryokan/api/methods/access/pools.ts';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
+import { useCan } from '../../api/privileges.ts';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../components/tables/row-menu.tsx';
@@ -15,6 +17,9 @@ import { rulesOf } from '../../forms/core/rules.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { useFormat } from '../../util/use-format.ts';
+import { ProvisionDialog, QuotaDialog } from '../quotas/quota-dialogs.tsx';
+import { type Quota, QuotaCell, useQuotas } from '../quotas/quota-usage.tsx';
 import ObjectPermissions from './object-permissions.tsx';
 import { PoolMembers } from './pool-members.tsx';
 
@@ -27,6 +32,27 @@ export default function Pools() {
   const t = useT();
   const answer = useCall(poolList, {});
   const [open, setOpen] = useState<Open>();
+  const [quotaDialog, setQuotaDialog] = useState<ReactNode>();
+  const close = () => setQuotaDialog(undefined);
+  const format = useFormat();
+  const can = useCan();
+  const quotas = useQuotas();
+  const quotaOf = (pool: string) => quotas.data?.find(({ poolid }) => poolid === pool);
+  const provision = (saved?: Quota) => setQuotaDialog(<ProvisionDialog saved={saved} onClose={close} />);
+  const quotaEntries = (pool: string): MenuEntry[] => {
+    if (!quotas.data || !can(`/pool/${pool}`, 'Pool.Allocate')) return [];
+    const quota = quotaOf(pool);
+    return [
+      {
+        key: 'quota',
+        label: t('quotas.quota'),
+        onClick: () => setQuotaDialog(<QuotaDialog pool={pool} quota={quota} onClose={close} />),
+      },
+      ...(quota?.plan
+        ? [{ key: 'provision', label: t('quotas.provisionAgain'), onClick: () => provision(quota) }]
+        : []),
+    ];
+  };
   const entries = ({ poolid: pool }: Pool): MenuEntry[] => [
     { key: 'members', label: t('access.members'), onClick: () => setOpen({ kind: 'members', pool }) },
     {
@@ -34,6 +60,7 @@ export default function Pools() {
       label: t('tab.permissions'),
       onClick: () => setOpen({ kind: 'permissions', pool }),
     },
+    ...quotaEntries(pool),
     {
       key: 'remove',
       label: t('action.remove'),
@@ -43,6 +70,7 @@ export default function Pools() {
   ];
   return (
     <>
+      {quotas.error ? <ErrorNotice error={quotas.error} /> : null}
       <Loaded answer={answer}>
         {(pools) => (
           <DataTable<Pool>
@@ -64,6 +92,20 @@ export default function Pools() {
                 wide: true,
                 render: (pool) => pool.comment ?? '',
               },
+              {
+                key: 'quota',
+                title: t('quotas.quota'),
+                wide: true,
+                render: ({ poolid }) => <QuotaCell quota={quotaOf(poolid)} />,
+              },
+              {
+                key: 'end',
+                title: t('quotas.end'),
+                render: ({ poolid }) => {
+                  const end = quotaOf(poolid)?.['effective-end'];
+                  return end === undefined ? '' : format.dateTime(end);
+                },
+              },
             ]}
             menu={{ nameOf: ({ poolid }) => poolid, entries }}
             empty={
@@ -72,13 +114,19 @@ export default function Pools() {
               </Empty>
             }
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
-                {t('rights.poolAdd')}
-              </Button>
+              <>
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
+                  {t('rights.poolAdd')}
+                </Button>
+                <Button size="sm" variant="secondary" onClick={() => provision()}>
+                  {t('quotas.provision')}
+                </Button>
+              </>
             }
           />
         )}
       </Loaded>
+      {quotaDialog}
       {open ? <PoolDialog open={open} onClose={() => setOpen(undefined)} /> : null}
     </>
   );

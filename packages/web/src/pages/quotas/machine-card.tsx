@@ -1,0 +1,96 @@
+/** One guest on the page "My machines". */
+import { Button } from '@patternfly/react-core';
+import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
+import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
+import { useState } from 'react';
+import { Link } from 'react-router';
+import { useGuestConfig } from '../../api/hooks.ts';
+import { canOnGuest, useCan } from '../../api/privileges.ts';
+import { useCall } from '../../api/query.ts';
+import { type Guest, guestDisplayName, guestState } from '../../api/rows.ts';
+import { run } from '../../api/run.ts';
+import { api } from '../../api/session.ts';
+import { CodeBlock } from '../../components/code-block.tsx';
+import { Facts, Panel } from '../../components/facts.tsx';
+import { StateBadge } from '../../components/object-icon.tsx';
+import { useSavedSshKeys } from '../../forms/ssh-keys-field.tsx';
+import { useT } from '../../i18n/index.ts';
+import { GuestActions } from '../guest/actions/guest-actions.tsx';
+import { amountText } from './quota-usage.tsx';
+
+export function MachineCard({ guest }: { guest: Guest }) {
+  const t = useT();
+  const path = `/${guest.type}/${guest.vmid}`;
+  return (
+    <Panel className="ry-machine" title={guestDisplayName(guest)} actions={<StateBadge row={guest} />}>
+      <div className="ry-form-rows">
+        <Facts
+          rows={[
+            [t('quotas.cpus'), guest.maxcpu],
+            [t('quotas.memory'), guest.maxmem && amountText('memory', guest.maxmem / 1024 ** 2)],
+          ]}
+        />
+        {guest.status === 'running' ? <SshLine guest={guest} /> : null}
+        <div className="ry-machine-actions">
+          <GuestActions guest={guest} state={guestState(guest)} spice={false} />
+          <Link to={`${path}/console`}>{t('tab.console')}</Link>
+          <Link to={`${path}/summary`}>{t('quotas.details')}</Link>
+        </div>
+        <MissingKeys guest={guest} />
+      </div>
+    </Panel>
+  );
+}
+
+function SshLine({ guest }: { guest: Guest }) {
+  const t = useT();
+  const { type, node, vmid } = guest;
+  const { data, error } = useCall(
+    type === 'lxc' ? lxcAddresses : qemuAddresses,
+    { node, vmid },
+    { everyMs: 10_000 },
+  );
+  const config = useGuestConfig(guest).data;
+  const address = data?.addresses[0]?.address;
+  if (address === undefined) return <p className="ry-subtle">{error?.message ?? t('quotas.noAddress')}</p>;
+  // The line is pasted into a shell, and another user may have chosen the name.
+  const user = /^\w[\w.-]*$/.exec(type === 'lxc' ? 'root' : String(config?.ciuser ?? ''))?.[0];
+  const forward = data?.forwards.find(
+    (row) => row.proto === 'tcp' && row['guest-port'] === 22 && row.state === 'active',
+  );
+  return (
+    <>
+      <CodeBlock
+        title={t('quotas.ssh', { vmid: String(vmid) })}
+        text={`ssh ${user ? `${user}@` : ''}${address}`}
+      />
+      {forward ? <p>{t('quotas.forwarded', { port: String(forward.port), node })}</p> : null}
+    </>
+  );
+}
+
+/** Members usually save a key only after their guests have been created. */
+function MissingKeys({ guest }: { guest: Guest }) {
+  const t = useT();
+  const can = useCan();
+  const config = useGuestConfig(guest).data;
+  const saved = useSavedSshKeys() ?? [];
+  const [isAdded, setAdded] = useState(false);
+  if (isAdded) return <p role="status">{t('quotas.keysAdded')}</p>;
+  if (!config || !Object.values(config).some((value) => /vm-\d+-cloudinit/.test(String(value)))) return null;
+  const present = decodeURIComponent(String(config.sshkeys ?? ''))
+    .split('\n')
+    .filter(Boolean);
+  const missing = saved.filter((key) => !present.includes(key));
+  if (missing.length === 0 || !canOnGuest(can, guest, 'VM.Config.Cloudinit')) return null;
+  const add = async () => {
+    const sshkeys = encodeURIComponent([...present, ...missing].join('\n'));
+    await api.call(qemuConfigSet, { node: guest.node, vmid: guest.vmid, sshkeys, digest: config.digest });
+    setAdded(true);
+  };
+  return (
+    <Button variant="link" isInline onClick={() => void run(t('quotas.keysFailed'), add)}>
+      {t('quotas.addKeys')}
+    </Button>
+  );
+}

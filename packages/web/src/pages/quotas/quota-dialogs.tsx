@@ -1,0 +1,180 @@
+/** Dialogs for the quota of a pool and for the pools of a group's members. */
+import { TextInput } from '@patternfly/react-core';
+import { groupList, roleList } from '@ryokan/api/methods/access/access-rules.ts';
+import { poolProvision, quotaList, quotaSet } from '@ryokan/api/methods/access/quotas.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
+import { useState } from 'react';
+import { useResources } from '../../api/hooks.ts';
+import { invalidate, useCall } from '../../api/query.ts';
+import { guestDisplayName, isGuest } from '../../api/rows.ts';
+import { api } from '../../api/session.ts';
+import { ChecksField } from '../../forms/checks-field.tsx';
+import { useEditForm } from '../../forms/core/edit-form.ts';
+import { rulesOf } from '../../forms/core/rules.ts';
+import { CheckField, Field, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
+import { FormDialog } from '../../forms/form-dialog.tsx';
+import { useT } from '../../i18n/index.ts';
+import { type Quota, resources } from './quota-usage.tsx';
+
+type Bind = (name: QuotaResource | 'end') => {
+  name: string;
+  value: string;
+  onChange: (value: string) => void;
+};
+
+/** Formats seconds since the epoch for a `datetime-local` input. */
+function localTime(seconds: string): string {
+  if (seconds === '') return '';
+  const date = new Date(Number(seconds) * 1000);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+function LimitFields({ bind }: { bind: Bind }) {
+  const t = useT();
+  const end = bind('end');
+  const [endText, setEndText] = useState(localTime(end.value));
+  const isPast = end.value !== '' && Number(end.value) * 1000 <= Date.now();
+  return (
+    <>
+      <div className="ry-form-grid ry-form-pairs">
+        {quotaResources.map((resource) => (
+          <NumberField
+            key={resource}
+            id={`quota-${resource}`}
+            label={t(resources[resource].label)}
+            unit={resources[resource].unit}
+            min={0}
+            placeholder={t('quotas.unlimited')}
+            {...bind(resource)}
+          />
+        ))}
+      </div>
+      <Field
+        id="quota-end"
+        label={t('quotas.end')}
+        help={t('quotas.endHelp')}
+        warning={isPast ? t('quotas.endPast') : undefined}
+      >
+        <TextInput
+          id="quota-end"
+          type="datetime-local"
+          value={endText}
+          onChange={(_event, text) => {
+            setEndText(text);
+            end.onChange(text === '' ? '' : String(new Date(text).getTime() / 1000));
+          }}
+        />
+      </Field>
+    </>
+  );
+}
+
+export function QuotaDialog({
+  pool,
+  quota,
+  onClose,
+}: {
+  pool: string;
+  quota: Quota | undefined;
+  onClose: () => void;
+}) {
+  const t = useT();
+  const form = useEditForm(quotaSet, { ...quota?.limits, end: quota?.end });
+  return (
+    <FormDialog
+      title={t('quotas.editTitle', { pool })}
+      submit={t('action.save')}
+      rules={rulesOf(quotaSet)}
+      ready
+      onClose={onClose}
+      onSubmit={async () => {
+        await api.call(quotaSet, { ...form.changes, poolid: pool });
+        await invalidate(quotaList);
+      }}
+    >
+      <p>{t('quotas.editBody')}</p>
+      <LimitFields bind={form.text} />
+    </FormDialog>
+  );
+}
+
+/** `saved` is the pool of an earlier run, whose settings the dialog starts with. */
+export function ProvisionDialog({ saved, onClose }: { saved?: Quota | undefined; onClose: () => void }) {
+  const t = useT();
+  const plan = saved?.plan;
+  const form = useEditForm(
+    poolProvision,
+    { ...plan, ...plan?.limits, poolid: saved?.poolid, end: saved?.end },
+    { role: 'PVEVMAdmin' },
+  );
+  const [chosen, setChosen] = useState<readonly string[]>(plan?.templates.map(String) ?? []);
+  const { data: groups = [] } = useCall(groupList, {});
+  const { data: roles = [] } = useCall(roleList, {});
+  const templates = useResources()
+    .rows.filter(isGuest)
+    .filter(({ template }) => template)
+    .map((guest) => ({ value: String(guest.vmid), label: guestDisplayName(guest) }));
+  const poolid = form.text('poolid').value.trim();
+  const group = form.text('group').value;
+  const members = groups.find(({ groupid }) => groupid === group)?.users;
+  return (
+    <FormDialog
+      title={t('quotas.provision')}
+      submit={t('quotas.provisionSubmit')}
+      rules={rulesOf(poolProvision)}
+      ready={poolid !== '' && group !== ''}
+      onClose={onClose}
+      onSubmit={() =>
+        api.call(poolProvision, {
+          ...form.changes,
+          poolid,
+          templates: chosen.filter((vmid) => templates.some(({ value }) => value === vmid)).join(','),
+        })
+      }
+    >
+      <p>{t('quotas.provisionBody')}</p>
+      <div className="ry-form-grid">
+        <SelectField
+          id="provision-group"
+          label={t('access.group')}
+          required
+          help={
+            members === undefined ? undefined : t('quotas.members', { members: splitList(members).length })
+          }
+          choices={groups.map(({ groupid }) => ({ value: groupid, label: groupid }))}
+          {...form.text('group')}
+        />
+        <TextField
+          id="provision-poolid"
+          label={t('quotas.parent')}
+          required
+          mono
+          disabled={saved !== undefined}
+          {...form.text('poolid')}
+        />
+        <SelectField
+          id="provision-role"
+          label={t('access.role')}
+          choices={roles.map(({ roleid }) => ({ value: roleid, label: roleid }))}
+          {...form.text('role')}
+        />
+      </div>
+      <ChecksField
+        id="provision-templates"
+        title={t('quotas.templates')}
+        choices={templates}
+        chosen={chosen}
+        onChange={setChosen}
+      />
+      {templates.length === 0 ? <p className="ry-subtle">{t('quotas.noTemplates')}</p> : null}
+      <CheckField
+        id="provision-allow-create"
+        label={t('quotas.allowCreate')}
+        help={t('quotas.allowCreateHelp')}
+        {...form.flag('allow-create')}
+      />
+      <LimitFields bind={form.text} />
+    </FormDialog>
+  );
+}
