@@ -31,7 +31,10 @@ export async function sendEvent(
   original: NotificationEvent,
   recipients?: readonly string[],
 ): Promise<void> {
-  const translated = wantsJapanese(target) ? translateEvent(original, await japaneseCatalog()) : original;
+  // English is better than no notification. The outbox logs why the messages cannot be loaded.
+  const translated = wantsJapanese(target)
+    ? translateEvent(original, await japaneseCatalog().catch(() => ({})))
+    : original;
   const event = applyTemplates(store, translated, target.id);
   if (isHttpTarget(target)) return sendHttp(store, target, event);
   if (target.type === 'smtp' || target.type === 'sendmail')

@@ -3,7 +3,6 @@ import { pathToFileURL } from 'node:url';
 import { localize, textIn } from '@ryokan/api/text.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import { installedPath } from '../../host/install-layout.ts';
-import { createLogger } from '../../host/log.ts';
 import type { NotificationEvent } from '../match.ts';
 
 type Catalog = Readonly<Record<string, string>>;
@@ -12,15 +11,10 @@ const maxSubjectLength = 150;
 
 export const wantsJapanese = (target: Section): boolean => sectionValue(target, 'language') === 'ja';
 
-/** Loads the Web UI's translations, which the build bundles. Without them, notifications are still sent, in English. */
+/** Loads the Web UI's translations, which the build bundles. */
 export async function japaneseCatalog(): Promise<Catalog> {
-  try {
-    const loaded: { messages: Catalog } = await import(pathToFileURL(installedPath('messages-ja.js')).href);
-    return loaded.messages;
-  } catch (err) {
-    createLogger('notifications').warn({ err }, 'the Japanese messages cannot be loaded');
-    return {};
-  }
+  const loaded: { messages: Catalog } = await import(pathToFileURL(installedPath('messages-ja.js')).href);
+  return loaded.messages;
 }
 
 export function translateEvent(event: NotificationEvent, catalog: Catalog): NotificationEvent {
