@@ -6,6 +6,7 @@
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { userCfg } from '../../access/access-documents.ts';
 import { splitTokenId, type UserConfigView } from '../../access/user-config.ts';
+import { quotasPath } from '../../guests/core/quota/quotas.ts';
 import { canModifyPath } from '../authorize.ts';
 import type { Call } from '../handler-table.ts';
 import { visibleUsers } from './visible-users.ts';
@@ -27,6 +28,7 @@ export function visibleRules(call: Call): (path: string) => boolean {
 /** Returns a filter for the lines of the document at `path`. `config` is the current user config. */
 export function readableLines(path: string, config: UserConfigView, call: Call): LineFilter {
   if (path === userCfg) return readableAccess(config, call);
+  if (path === quotasPath) return () => call.canEverywhere(['Pool.Audit']);
   const vmid = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$|^firewall\/(\d+)\.fw$/.exec(path);
   if (!vmid) return () => true;
   const mayRead = call.can(`/vms/${vmid[1] ?? vmid[2]}`, ['VM.Audit']);

@@ -15,6 +15,7 @@ import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, Field, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { useGroupLabel } from '../permissions/group-label.ts';
 import { type Quota, resources } from './quota-usage.tsx';
 
 type Bind = (name: QuotaResource | 'end') => {
@@ -102,6 +103,7 @@ export function QuotaDialog({
 /** `saved` is the pool of an earlier run, whose settings the dialog starts with. */
 export function ProvisionDialog({ saved, onClose }: { saved?: Quota | undefined; onClose: () => void }) {
   const t = useT();
+  const groupLabel = useGroupLabel();
   const plan = saved?.plan;
   const form = useEditForm(
     poolProvision,
@@ -142,7 +144,7 @@ export function ProvisionDialog({ saved, onClose }: { saved?: Quota | undefined;
           help={
             members === undefined ? undefined : t('quotas.members', { members: splitList(members).length })
           }
-          choices={groups.map(({ groupid }) => ({ value: groupid, label: groupid }))}
+          choices={groups.map(({ groupid }) => ({ value: groupid, label: groupLabel(groupid) }))}
           {...form.text('group')}
         />
         <TextField
