@@ -102,6 +102,12 @@ describe('API calls', () => {
     expect((await run('qm list --noheader --limit 1')).out).toMatch(/^101 /);
   });
 
+  it('lists display names on a terminal, but not for a script', async () => {
+    daemon.handle = () => data([{ vmid: 200, name: 'b', status: 'stopped', 'display-name': '経理 1' }]);
+    expect((await run('pct list')).out).toMatch(/ b\n$/);
+    expect((await run('pct list', { stdoutIsTerminal: true })).out).toMatch(/ b +経理 1\n$/);
+  });
+
   it('lists containers and snapshots in the same format as Proxmox VE', async () => {
     daemon.handle = () =>
       data([

@@ -7,7 +7,7 @@ import './lxc-formats.ts';
 import { allowLaterMembers } from '../later-members.ts';
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
 import { PropertyString } from './property-string.ts';
-import { Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
+import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
 const Optional = Type.Optional;
 const flag = (description: string, rest: Record<string, unknown> = {}) =>
@@ -123,6 +123,7 @@ export const lxcLocks = [
 
 const generalFields = {
   hostname: Optional(Format('dns-name', { maxLength: 255, description: 'Host name of the container.' })),
+  'display-name': Optional(DisplayName()),
   description: text('Notes, in Markdown.', { maxLength: 8192, confidential: true }),
   tags: Optional(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
   ostype: Optional(

@@ -29,7 +29,7 @@ import {
   virtiofsFields,
   watchdogFields,
 } from './qemu-options.ts';
-import { Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
+import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
 const Optional = Type.Optional;
 const flag = (description: string, rest: Record<string, unknown> = {}) =>
@@ -42,6 +42,7 @@ const number = (description: string, rest: Record<string, unknown> = {}) =>
 /** Name, metadata and lifecycle options of the VM. */
 const generalFields = {
   name: Optional(Format('dns-name', { description: 'Name of the guest.' })),
+  'display-name': Optional(DisplayName()),
   description: text('Notes, in Markdown.', { maxLength: 8192, confidential: true }),
   tags: Optional(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
   ostype: Optional(

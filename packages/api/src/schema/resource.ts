@@ -11,6 +11,7 @@ export const Resource = Type.Object({
   status: Optional(Type.String()),
   vmid: Optional(Type.Integer()),
   name: Optional(Type.String()),
+  'display-name': Optional(Type.String()),
   template: Optional(Bit()),
   tags: Optional(Type.String()),
   lock: Optional(Type.String()),

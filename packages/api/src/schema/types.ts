@@ -95,3 +95,11 @@ export function family<const N extends string, const C extends number, S extends
 type Below<C extends number, Seen extends number[] = []> = Seen['length'] extends C
   ? Seen[number]
   : Below<C, [...Seen, Seen['length']]>;
+
+/** Excludes control characters, line separators and the marks that reorder the surrounding text. */
+export const DisplayName = () =>
+  Type.String({
+    maxLength: 64,
+    pattern: '[^\\x00-\\x1f\\x7f-\\x9f\\u2028-\\u202e\\u2066-\\u2069]*',
+    description: 'Name to show in lists, in any language, as one line of text (extension).',
+  });

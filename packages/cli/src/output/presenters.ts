@@ -48,6 +48,17 @@ const plainList =
 
 const compare = (a: number | string, b: number | string): number => (a < b ? -1 : a > b ? 1 : 0);
 
+/** Adds the display names only on a terminal, because scripts split the lines at spaces and read the last field. */
+const guestList =
+  (columns: readonly ListColumn[], title: string): Presenter =>
+  (data, context) => {
+    const value = (row: Row) => text(row['display-name']);
+    const hasNames = Array.isArray(data) && data.filter(isRecord).some(value);
+    const shown =
+      hasNames && context.session.system.stdoutIsTerminal ? [...columns, { title, value }] : columns;
+    return plainList(shown, (row) => toNumber(row.vmid))(data, context);
+  };
+
 const guestColumns: readonly ListColumn[] = [
   { title: 'VMID', align: 'right', value: (row) => text(row.vmid) },
   { title: 'NAME', value: (row) => text(row.name) || '-' },
@@ -246,7 +257,7 @@ const asJson: Presenter = (data) => `${JSON.stringify(data, null, 3)}\n`;
 
 const presentersByCommand: Readonly<Record<string, Presenter>> = {
   ...scriptPresenters,
-  'qm list': plainList(guestColumns, (row) => toNumber(row.vmid)),
+  'qm list': guestList(guestColumns, 'DISPLAY NAME'),
   'qm config': configLines,
   'qm pending': pendingLines,
   'qm cloudinit pending': pendingLines,
@@ -254,7 +265,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'qm listsnapshot': snapshotTree,
   'qm guest exec-status': asJson,
   'qm guest passwd': agentResponse,
-  'pct list': plainList(containerColumns, (row) => toNumber(row.vmid)),
+  'pct list': guestList(containerColumns, 'Display name'),
   'pct config': configLines,
   'pct pending': pendingLines,
   'pct status': guestStatus,

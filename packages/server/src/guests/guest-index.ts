@@ -75,6 +75,7 @@ function summarize(
       ...config.summarize(at.vmid, properties),
       template: properties.template === '1',
       ...uidFields(properties),
+      displayName: properties['display-name'],
       tags: properties.tags,
       lock: properties.lock,
       protection: properties.protection === '1',

@@ -375,6 +375,7 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     diskwrite: running ? sample.diskwrite : 0,
     uptime: running ? uptimeOf(running.process, uptime()) : 0,
     ...(ip === undefined ? {} : { ip }),
+    ...(guest.displayName ? { 'display-name': guest.displayName } : {}),
     ...(guest.tags === undefined ? {} : { tags: guest.tags }),
     ...(guest.uid === undefined ? {} : { uid: guest.uid }),
     ...(guest.rtime === undefined ? {} : { rtime: guest.rtime }),

@@ -24,6 +24,7 @@ const status = {
   name: Optional(Type.String()),
   status: Enum(['stopped', 'running']),
   lock: Optional(Type.String()),
+  'display-name': Optional(Type.String()),
   tags: Optional(Type.String()),
   uid: Optional(Type.String({ description: 'Permanent ID of the guest.' })),
   template: Optional(Bit()),

@@ -28,6 +28,7 @@ const status = {
   status: Enum(['stopped', 'running']),
   qmpstatus: Optional(Type.String()),
   lock: Optional(Type.String()),
+  'display-name': Optional(Type.String()),
   tags: Optional(Type.String()),
   uid: Optional(Type.String({ description: 'Permanent ID of the guest.' })),
   template: Optional(Bit()),

@@ -8,6 +8,7 @@ export interface GuestSummary {
   readonly type: GuestType;
   readonly node: string;
   readonly name: string;
+  readonly displayName?: string | undefined;
   readonly cpus: number;
   /** Configured memory in bytes. */
   readonly maxmem: number;

@@ -11,7 +11,7 @@ import { salvageVolume, volumeKind } from './volumes/volume-value.ts';
  * start.
  */
 const immediate: ReadonlySet<string> = new Set(
-  'description tags onboot startup protection lock hookscript cmode debug'.split(' '),
+  'display-name description tags onboot startup protection lock hookscript cmode debug'.split(' '),
 );
 
 const volumeKeys: ReadonlySet<string> = new Set([...lxcVolumeKeys, ...lxcUnusedKeys]);

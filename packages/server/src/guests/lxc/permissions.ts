@@ -33,7 +33,7 @@ assign('VM.Config.Memory', 'memory swap');
 assign('VM.Config.Network', 'nameserver searchdomain hostname');
 assign(
   'VM.Config.Options',
-  'onboot description tags startup protection template ostype arch console tty cmode timezone entrypoint env features unprivileged',
+  'onboot display-name description tags startup protection template ostype arch console tty cmode timezone entrypoint env features unprivileged',
 );
 
 /**

@@ -22,6 +22,7 @@ import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from './drive-valu
  */
 const immediate: ReadonlySet<string> = new Set([
   'name',
+  'display-name',
   'description',
   'tags',
   'onboot',

@@ -59,7 +59,7 @@ assign(
 assign(
   'VM.Config.Options',
   'agent autostart bios description keyboard localtime migrate_downtime migrate_speed name onboot ostype protection ' +
-    'reboot startdate startup tags tdf template',
+    'reboot startdate startup tags tdf template display-name',
 );
 
 /** Options that also affect the node, because they set the guest startup order or select host CPUs. */

@@ -20,7 +20,7 @@ export function vmStartChecks(guest: Guest): StartCheck[] {
 }
 
 /** Keys that change without affecting what the VM needs, as during a backup. */
-const irrelevantKeys = new Set(['lock', 'description', 'tags', 'name', 'parent']);
+const irrelevantKeys = new Set(['lock', 'description', 'tags', 'name', 'display-name', 'parent']);
 
 function hardwareCheck({ vmid, config: { properties } }: Guest): StartCheck {
   const relevant = Object.entries(properties).filter(([key]) => !irrelevantKeys.has(key));

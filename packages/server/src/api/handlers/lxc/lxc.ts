@@ -152,6 +152,7 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
       disk: (running && mountedSpace(running.process.pid, '/')?.used) ?? 0,
       maxdisk,
       ...(template ? { template } : {}),
+      ...(guest?.displayName ? { 'display-name': guest.displayName } : {}),
       ...(tags === undefined ? {} : { tags }),
       ...(guest?.uid === undefined ? {} : { uid: guest.uid }),
       ...(lock === undefined ? {} : { lock }),

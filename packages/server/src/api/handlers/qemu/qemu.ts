@@ -165,6 +165,7 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       diskwrite,
       uptime,
       ...(template ? { template } : {}),
+      ...(guest?.displayName ? { 'display-name': guest.displayName } : {}),
       ...(tags === undefined ? {} : { tags }),
       ...(guest?.uid === undefined ? {} : { uid: guest.uid }),
       ...(lock === undefined ? {} : { lock }),

@@ -27,6 +27,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { decodeComment, fileLines } from '../../../config-store/documents/file-text.ts';
+import { embedDisplayName, extractDisplayName } from './display-name.ts';
 import { decodeGuestValue } from './stored-value.ts';
 
 /** Config values by key. Notes are stored under `description` and raw LXC lines under `lxc`. */
@@ -150,6 +151,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
     if (isAmbiguous) problems.push({ line, problem: msg('config.duplicateKey')`duplicate key '${key}'` });
     else properties[key] = value;
   }
+  extractDisplayName(main);
   problems.sort((a, b) => a.line - b.line);
   const { delete: deletions = '', ...rest } = pending;
   const pendingSection = { properties: rest, delete: parseDelete(deletions) };
@@ -224,7 +226,7 @@ function parseDelete(text: string): Record<string, { force: boolean }> {
  * line break in a value or an invalid key.
  */
 export function serializeConfigFile(file: GuestConfigFile, type: 'qemu' | 'lxc' = 'qemu'): string {
-  const sections = [writeProperties(file.properties)];
+  const sections = [writeProperties(embedDisplayName(file.properties))];
   const deletions = Object.entries(file.pending.delete).map(([key, { force }]) => (force ? `!${key}` : key));
   if (deletions.length > 0 || Object.keys(file.pending.properties).length > 0) {
     const properties = { ...file.pending.properties };

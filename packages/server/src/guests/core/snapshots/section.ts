@@ -67,7 +67,9 @@ export function withPrepared(
 ): GuestConfigFile {
   const section: Record<string, string> = {
     ...Object.fromEntries(
-      Object.entries(file.properties).filter(([key]) => !excludedKeys.test(key) && key !== 'description'),
+      Object.entries(file.properties).filter(
+        ([key]) => !excludedKeys.test(key) && key !== 'description' && key !== 'display-name',
+      ),
     ),
     ...(snapshot.description ? { description: snapshot.description } : {}),
     ...memory,
@@ -118,15 +120,17 @@ export function withoutSnapshot(file: GuestConfigFile, name: string): GuestConfi
 }
 
 /**
- * Returns the config as it was in the snapshot, with the current description and uid and no pending changes. A
- * protected guest stays protected. The caller must preserve any volumes that were added after the snapshot.
+ * Returns the config as it was in the snapshot, with the current description, display name and uid and no
+ * pending changes. A protected guest stays protected.
+ * The caller must preserve any volumes that were added after the snapshot.
  */
 export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string): GuestConfigFile {
   const section = sectionOf(file, name);
-  const { description, protection } = file.properties;
+  const { description, protection, 'display-name': displayName } = file.properties;
   const properties: Record<string, string> = {
     ...Object.fromEntries(Object.entries(section).filter(([key]) => !snapshotMetadataKeys.test(key))),
     ...(description === undefined ? {} : { description }),
+    ...(displayName === undefined ? {} : { 'display-name': displayName }),
     ...(protection === '1' ? { protection } : {}),
     parent: name,
   };

@@ -77,7 +77,7 @@ export async function assertContainerCopyable(
 
 /** Keys that are specific to the source container or its snapshot and are not copied. */
 const excludedKeys: ReadonlySet<string> = new Set([
-  ...['lock', 'template', 'parent', 'snaptime', 'snapstate'],
+  ...['lock', 'template', 'parent', 'snaptime', 'snapstate', 'display-name'],
   ...lxcUnusedKeys,
 ]);
 

@@ -20,6 +20,7 @@ const excludedKeys: ReadonlySet<string> = new Set([
   'runningcpu',
   'running-nets-host-mtu',
   'meta',
+  'display-name',
   ...qemuUnusedKeys,
 ]);
 
