@@ -23,5 +23,5 @@ export function guestNameOf(id: number | string, withName = true): string {
   const guest = cachedGuest(vmid);
   const type = guest?.type ?? (prefix && (prefix === 'ct' ? 'lxc' : 'qemu'));
   if (!type) return translate('guest.byId', { vmid });
-  return guestDisplayName({ type, vmid, name: withName ? guest?.name : undefined });
+  return guestDisplayName(withName && guest ? guest : { type, vmid });
 }

@@ -1,9 +1,9 @@
 /** Hooks for the lists that the app shell always keeps loaded and for queries that many pages share. */
 import { clusterNextid, clusterResources, clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
-import type { UseQueryResult } from '@tanstack/react-query';
+import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useEffect, useMemo, useState } from 'react';
 import { type GuestRef, kindOf } from './guest-kinds.ts';
-import { useCall } from './query.ts';
+import { queryOf, useCall } from './query.ts';
 import { type Guest, isGuest, type Resource, type Task } from './rows.ts';
 
 const live = { staleTime: Number.POSITIVE_INFINITY } as const;
@@ -41,6 +41,13 @@ export function useNextVmid(isInUse = false): number | undefined {
     if (isTaken) void refetch();
   }, [isTaken, refetch]);
   return vmid;
+}
+
+const hasOneNode = (rows: readonly Resource[]) => new Set(rows.flatMap(({ node }) => node ?? [])).size === 1;
+
+/** Whether all resources are on one node. Unlike `useResources`, it does not render at each live event. */
+export function useIsSingleNode(): boolean {
+  return useQuery({ ...queryOf(clusterResources, {}), ...live, select: hasOneNode }).data ?? false;
 }
 
 /** Returns the node names, online nodes first. */

@@ -37,7 +37,7 @@ export function callKey(method: { readonly id: string }, params: object): QueryK
   return [method.id, params];
 }
 
-const queryOf = <M extends Method>(method: M, params: ParamsOf<M>) => ({
+export const queryOf = <M extends Method>(method: M, params: ParamsOf<M>) => ({
   queryKey: callKey(method, params as object),
   queryFn: ({ signal }: { signal: AbortSignal }) => api.call(method, params, { signal }),
 });

@@ -96,9 +96,11 @@ export function guestDisplayName(guest: {
   readonly type: Guest['type'];
   readonly vmid: number;
   readonly name?: string | undefined;
+  readonly 'display-name'?: string | undefined;
 }): string {
   const number = `${guest.type === 'lxc' ? 'CT' : 'VM'} ${guest.vmid}`;
-  return guest.name && guest.name !== number ? `${number} (${guest.name})` : number;
+  const name = guest['display-name'] ?? guest.name;
+  return name && name !== number ? `${number} (${name})` : number;
 }
 
 /** Returns the display name of a resource. */
@@ -106,6 +108,9 @@ export function labelOf(row: Resource): string {
   if (isGuest(row)) return guestDisplayName(row);
   return row.storage ?? row.node ?? row.name ?? row.id;
 }
+
+/** Returns the texts by which a search finds a resource. A display name does not hide the name. */
+export const searchTextsOf = (row: Resource) => [labelOf(row), row.name, row.tags, row.pool];
 
 export function tagsOf(row: { readonly tags?: string | undefined }): string[] {
   return (row.tags ?? '').split(/[;,\s]+/).filter(Boolean);

@@ -2,6 +2,7 @@ import { useMemo } from 'react';
 import { Link } from 'react-router';
 import { type Guest, hasFailed, isGuest, pathOf, type Resource } from '../api/rows.ts';
 import { useT } from '../i18n/index.ts';
+import { useGuestRowMenu } from '../pages/guest/actions/use-row-menu.ts';
 import { useFormat } from '../util/use-format.ts';
 import { Measure } from './charts/measure.tsx';
 import { Panel } from './facts.tsx';
@@ -9,7 +10,6 @@ import { NoGuests } from './feedback/no-guests.tsx';
 import { GuestName } from './guest-name.tsx';
 import { ObjectIcon, StateBadge } from './object-icon.tsx';
 import { DataTable } from './tables/data-table.tsx';
-import { useGuestActions } from './tables/resource-table.tsx';
 import { noTrend, TrendCell } from './tables/trend-cell.tsx';
 
 /** Failed guests come first, then those with a warning, the running ones, and the rest. */
@@ -41,7 +41,7 @@ export function GuestOverview(props: {
   const { rows, node, all, most } = props;
   const t = useT();
   const format = useFormat();
-  const { menu } = useGuestActions();
+  const menu = useGuestRowMenu();
   const shown = useMemo(() => guestsToShow(rows, most), [rows, most]);
   const dash = <span className="ry-subtle">–</span>;
   if (!rows.some(isGuest))

@@ -169,7 +169,15 @@ export function StateBadge({ row }: { row: Resource }) {
 }
 
 /** Icon for the datacenter, which has no resource row. */
-export function DatacenterIcon() {
+export const DatacenterIcon = () => (
+  <Outline path="M1.8 6.2 8 2.5l6.2 3.7M3 8h10M3 8v5.5h10V8M6.4 8v5.5M9.6 8v5.5" />
+);
+
+export const GroupIcon = ({ by }: { by: 'pool' | 'tag' }) => (
+  <Outline path={by === 'pool' ? 'M2 3.5h4L7.5 5H14v8H2z' : 'M2.5 2.5H8l6 6L8.5 14l-6-6zM5 5.5h1.2'} />
+);
+
+function Outline({ path }: { path: string }) {
   return (
     <svg
       className="ry-object-icon ry-state-quiet"
@@ -181,7 +189,7 @@ export function DatacenterIcon() {
       strokeWidth="1.2"
       aria-hidden
     >
-      <path d="M1.8 6.2 8 2.5l6.2 3.7M3 8h10M3 8v5.5h10V8M6.4 8v5.5M9.6 8v5.5" />
+      <path d={path} />
     </svg>
   );
 }

@@ -21,7 +21,7 @@ import { TaskDrawer } from './task-drawer.tsx';
 import { useTaskLink } from './task-link.ts';
 import { ResourceTree } from './tree.tsx';
 
-const Palette = lazy(() => import('./palette.tsx'));
+const Palette = lazyPage('palette', () => import('./palette/palette.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
 const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
 

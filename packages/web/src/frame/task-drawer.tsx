@@ -1,7 +1,7 @@
 import AngleDownIcon from '@patternfly/react-icons/dist/esm/icons/angle-down-icon';
 import AngleUpIcon from '@patternfly/react-icons/dist/esm/icons/angle-up-icon';
 import { useState } from 'react';
-import { useTasks } from '../api/hooks.ts';
+import { useIsSingleNode, useTasks } from '../api/hooks.ts';
 import { outcome, type Task } from '../api/rows.ts';
 import { useUnseen } from '../api/visibility.ts';
 import { Badge } from '../components/badge.tsx';
@@ -65,12 +65,19 @@ export function TaskDrawer() {
 
 function DrawerTable({ tasks, notices }: { tasks: readonly Task[]; notices: readonly Notice[] }) {
   const t = useT();
+  const showsNode = !useIsSingleNode();
   const unseenTasks = useUnseen('tasks');
   if (tasks.length + notices.length === 0)
     return <p className="ry-drawer-empty">{unseenTasks?.title ?? t('task.none')}</p>;
   const rows = [
-    ...tasks.map((task) => ({ at: task.starttime, row: <TaskRow key={task.upid} task={task} /> })),
-    ...notices.map((notice) => ({ at: notice.at, row: <NoticeRow key={notice.id} notice={notice} /> })),
+    ...tasks.map((task) => ({
+      at: task.starttime,
+      row: <TaskRow key={task.upid} task={task} showsNode={showsNode} />,
+    })),
+    ...notices.map((notice) => ({
+      at: notice.at,
+      row: <NoticeRow key={notice.id} notice={notice} showsNode={showsNode} />,
+    })),
   ];
   return (
     <div className="ry-drawer-scroller" tabIndex={0} role="region" aria-label={t('task.recent')}>
@@ -80,7 +87,7 @@ function DrawerTable({ tasks, notices }: { tasks: readonly Task[]; notices: read
             <th scope="col">{t('column.task')}</th>
             <th scope="col">{t('column.status')}</th>
             <th scope="col">{t('column.started')}</th>
-            <th scope="col">{t('column.node')}</th>
+            {showsNode ? <th scope="col">{t('column.node')}</th> : null}
             <th scope="col">{t('column.user')}</th>
           </tr>
         </thead>
@@ -90,7 +97,7 @@ function DrawerTable({ tasks, notices }: { tasks: readonly Task[]; notices: read
   );
 }
 
-function TaskRow({ task }: { task: Task }) {
+function TaskRow({ task, showsNode }: { task: Task; showsNode: boolean }) {
   const { open } = useTaskLink();
   return (
     <tr>
@@ -105,13 +112,13 @@ function TaskRow({ task }: { task: Task }) {
       <td>
         <Time at={task.starttime} />
       </td>
-      <td>{task.node}</td>
+      {showsNode ? <td>{task.node}</td> : null}
       <td>{task.tokenid ? `${task.user}!${task.tokenid}` : task.user}</td>
     </tr>
   );
 }
 
-function NoticeRow({ notice }: { notice: Notice }) {
+function NoticeRow({ notice, showsNode }: { notice: Notice; showsNode: boolean }) {
   const t = useT();
   return (
     <tr>
@@ -125,7 +132,7 @@ function NoticeRow({ notice }: { notice: Notice }) {
       <td>
         <Time at={notice.at} />
       </td>
-      <td />
+      {showsNode ? <td /> : null}
       <td />
     </tr>
   );

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Resource } from '../api/rows.ts';
-import { currentIndex, type TreeOptions, treeRows, typeahead } from './tree-rows.ts';
+import { currentIndex, groupedRows, type TreeOptions, treeRows, typeahead } from './tree-rows.ts';
 
 const vm = (vmid: number, node: string, name: string, tags?: string): Resource => ({
   id: `qemu/${vmid}`,
@@ -28,7 +28,38 @@ const options = (rest: Partial<TreeOptions> = {}): TreeOptions => ({
 });
 const labels = (rest?: Partial<TreeOptions>) => treeRows(resources, options(rest)).map((row) => row.label);
 
+describe('groupedRows', () => {
+  it('lists a guest under each of its tags, and guests without tags last', () => {
+    const rows = groupedRows(resources, 'tag', 'None', options());
+    expect(rows.slice(1).map((row) => row.resource?.vmid ?? row.label)).toEqual([
+      'eu',
+      200,
+      'prod',
+      200,
+      'None',
+      101,
+      1000,
+    ]);
+    expect(new Set(rows.map(({ key }) => key)).size).toBe(rows.length);
+    expect(currentIndex(rows, '/datacenter/search', '?tag=prod')).toBe(3);
+  });
+  it('lists empty pools, and pools that are known only from their guests, in natural order', () => {
+    const all: Resource[] = [
+      { id: '/pool/s10', type: 'pool', pool: 's10' },
+      { ...vm(100, 'a', 'web'), pool: 's2' },
+    ];
+    const shown = (filter: string) =>
+      groupedRows(all, 'pool', '', options({ filter })).map(({ label }) => label);
+    expect(shown('')).toEqual(['Datacenter', 's2', 'VM 100 (web)', 's10']);
+    expect(shown('web')).toEqual(['Datacenter', 's2', 'VM 100 (web)']);
+  });
+});
+
 describe('treeRows', () => {
+  it.each(['経理', 'さーばー', 'ＫＥＩＲＩ'])('finds a guest with a display name by %s', (filter) => {
+    const all = [...resources, { ...vm(300, 'a', 'keiri'), 'display-name': '経理サーバ' }];
+    expect(treeRows(all, options({ filter })).slice(2)).toMatchObject([{ label: 'VM 300 (経理サーバ)' }]);
+  });
   it('sorts nodes by name and lists guests by VMID before storages', () => {
     expect(labels()).toEqual([
       'Datacenter',

@@ -2,8 +2,11 @@
  * Flattens the resource tree into a list of visible rows, which both the virtualized list and the ARIA tree
  * need.
  */
-import { isGuest, labelOf, pathOf, type Resource, tagsOf } from '../api/rows.ts';
+
+import { type Grouping, groupPath, guestGroups } from '../api/guest-groups.ts';
+import { isGuest, labelOf, pathOf, type Resource, searchTextsOf } from '../api/rows.ts';
 import { isSharedStorage, sharedStorages } from '../api/shared-storages.ts';
+import { fold, matchesWords, searchWords } from '../util/search-text.ts';
 
 export interface TreeRow {
   readonly key: string;
@@ -16,6 +19,8 @@ export interface TreeRow {
   readonly failingOn?: readonly string[];
   /** Set for a guest whose node is not a member of the cluster. */
   readonly hasNoNode?: true;
+  /** Set for a pool or tag. */
+  readonly group?: { readonly by: Grouping; readonly count: number };
   readonly expandable: boolean;
   readonly expanded: boolean;
   /** Number of siblings, including this row, and the row's 1-based position among them. */
@@ -41,14 +46,13 @@ const kindOrder: Readonly<Record<string, number>> = { qemu: 0, lxc: 0, storage: 
  * left the cluster come last.
  */
 export function treeRows(resources: readonly Resource[], options: TreeOptions): TreeRow[] {
-  const filter = options.filter.trim().toLowerCase();
+  const filter = searchWords(options.filter);
   const children = childrenByNode(resources);
   const nodes = resources.filter((row) => row.type === 'node').sort(byLabel);
-  const rows: TreeRow[] = [];
   const shownNodes = nodes
     .map((node) => {
       const nodeChildren = children.get(node.node ?? '') ?? [];
-      const matches = !filter || matchesFilter(node, filter);
+      const matches = matchesFilter(node, filter);
       return {
         node,
         below: matches ? nodeChildren : nodeChildren.filter((row) => matchesFilter(row, filter)),
@@ -62,22 +66,10 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
     .filter((row) => isGuest(row) && !members.has(row.node) && matchesFilter(row, filter))
     .sort(byKindThenNumber);
   const topLevel = shownNodes.length + shared.length + strays.length;
-  // Expand everything while filtering so that all matches are visible.
-  const isOpen = (key: string) => filter !== '' || !options.collapsed.has(key);
-  rows.push({
-    key: rootKey,
-    path: '/datacenter',
-    label: options.rootLabel,
-    level: 1,
-    expandable: topLevel > 0,
-    expanded: isOpen(rootKey),
-    setSize: 1,
-    position: 1,
-    parent: '',
-  });
-  if (!isOpen(rootKey)) return rows;
+  const rows = [rootRow(topLevel, options)];
+  if (!isOpen(rootKey, options)) return rows;
   shownNodes.forEach(({ node, below: nodeChildren }, index) => {
-    const expanded = nodeChildren.length > 0 && isOpen(node.id);
+    const expanded = nodeChildren.length > 0 && isOpen(node.id, options);
     rows.push({
       ...rowOf(node, 2, rootKey, topLevel, index + 1),
       expandable: nodeChildren.length > 0,
@@ -98,8 +90,64 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
   return rows;
 }
 
+/** Returns the visible rows of the view by pool or tag. A guest appears under each of its tags. */
+export function groupedRows(
+  resources: readonly Resource[],
+  by: Grouping,
+  ungroupedLabel: string,
+  options: TreeOptions,
+): TreeRow[] {
+  const filter = searchWords(options.filter);
+  const groups = guestGroups(
+    resources.filter((row) => matchesFilter(row, filter)),
+    by,
+  );
+  const root = rootRow(groups.length, options);
+  if (!root.expanded) return [root];
+  const rows = groups.flatMap(([name, guests], index): TreeRow[] => {
+    const key = `${by}/${name}`;
+    const count = guests.length;
+    const expanded = count > 0 && isOpen(key, options);
+    const members = expanded ? guests.sort(byKindThenNumber) : [];
+    return [
+      {
+        key,
+        path: groupPath(by, name),
+        label: name || ungroupedLabel,
+        level: 2,
+        group: { by, count },
+        expandable: count > 0,
+        expanded,
+        setSize: groups.length,
+        position: index + 1,
+        parent: rootKey,
+      },
+      ...members.map((guest, at) => ({ ...rowOf(guest, 3, key, count, at + 1), key: `${key}:${guest.id}` })),
+    ];
+  });
+  return [root, ...rows];
+}
+
+/** A filter expands everything, so that all matches are visible. */
+const isOpen = (key: string, { filter, collapsed }: TreeOptions) =>
+  filter.trim() !== '' || !collapsed.has(key);
+
+const rootRow = (children: number, options: TreeOptions): TreeRow => ({
+  key: rootKey,
+  path: '/datacenter',
+  label: options.rootLabel,
+  level: 1,
+  expandable: children > 0,
+  expanded: isOpen(rootKey, options),
+  setSize: 1,
+  position: 1,
+  parent: '',
+});
+
 /** Returns the index of the row of the current page. A shared storage matches its page on any node. */
-export function currentIndex(rows: readonly TreeRow[], pathname: string): number {
+export function currentIndex(rows: readonly TreeRow[], pathname: string, search = ''): number {
+  const group = rows.findIndex((row) => row.path === pathname + search);
+  if (group >= 0) return group;
   const own = rows.findIndex((row) => pathname === row.path || pathname.startsWith(`${row.path}/`));
   const [, kind, , storage] = pathname.split('/');
   return own < 0 && kind === 'storage' ? rows.findIndex((row) => row.key === `shared/${storage}`) : own;
@@ -149,24 +197,18 @@ function byLabel(a: Resource, b: Resource): number {
   return left < right ? -1 : left > right ? 1 : 0;
 }
 
-export function matchesFilter(row: Resource, filter: string): boolean {
-  return (
-    labelOf(row).toLowerCase().includes(filter) ||
-    tagsOf(row).some((tag) => tag.toLowerCase().includes(filter))
-  );
-}
+const matchesFilter = (row: Resource, words: readonly string[]): boolean =>
+  words.length === 0 || matchesWords(searchTextsOf(row), words);
 
 /**
  * Returns the index of the next row whose label, name or VMID starts with `text`, searching from `from` and
  * wrapping around.
  */
 export function typeahead(rows: readonly TreeRow[], from: number, text: string): number {
-  const prefix = text.toLowerCase();
+  const prefix = fold(text);
   const starts = (row: TreeRow) =>
-    [row.label, row.resource?.name, row.resource?.vmid].some((word) =>
-      String(word ?? '')
-        .toLowerCase()
-        .startsWith(prefix),
+    [row.label, row.resource?.name, row.resource?.['display-name'], row.resource?.vmid].some((word) =>
+      fold(String(word ?? '')).startsWith(prefix),
     );
   // A longer prefix may still match the current row. A single letter always advances to the next match.
   const first = text.length > 1 ? from : from + 1;

@@ -2,17 +2,18 @@ import { Button, SearchInput } from '@patternfly/react-core';
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type KeyboardEvent, useDeferredValue, useEffect, useMemo, useRef, useState } from 'react';
 import { useLocation, useNavigate } from 'react-router';
+import { groupings, ungroupedLabels } from '../api/guest-groups.ts';
 import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
 import { hasFailed, isGuest, labelOf, offlineReason } from '../api/rows.ts';
 import { Badge } from '../components/badge.tsx';
 import { GuestName } from '../components/guest-name.tsx';
-import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
+import { DatacenterIcon, GroupIcon, ObjectIcon } from '../components/object-icon.tsx';
 import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.tsx';
 import { useT } from '../i18n/index.ts';
 import { guestMenu } from '../pages/guest/actions/guest-menu.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
-import { currentIndex, type TreeRow, treeRows, typeahead } from './tree-rows.ts';
+import { currentIndex, groupedRows, type TreeRow, treeRows, typeahead } from './tree-rows.ts';
 
 const rowHeight = 28;
 /** Idle time after which typing starts a new typeahead search. */
@@ -22,18 +23,15 @@ const typeaheadMs = 800;
 export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
   const t = useT();
   const { rows: resources, loaded } = useResources();
-  const { collapsed } = usePreferences();
+  const { collapsed, treeView } = usePreferences();
   const [filter, setFilter] = useState('');
   const shownFilter = useDeferredValue(filter);
-  const rows = useMemo(
-    () =>
-      treeRows(resources, {
-        rootLabel: t('nav.datacenter'),
-        collapsed: new Set(collapsed),
-        filter: shownFilter,
-      }),
-    [resources, collapsed, shownFilter, t],
-  );
+  const rows = useMemo(() => {
+    const options = { rootLabel: t('nav.datacenter'), collapsed: new Set(collapsed), filter: shownFilter };
+    return treeView === 'node'
+      ? treeRows(resources, options)
+      : groupedRows(resources, treeView, t(ungroupedLabels[treeView]), options);
+  }, [resources, collapsed, shownFilter, treeView, t]);
   return (
     <div className="ry-tree">
       <div className="ry-tree-filter">
@@ -45,6 +43,18 @@ export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
           onClear={() => setFilter('')}
           resetButtonLabel={t('action.clear')}
         />
+        <select
+          className="ry-tree-view"
+          aria-label={t('tree.view')}
+          value={treeView}
+          onChange={({ target }) =>
+            setPreferences({ treeView: groupings.find((by) => by === target.value) ?? 'node' })
+          }
+        >
+          <option value="node">{t('tree.byNode')}</option>
+          <option value="pool">{t('tree.byPool')}</option>
+          <option value="tag">{t('tree.byTag')}</option>
+        </select>
       </div>
       <TreeList rows={rows} {...(onChosen ? { onChosen } : {})} />
       {loaded && shownFilter && rows.length === 1 ? (
@@ -68,13 +78,17 @@ function toggle(row: TreeRow, collapsed: readonly string[]): void {
 function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () => void }) {
   const t = useT();
   const navigate = useNavigate();
-  const { pathname } = useLocation();
+  const { pathname, search } = useLocation();
   const { collapsed } = usePreferences();
   const scroller = useRef<HTMLDivElement>(null);
   const typed = useRef({ text: '', at: 0 });
-  const selected = currentIndex(rows, pathname);
   const [activeKey, setActiveKey] = useState<string>();
   const found = rows.findIndex((row) => row.key === activeKey);
+  const current = currentIndex(rows, pathname, search);
+  // A guest has a row for each of its tags. Select the one that was opened.
+  const [openedKey, setOpenedKey] = useState<string>();
+  const opened = rows.findIndex((row) => row.key === openedKey && row.path === rows[current]?.path);
+  const selected = opened >= 0 ? opened : current;
   const active = found >= 0 ? found : Math.max(0, selected);
   const can = useCan();
   const nodes = useNodeNames().length;
@@ -110,7 +124,8 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
   const open = (row: TreeRow | undefined) => {
     if (!row) return;
     setActiveKey(row.key);
-    navigate(pathFor(row, pathname));
+    setOpenedKey(row.key);
+    navigate(row.group ? row.path : pathFor(row, pathname));
     onChosen?.();
   };
 
@@ -192,7 +207,13 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
               onKeyDown={() => undefined}
             >
               <Twisty row={row} onToggle={() => toggle(row, collapsed)} />
-              {row.resource ? <ObjectIcon row={row.resource} /> : <DatacenterIcon />}
+              {row.resource ? (
+                <ObjectIcon row={row.resource} />
+              ) : row.group ? (
+                <GroupIcon by={row.group.by} />
+              ) : (
+                <DatacenterIcon />
+              )}
               <Label row={row} />
               {row.resource && isGuest(row.resource) && hasFailed(row.resource) ? (
                 <Badge tone="bad">{t('state.failed')}</Badge>
@@ -252,6 +273,7 @@ function Label({ row }: { row: TreeRow }) {
     return (
       <span className="ry-tree-label" title={reason && t(reason)}>
         {row.label}
+        {row.group ? <span className="ry-tree-vmid"> ({row.group.count})</span> : null}
         {row.failingOn?.length ? (
           <span className="ry-lock"> · {t('tree.failingOn', { nodes: row.failingOn.join(', ') })}</span>
         ) : null}

@@ -34,6 +34,8 @@ function filesReachableWithout(part: Part): string[] {
   const todo = ['main.tsx'];
   for (let name = todo.pop(); name !== undefined; name = todo.pop()) {
     const text = sources.get(name);
+    // The palette translates its settings only with functions that have all parts.
+    if (name === 'frame/palette/settings.ts') continue;
     if (text === undefined || seen.has(name)) continue;
     seen.add(name);
     const guarded = new RegExp(`lazyPage\\([^()]*'${part}'[^()]*, \\(\\) => import\\('[^']+'\\)`, 'g');

@@ -48,6 +48,12 @@ export async function loadTexts(part: Part): Promise<void> {
   requestedParts.add(part);
 }
 
+/** Returns the translate function of any language, without switching to it. */
+export async function loadTranslator(language: Language, parts: readonly Part[]): Promise<Translate> {
+  await Promise.all(parts.map((part) => addPart(language, part)));
+  return i18next.getFixedT(language) as unknown as Translate;
+}
+
 function formatCount(value: unknown, _: unknown, language = 'en', { interpolationkey = '' } = {}): string {
   return interpolationkey === 'count' && typeof value === 'number'
     ? formatNumber(value, language)

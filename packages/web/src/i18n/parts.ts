@@ -15,6 +15,7 @@ import type { hostNetwork } from './en/host-network.ts';
 import type { logs } from './en/logs.ts';
 import type { metrics } from './en/metrics.ts';
 import type { notifications } from './en/notifications.ts';
+import type { palette } from './en/palette.ts';
 import type { quotas } from './en/quotas.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
@@ -28,6 +29,7 @@ export type Dictionary = typeof en &
   typeof enGuests &
   typeof apiDocs &
   typeof rights &
+  typeof palette &
   typeof quotas &
   typeof logs &
   typeof realms &
@@ -49,6 +51,7 @@ export const allParts = [
   'guests',
   'apiDocs',
   'rights',
+  'palette',
   'quotas',
   'logs',
   'realms',
@@ -75,6 +78,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./en-guests.ts')).enGuests,
     apiDocs: async () => (await import('./en/api-docs.ts')).apiDocs,
     rights: async () => (await import('./en/rights.ts')).rights,
+    palette: async () => (await import('./en/palette.ts')).palette,
     quotas: async () => (await import('./en/quotas.ts')).quotas,
     logs: async () => (await import('./en/logs.ts')).logs,
     realms: async () => (await import('./en/realms.ts')).realms,
@@ -99,6 +103,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     guests: async () => (await import('./ja-guests.ts')).jaGuests,
     apiDocs: async () => (await import('./ja/api-docs.ts')).apiDocs,
     rights: async () => (await import('./ja/rights.ts')).rights,
+    palette: async () => (await import('./ja/palette.ts')).palette,
     quotas: async () => (await import('./ja/quotas.ts')).quotas,
     logs: async () => (await import('./ja/logs.ts')).logs,
     realms: async () => (await import('./ja/realms.ts')).realms,

@@ -1,5 +1,5 @@
 /** Runs on each page of the manual (scripts/manual/render.ts): forwards former anchors, and operates the search box. */
-import { type Match, type Section, search } from './search.ts';
+import { loadIndex, type Match, type Section, search } from './search.ts';
 
 const maxResults = 20;
 
@@ -9,12 +9,6 @@ function followMovedSection(): void {
     if (location.hash === `#${encodeURIComponent(former)}` && !document.getElementById(former))
       location.replace(link.href);
   }
-}
-
-async function loadIndex(): Promise<Section[]> {
-  const response = await fetch(`/manual/search.${document.body.lang}.json`);
-  if (!response.ok) throw new Error(`HTTP ${response.status}`);
-  return response.json();
 }
 
 function resultItem({ url, title, excerpt }: Match): HTMLElement {
@@ -34,7 +28,7 @@ function connectSearch(): void {
   let index: Promise<Section[]> | undefined;
   const update = async () => {
     try {
-      index ??= loadIndex();
+      index ??= loadIndex(document.body.lang);
       const matches = search(await index, input.value);
       list.replaceChildren(...matches.slice(0, maxResults).map(resultItem));
       status.textContent = input.value.trim() ? `${status.dataset.found} ${matches.length}` : '';

@@ -1,4 +1,5 @@
 /** Searches the sections of the manual. It matches substrings, because Japanese has no spaces between words. */
+import { fold, searchWords } from '../util/search-text.ts';
 
 export interface Section {
   readonly url: string;
@@ -18,28 +19,26 @@ export interface Match {
 const kindWeights = { task: 3, background: 2, appendix: 1 };
 const excerptLength = 160;
 
-/** Ignores letter case and the width of characters. */
-const fold = (text: string) => text.normalize('NFKC').toLowerCase();
-
 function termsOf(query: string): string[] {
-  return fold(query)
-    .split(/\s+/)
-    .flatMap((word) => {
+  return (
+    query
+      .normalize('NFKC')
+      .split(/\s+/)
       // Split where the script changes. Hiragana next to other scripts is a particle or an inflection.
-      const parts = word.match(/[ァ-ヶー]+|\p{Script=Han}+|[!-~]+/gu) ?? [word];
-      // The manual writes サーバ, but readers also type サーバー.
-      return parts.map((part) => part.replace(/(?<=.{3})ー$/, ''));
-    })
-    .filter(Boolean);
+      .flatMap((word) => word.match(/[ァ-ヶ][ァ-ヶー]*|\p{Script=Han}+|[!-~]+/gu) ?? [word])
+      .flatMap(searchWords)
+  );
 }
+
+/** Folding the whole manual is too slow to repeat at each keystroke. */
+const foldedSections = new WeakMap<Section, readonly string[]>();
 
 /** Returns 0 unless the section contains every term. */
 function scoreOf(section: Section, terms: readonly string[]): number {
-  const [heading, page, text] = [
-    fold(section.heading || section.page),
-    fold(section.page),
-    fold(section.text),
-  ];
+  const folded =
+    foldedSections.get(section) ?? [section.heading || section.page, section.page, section.text].map(fold);
+  foldedSections.set(section, folded);
+  const [heading = '', page = '', text = ''] = folded;
   const scores = terms.map((term): number => {
     if (heading.includes(term)) return page.includes(term) ? 7 : 6;
     return (page.includes(term) ? 1 : 0) + (text.includes(term) ? 1 : 0);
@@ -56,15 +55,22 @@ function excerptOf(text: string, terms: readonly string[]): string {
 }
 
 /** Returns the sections that contain all words of the query, best first. */
-export function search(sections: readonly Section[], query: string): Match[] {
+export function search(sections: readonly Section[], query: string, limit = Infinity): Match[] {
   const terms = termsOf(query);
   return sections
     .map((section) => ({ ...section, score: scoreOf(section, terms) }))
     .filter(({ score }) => score > 0)
     .sort((a, b) => b.score - a.score)
+    .slice(0, limit)
     .map(({ url, page, heading, text }) => ({
       url,
       title: heading ? `${page} › ${heading}` : page,
       excerpt: excerptOf(text, terms),
     }));
+}
+
+export async function loadIndex(language: string): Promise<Section[]> {
+  const response = await fetch(`/manual/search.${language}.json`);
+  if (!response.ok) throw new Error(`HTTP ${response.status}`);
+  return (await response.json()) as Section[];
 }

@@ -8,6 +8,7 @@ export interface Preferences {
   readonly theme: ThemeChoice;
   readonly language: Language;
   readonly treeOpen: boolean;
+  readonly treeView: 'node' | 'pool' | 'tag';
   /** Width of the tree in CSS pixels. */
   readonly treeWidth: number;
   readonly drawerOpen: boolean;
@@ -27,6 +28,7 @@ const defaults = (): Preferences => ({
   theme: 'auto',
   language: browserLanguage(),
   treeOpen: true,
+  treeView: 'node',
   treeWidth: 264,
   drawerOpen: false,
   collapsed: [],

@@ -66,14 +66,14 @@ export function toast(message: Omit<Toast, 'id'>): number {
 }
 
 /** Shows a toast for a failed user action, with the reason and any advice, and records it as a notice. */
-export function toastError(title: string, error: unknown): void {
+export function toastError(title: string, error: unknown, link?: Toast['link']): void {
   const { text, advice } = describeError(error, translate);
   const body = [text, advice].filter(Boolean).join('\n');
   notices = [{ id: nextId++, at: Math.floor(Date.now() / 1000), title, body }, ...notices].slice(
     0,
     maxNotices,
   );
-  toast({ variant: 'danger', title, body });
+  toast({ variant: 'danger', title, body, ...(link ? { link } : {}) });
 }
 
 export function useNotices(): readonly Notice[] {

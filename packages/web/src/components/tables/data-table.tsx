@@ -5,7 +5,9 @@
 import { Button, SearchInput } from '@patternfly/react-core';
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type ReactNode, useDeferredValue, useMemo, useRef, useState } from 'react';
+import { useIsSingleNode } from '../../api/hooks.ts';
 import { useT } from '../../i18n/index.ts';
+import { matchesWords, searchWords } from '../../util/search-text.ts';
 import { useFittingColumns } from './fit-columns.ts';
 import { ContextMenu, type MenuEntry, type MenuPosition, RowMenu } from './row-menu.tsx';
 
@@ -23,14 +25,16 @@ export interface Column<T> {
   readonly wide?: boolean;
   /** Shows the column only on large screens. */
   readonly large?: boolean;
+  /** Hides the column on a single node. */
+  readonly clusterOnly?: boolean;
 }
 
 /** Row selection and bulk actions. */
 export interface Selection<T> {
   readonly isSelectable: (row: T) => boolean;
   readonly labelOf: (row: T) => string;
-  /** Renders the buttons for the selected rows. `clear` resets the selection. */
-  readonly actions: (rows: readonly T[], clear: () => void) => ReactNode;
+  /** Renders the buttons for the selected rows. The selection remains for the next action. */
+  readonly actions: (rows: readonly T[]) => ReactNode;
 }
 
 /** Actions for a single row, shown in its three-dot menu and its context menu. */
@@ -87,19 +91,14 @@ export function DataTable<T>(props: DataTableProps<T>) {
   const t = useT();
   const [filter, setFilter] = useState('');
   const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set());
-  const shownFilter = useDeferredValue(filter).trim().toLowerCase();
+  const shownFilter = useDeferredValue(filter);
   const [sort, setSort] = useState(props.initialSort);
   const { rows, columns, filterBy } = props;
 
   const visible = useMemo(() => {
-    const words = shownFilter.split(/\s+/).filter(Boolean);
+    const words = searchWords(shownFilter);
     const filtered =
-      words.length > 0 && filterBy
-        ? rows.filter((row) => {
-            const texts = filterBy(row).map((text) => String(text ?? '').toLowerCase());
-            return words.every((word) => texts.some((text) => text.includes(word)));
-          })
-        : rows;
+      words.length > 0 && filterBy ? rows.filter((row) => matchesWords(filterBy(row), words)) : rows;
     const value = columns.find((column) => column.key === sort?.key)?.sort;
     if (!value) return filtered;
     const sign = sort?.descending ? -1 : 1;
@@ -119,7 +118,7 @@ export function DataTable<T>(props: DataTableProps<T>) {
               <span className="ry-bulk-count" role="status">
                 {t('table.chosen', { count: chosenRows.length })}
               </span>
-              {selection.actions(chosenRows, clear)}
+              {selection.actions(chosenRows)}
               <Button variant="link" onClick={clear}>
                 {t('table.clearChoice')}
               </Button>
@@ -177,7 +176,17 @@ function TableBody<T>(props: BodyProps<T>) {
   const t = useT();
   const [menuAt, setMenuAt] = useState<{ place: MenuPosition; row: T }>();
   const scroller = useRef<HTMLDivElement>(null);
-  const columns = useFittingColumns(scroller, props.columns, (selection ? 44 : 0) + (menu ? 52 : 0));
+  /** The row whose checkbox was clicked last. A Shift-click changes all rows from there. */
+  const anchor = useRef<string>(undefined);
+  const selectable = selection ? rows.filter(selection.isSelectable).map(rowKey) : [];
+  const choose = (key: string, event: Event) => {
+    const from = event instanceof MouseEvent && event.shiftKey ? anchor.current : undefined;
+    onChoose(toggled(chosen, selectable, from ?? key, key));
+    anchor.current = key;
+  };
+  const isSingleNode = useIsSingleNode();
+  const relevant = props.columns.filter(({ clusterOnly }) => !(clusterOnly && isSingleNode));
+  const columns = useFittingColumns(scroller, relevant, (selection ? 44 : 0) + (menu ? 52 : 0));
   const virtual = useVirtualizer({
     count: rows.length,
     getScrollElement: () => scroller.current,
@@ -205,13 +214,7 @@ function TableBody<T>(props: BodyProps<T>) {
         </colgroup>
         <thead>
           <tr>
-            {selection ? (
-              <SelectAll
-                keys={rows.filter(selection.isSelectable).map(rowKey)}
-                chosen={chosen}
-                onChoose={onChoose}
-              />
-            ) : null}
+            {selection ? <SelectAll keys={selectable} chosen={chosen} onChoose={onChoose} /> : null}
             {columns.map((column) => (
               <HeadCell
                 key={column.key}
@@ -259,7 +262,7 @@ function TableBody<T>(props: BodyProps<T>) {
                         className="ry-check"
                         aria-label={t('table.choose', { name: selection.labelOf(row) })}
                         checked={isChosen}
-                        onChange={() => onChoose(toggled(chosen, rowKey(row)))}
+                        onChange={(event) => choose(rowKey(row), event.nativeEvent)}
                       />
                     ) : null}
                   </td>
@@ -298,9 +301,19 @@ function TableBody<T>(props: BodyProps<T>) {
   );
 }
 
-function toggled(chosen: ReadonlySet<string>, key: string): ReadonlySet<string> {
+/** Toggles `to`, and gives the rows up to `from` the same state if that row is still shown. */
+function toggled(
+  chosen: ReadonlySet<string>,
+  keys: readonly string[],
+  from: string,
+  to: string,
+): ReadonlySet<string> {
+  const ends = [keys.indexOf(from), keys.indexOf(to)].filter((index) => index >= 0);
   const next = new Set(chosen);
-  if (!next.delete(key)) next.add(key);
+  for (const key of keys.slice(Math.min(...ends), Math.max(...ends) + 1)) {
+    if (chosen.has(to)) next.delete(key);
+    else next.add(key);
+  }
   return next;
 }
 

@@ -1,32 +1,24 @@
-import { Button } from '@patternfly/react-core';
 import { type ReactNode, useMemo } from 'react';
 import { Link } from 'react-router';
-import type { PowerAction } from '../../api/guest-kinds.ts';
-import { useNodeNames } from '../../api/hooks.ts';
-import { canOnGuest, useCan } from '../../api/privileges.ts';
-import { condition, type Guest, isGuest, labelOf, pathOf, type Resource, tagsOf } from '../../api/rows.ts';
+import { condition, isGuest, labelOf, pathOf, type Resource, searchTextsOf, tagsOf } from '../../api/rows.ts';
 import { type Translate, useT } from '../../i18n/index.ts';
-import { setGuestDialog } from '../../pages/guest/actions/guest-dialog-state.ts';
-import { guestMenu } from '../../pages/guest/actions/guest-menu.ts';
-import { actionLabels } from '../../pages/guest/actions/guest-run.ts';
+import { useGuestRowMenu } from '../../pages/guest/actions/use-row-menu.ts';
+import { useBulkSelection } from '../../pages/guest/bulk/selection.tsx';
 import { useFormat } from '../../util/use-format.ts';
 import { Measure } from '../charts/measure.tsx';
 import { UsageCell } from '../charts/meter.tsx';
 import { ObjectIcon, resourceTypeLabel, StateBadge } from '../object-icon.tsx';
 import { Tags } from '../tags.tsx';
-import { type Column, DataTable, type RowActions, type Selection } from './data-table.tsx';
+import { type Column, DataTable } from './data-table.tsx';
 import { noTrend, TrendCell } from './trend-cell.tsx';
 
 const filterBy = (t: Translate) => (row: Resource) => [
-  row.vmid,
-  row.name ?? row.storage ?? row.node,
+  ...searchTextsOf(row),
   row.node,
   row.ip,
   row.type,
   resourceTypeLabel(row, t),
   condition(row),
-  row.tags,
-  row.pool,
   row.lock,
 ];
 
@@ -61,11 +53,14 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
     {
       key: 'name',
       title: t('column.name'),
-      sort: (row) => row.name ?? labelOf(row),
+      sort: (row) => row['display-name'] ?? row.name ?? labelOf(row),
       render: (row) => (
         <Link to={pathOf(row)} className="ry-object-link">
           <ObjectIcon row={row} bare />
-          <span className="ry-ellipsis">{isGuest(row) ? (row.name ?? row.vmid) : labelOf(row)}</span>
+          <span className="ry-ellipsis">
+            {isGuest(row) ? (row['display-name'] ?? row.name ?? row.vmid) : labelOf(row)}
+            {row['display-name'] ? <span className="ry-subtle"> {row.name}</span> : null}
+          </span>
         </Link>
       ),
     },
@@ -89,6 +84,7 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
       : [
           {
             key: 'node',
+            clusterOnly: true,
             title: t('column.node'),
             width: '6.5rem',
             wide: true,
@@ -143,39 +139,6 @@ function useColumns(hideNode: boolean): Column<Resource>[] {
 
 const dash = <span className="ry-subtle">–</span>;
 
-/** Power actions that can be applied to several guests at once. */
-const bulkActions: readonly PowerAction[] = ['start', 'shutdown', 'reboot', 'stop'];
-
-/** Returns the row menu and the bulk actions for guest tables. */
-export function useGuestActions(): { selection: Selection<Resource>; menu: RowActions<Resource> } {
-  const t = useT();
-  const can = useCan();
-  const nodes = useNodeNames().length;
-  return {
-    menu: {
-      nameOf: labelOf,
-      entries: (row) => (isGuest(row) ? guestMenu(row, { can, t, nodes }) : []),
-    },
-    selection: {
-      labelOf,
-      isSelectable: (row) => isGuest(row) && !row.template && canOnGuest(can, row, 'VM.PowerMgmt'),
-      actions: (rows, clear) =>
-        bulkActions.map((action) => (
-          <Button
-            key={action}
-            variant="secondary"
-            onClick={() => {
-              setGuestDialog({ action, guests: rows.filter((row): row is Guest => isGuest(row)) });
-              clear();
-            }}
-          >
-            {t(actionLabels[action])}
-          </Button>
-        )),
-    },
-  };
-}
-
 /** A table of guests, nodes and storages. */
 export function ResourceTable(props: {
   rows: readonly Resource[];
@@ -196,7 +159,8 @@ export function ResourceTable(props: {
       columns={useColumns(props.hideNode ?? false)}
       empty={props.empty}
       actions={props.actions}
-      {...useGuestActions()}
+      menu={useGuestRowMenu()}
+      selection={useBulkSelection()}
     />
   );
 }

@@ -47,6 +47,7 @@ export function TaskTable({ tasks, label }: { tasks: readonly Task[]; label: str
     },
     {
       key: 'node',
+      clusterOnly: true,
       title: t('column.node'),
       width: '8rem',
       wide: true,

@@ -113,6 +113,9 @@ export const hardware = {
   'options.bootHelp':
     'The guest boots from the first selected device that is bootable. Drag to change the order.',
   'options.bootNone': 'No devices',
+  'options.displayName': 'Display name',
+  'options.displayNameHelp':
+    'Shown in lists instead of the name. Any language, up to 64 characters. The host name does not change.',
   'options.freeze': 'Freeze CPU at startup',
   'options.generation': 'VM Generation ID',
   'options.generationHelp':

@@ -21,7 +21,23 @@ export const guestChecks = {
   'bulk.haFailed': 'HA が要求を実行できませんでした。',
   'bulk.haUnfinished': 'HA はまだ要求を実行していません。',
   'bulk.running_other': 'ゲスト {{count}} 台の{{action}}を実行しています',
+  'bulk.title_other': 'ゲスト {{count}} 台を{{action}}しますか?',
+  'bulk.more_other': 'ほか {{count}} 台',
   'bulk.unconfirmed_other': 'ゲスト {{count}} 台のうち {{number}} 台で{{action}}の結果を確認できません',
   'bulk.unknown': 'ノードから結果を取得できません。ゲストの状態を確認してください。',
+  'bulk.addTags': '追加するタグ',
+  'bulk.continues': 'このダイアログを閉じても処理は続きます。',
+  'bulk.formTitle_other': '{{action}}: ゲスト {{count}} 台',
+  'bulk.poolChange': 'プール変更',
+  'bulk.poolHelp':
+    'ゲストは現在のプールから外れ、そのプールの権限やバックアップジョブの対象ではなくなります。',
+  'bulk.removeTags': '削除するタグ',
+  'bulk.removeTagsHelp':
+    'ほかのタグは残ります。削除したタグでゲストを選択しているジョブの対象からは外れます。',
+  'bulk.results': '{{action}}の結果',
+  'bulk.showResults': '結果を表示',
+  'bulk.tagChange': 'タグ変更',
+  'bulk.unknownState': '不明',
+  'bulk.waiting': '待機中',
   'bulk.warned': '完了しましたが、警告があります。タスクのログを確認してください。',
 } as const;

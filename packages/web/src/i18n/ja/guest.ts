@@ -124,8 +124,6 @@ export const guest = {
   'summary.state': 'ステータス',
   'guest.hibernate': '休止状態',
   'guest.overrulesShutdown': 'シャットダウンが進行中です。強制停止すると、直ちに終了します。',
-  'bulk.title_other': 'ゲスト {{count}} 台を{{action}}しますか?',
-  'bulk.more_other': 'ほか {{count}} 台',
   'summary.failures': '最近の失敗',
   'summary.noFailures': '過去 24 時間に失敗したタスクはありません。',
   'summary.allGuests': 'すべて表示',

@@ -116,6 +116,9 @@ export const hardware = {
   'options.bootHelp':
     'ゲストは、選択したデバイスのうち最初に起動可能なものから起動します。ドラッグして順序を変更できます。',
   'options.bootNone': 'デバイスなし',
+  'options.displayName': '表示名',
+  'options.displayNameHelp':
+    '一覧で名前の代わりに表示されます。日本語も使えます (64 文字以内)。ホスト名は変わりません。',
   'options.freeze': '起動時に CPU を停止',
   'options.generation': 'VM 世代 ID',
   'options.generationHelp':

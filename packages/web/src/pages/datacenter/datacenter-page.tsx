@@ -1,10 +1,11 @@
-import { type ComponentType, lazy } from 'react';
+import { type ComponentType, lazy, useMemo } from 'react';
 import { Navigate, useParams } from 'react-router';
+import { useResources } from '../../api/hooks.ts';
 import { DatacenterIcon } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
-import { datacenterTabs } from './tabs.ts';
+import { datacenterTabs, unusedClusterTabs } from './tabs.ts';
 
 const tabs: Readonly<Record<string, ComponentType>> = {
   summary: lazyPage('health', () => import('./summary.tsx')),
@@ -38,17 +39,24 @@ export default function DatacenterPage() {
   const t = useT();
   const { tab = '' } = useParams();
   const Tab = tabs[tab];
+  // The same element keeps the page from rendering at each change of a resource.
+  const content = useMemo(() => Tab && <Tab />, [Tab]);
+  const { rows, loaded, error } = useResources();
   const offered = datacenterTabs(t);
   if (!Tab || !offered.some(({ key }) => key === tab)) return <Navigate to="/datacenter/summary" replace />;
+  const unused = unusedClusterTabs(rows).filter((key) => key !== tab);
+  // Until the nodes are known, the list ends before the first link that depends on them, so that no link moves.
+  const end = loaded || error ? -1 : offered.findIndex(({ key }) => unused.includes(key));
+  const listed = end < 0 ? offered.filter(({ key }) => !unused.includes(key)) : offered.slice(0, end);
   return (
     <ObjectPage
       icon={<DatacenterIcon />}
       title={t('nav.datacenter')}
       basePath="/datacenter"
-      tabs={offered}
+      tabs={listed}
       tab={tab}
     >
-      <Tab />
+      {content}
     </ObjectPage>
   );
 }

@@ -1,3 +1,4 @@
+import type { Resource } from '../../api/rows.ts';
 import { hasAnyAreaPrivilege, hasAreaPrivilege } from '../../api/session.ts';
 import { type PageTab, tabGroup } from '../../components/page-navigation.tsx';
 import type { Translate } from '../../i18n/index.ts';
@@ -49,4 +50,12 @@ export function datacenterTabs(t: Translate): PageTab[] {
       audits && { key: 'acme', title: t('tab.acme') },
     ]),
   ];
+}
+
+/** Returns the tabs that the navigation of a single node omits. Links and the palette still open them. */
+export function unusedClusterTabs(rows: readonly Resource[]): string[] {
+  if (rows.filter(({ type }) => type === 'node').length > 1) return [];
+  const usesHa = rows.some(({ hastate }) => hastate !== undefined);
+  const usesCeph = rows.some(({ plugintype }) => plugintype === 'rbd' || plugintype === 'cephfs');
+  return ['updates', 'replication', ...(usesHa ? [] : ['ha']), ...(usesCeph ? [] : ['ceph'])];
 }

@@ -6,7 +6,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { type ComponentType, lazy, useState } from 'react';
 import { Navigate, useLocation, useParams } from 'react-router';
 import { type GuestType, kindOf } from '../../api/guest-kinds.ts';
-import { useGuest, useGuestConfig } from '../../api/hooks.ts';
+import { useGuest, useGuestConfig, useIsSingleNode } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { type Guest, guestDisplayName, pathOf, tagsOf } from '../../api/rows.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
@@ -98,6 +98,7 @@ function runStateOf(
 function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
   const t = useT();
   const { node, vmid } = guest;
+  const isSingleNode = useIsSingleNode();
   const visible = useVisible();
   const current = useCall(kindOf(guest).status, { node, vmid }, { everyMs: visible ? 4_000 : 0 });
   const config = useGuestConfig(guest);
@@ -131,7 +132,8 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
             </Label>
           ) : null}
           <Tags tags={tagsOf(guest)} />
-          <span className="ry-subtle">{t('guest.onNode', { node })}</span>
+          {guest['display-name'] ? <span className="ry-subtle">{guest.name}</span> : null}
+          {isSingleNode ? null : <span className="ry-subtle">{t('guest.onNode', { node })}</span>}
         </>
       }
       actions={<GuestActions guest={guest} state={state} spice={hasSpice(config.data?.vga)} />}

@@ -1,6 +1,7 @@
 import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
+import { guestNameOf } from '../../../api/guest-names.ts';
 import { useCall } from '../../../api/query.ts';
 import { guestDisplayName } from '../../../api/rows.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -63,7 +64,7 @@ export function GuestBackups() {
       label={t('backupJob.guests')}
       rows={data}
       rowKey={(row) => String(row.vmid)}
-      filterBy={(row) => [String(row.vmid), row.name]}
+      filterBy={(row) => [guestNameOf(row.vmid), row.name]}
       initialSort={{ key: 'findings', descending: true }}
       columns={columns}
       actions={<RecoveryKey />}

@@ -31,6 +31,7 @@ export function Checks() {
     { key: 'check', title: t('findings.check'), sort: ({ check }) => check, render: ({ check }) => check },
     {
       key: 'node',
+      clusterOnly: true,
       title: t('column.node'),
       width: 'min(9rem, 26vw)',
       sort: ({ node }) => node,

@@ -38,6 +38,7 @@ export function History() {
     },
     {
       key: 'node',
+      clusterOnly: true,
       title: t('column.node'),
       width: '9rem',
       wide: true,

@@ -69,6 +69,7 @@ export function HistoryTable() {
     },
     {
       key: 'node',
+      clusterOnly: true,
       title: t('column.node'),
       width: '7rem',
       large: true,

@@ -1,6 +1,8 @@
 import { clusterOptionsGet } from '@ryokan/api/methods/cluster/cluster.ts';
 import { optionText } from '@ryokan/api/methods/cluster/cluster-option-results.ts';
-import { Fragment, useState } from 'react';
+import { Fragment } from 'react';
+import { useSearchParams } from 'react-router';
+import { useIsSingleNode } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -28,7 +30,15 @@ export default function OptionsPage() {
 function OptionTable({ stored }: { stored: StoredOptions }) {
   const t = useT();
   const mayEdit = useCan()('/', 'Sys.Modify');
-  const [open, setOpen] = useState<OptionKey>();
+  // The open dialog is in the URL, so that the palette can link to an option.
+  const [search, setSearch] = useSearchParams();
+  const open = optionGroups.flatMap(({ keys }) => keys).find((key) => key === search.get('edit'));
+  const setOpen = (edit: OptionKey | undefined) => setSearch(edit ? { edit } : {}, { replace: true });
+  const isSingleNode = useIsSingleNode();
+  const groups = optionGroups.filter(
+    ({ title, keys }) =>
+      !isSingleNode || title !== 'tab.cluster' || keys.some((key) => optionText(stored[key]) !== ''),
+  );
   const row = (name: OptionKey) => {
     const option = t(options[name].label);
     const edit = () => setOpen(name);
@@ -50,14 +60,16 @@ function OptionTable({ stored }: { stored: StoredOptions }) {
   return (
     <div className="ry-hardware">
       <ValueTable label={t('tab.options')} name={t('dc.option')} value={t('dc.value')}>
-        {optionGroups.map(({ title, keys }) => (
+        {groups.map(({ title, keys }) => (
           <Fragment key={title}>
             <ValueGroup title={t(title)} />
             {keys.map(row)}
           </Fragment>
         ))}
       </ValueTable>
-      {open ? <OptionDialog name={open} stored={stored} onClose={() => setOpen(undefined)} /> : null}
+      {open && mayEdit ? (
+        <OptionDialog key={open} name={open} stored={stored} onClose={() => setOpen(undefined)} />
+      ) : null}
     </div>
   );
 }

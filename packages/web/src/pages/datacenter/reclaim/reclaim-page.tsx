@@ -128,6 +128,7 @@ function useColumns(): Column<ReclaimableItem>[] {
     },
     {
       key: 'node',
+      clusterOnly: true,
       title: t('column.node'),
       width: 'min(7rem, 9vw)',
       wide: true,

@@ -2,15 +2,20 @@
 import { useSyncExternalStore } from 'react';
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
+import type { BulkRun } from '../bulk/bulk-run.ts';
 import { confirmText, runAction } from './guest-run.ts';
 
 /** Actions that have their own form. */
 export type FormAction = 'clone' | 'migrate' | 'template' | 'hibernate' | 'remove';
 
+export type BulkAction = PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool';
+
 export type GuestDialogRequest =
   | { readonly action: PowerAction | FormAction; readonly guest: Guest }
   /** Bulk action on several guests. */
-  | { readonly action: PowerAction; readonly guests: readonly Guest[] };
+  | { readonly action: BulkAction; readonly guests: readonly Guest[] }
+  /** Progress and results of a bulk action. */
+  | { readonly run: BulkRun };
 
 let current: GuestDialogRequest | undefined;
 /** Path of the page on which the dialog was opened. */

@@ -4,7 +4,8 @@ import { type Guest, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { runBulkAction } from './bulk-run.ts';
+import { BulkDialog } from '../bulk/bulk-dialogs.tsx';
+import { ResultsDialog } from '../bulk/results-dialog.tsx';
 import CloneDialog from './clone-dialog.tsx';
 import { type GuestDialogRequest, setGuestDialog } from './guest-dialog-state.ts';
 import { actionLabels, confirmText, shutdownTasks, startAction } from './guest-run.ts';
@@ -16,6 +17,7 @@ import TemplateDialog from './template-dialog.tsx';
 /** Renders the dialog for the requested action on one or more guests. */
 export default function GuestDialogs({ question: request }: { question: GuestDialogRequest }) {
   const onClose = () => setGuestDialog(undefined);
+  if ('run' in request) return <ResultsDialog run={request.run} onClose={onClose} />;
   if ('guests' in request) return <BulkDialog {...request} onClose={onClose} />;
   const { guest, action } = request;
   const props = { guest, onClose };
@@ -53,37 +55,6 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
     >
       {overrules ? <Alert isInline variant="info" title={t('guest.overrulesShutdown')} /> : null}
       <p>{t(confirmText(guest, action) ?? actionLabels[action])}</p>
-    </ConfirmDialog>
-  );
-}
-
-const maxListedGuests = 12;
-
-function BulkDialog(props: { guests: readonly Guest[]; action: PowerAction; onClose: () => void }) {
-  const t = useT();
-  const { guests, action, onClose } = props;
-  const [first] = guests;
-  const text = first && confirmText(first, action);
-  return (
-    <ConfirmDialog
-      title={t('bulk.title', { action: t(actionLabels[action]), count: guests.length })}
-      confirm={t(actionLabels[action])}
-      danger={isRisky(action)}
-      onClose={onClose}
-      run={async () => {
-        // Do not wait, because this can take a while with many guests. A toast reports the result.
-        void runBulkAction(guests, action);
-      }}
-    >
-      {text ? <p>{t(text)}</p> : null}
-      <ul className="ry-id-list">
-        {guests.slice(0, maxListedGuests).map((guest) => (
-          <li key={guest.id}>{guestDisplayName(guest)}</li>
-        ))}
-        {guests.length > maxListedGuests ? (
-          <li className="ry-subtle">{t('bulk.more', { count: guests.length - maxListedGuests })}</li>
-        ) : null}
-      </ul>
     </ConfirmDialog>
   );
 }

@@ -24,8 +24,7 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
   const [purge, setPurge] = useState(true);
   const [unreferenced, setUnreferenced] = useState(false);
   const volumes = config.data ? volumesOf(config.data).filter(({ volid }) => isOwnedBy(volid, vmid)) : [];
-  const confirmed =
-    typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
+  const confirmed = [String(vmid), guest.name, guest['display-name']].includes(typed.trim());
 
   const remove = async () => {
     const cancelLeave = markGuestBeingRemoved(vmid);

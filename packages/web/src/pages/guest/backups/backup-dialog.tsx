@@ -1,10 +1,9 @@
 import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
 import { useStorages } from '../../../api/volumes.ts';
@@ -14,15 +13,38 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { suitabilityOf } from '../../datacenter/backup/backup-storages.ts';
+import type { BackupOptions } from '../bulk/operations.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from './modes.ts';
 
 /** Dialog for starting an immediate backup of one guest. */
 export default function BackupDialog(props: { guest: Guest; state: GuestState; onClose: () => void }) {
   const t = useT();
+  const { guest, state, onClose } = props;
+  return (
+    <BackupForm
+      title={t('backup.title', { name: guestDisplayName(guest) })}
+      guests={[guest]}
+      isRunning={powerState(state) === 'running' || powerState(state) === 'paused'}
+      onClose={onClose}
+      onSubmit={(options) => api.call(backupRun, { ...options, node: guest.node, vmid: String(guest.vmid) })}
+    />
+  );
+}
+
+/** Asks for the options of a backup. It offers the storages of the first guest's node that is online. */
+export function BackupForm(props: {
+  title: string;
+  guests: readonly Guest[];
+  isRunning: boolean;
+  onSubmit: (options: BackupOptions) => Promise<unknown>;
+  onClose: () => void;
+  children?: ReactNode;
+}) {
+  const t = useT();
   const unseenStorages = useUnseen('storages');
   const format = useFormat();
-  const { guest, state, onClose } = props;
-  const { node, vmid } = guest;
+  const { guests, isRunning, onClose } = props;
+  const node = (guests.find(({ status }) => status !== 'unknown') ?? guests[0])?.node ?? '';
   const navigate = useNavigate();
   const { storages, loaded } = useStorages(node, 'backup');
   const [chosen, setStorage] = useState<string>();
@@ -32,13 +54,12 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
   const [prunes, setPrunes] = useState(false);
   const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));
   const storage = chosen ?? preferred?.storage ?? '';
-  const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
   const [mode, setMode] = useShownState<BackupMode>(isRunning, 'snapshot');
   const hasNoStorage = loaded && storages.length === 0;
   const openStorages = { text: t('check.openStorages'), run: () => navigate('/datacenter/storage') };
   return (
     <FormDialog
-      title={t('backup.title', { name: guestDisplayName(guest) })}
+      title={props.title}
       submit={t('backup.submit')}
       ready={storage !== ''}
       onClose={onClose}
@@ -50,7 +71,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
           remove: prunes,
           ...(text ? { 'notes-template': text } : {}),
         };
-        trackTask(await api.call(backupRun, { node, vmid: String(vmid), storage, ...options }));
+        return props.onSubmit({ storage, ...options });
       }}
     >
       <SelectField
@@ -72,7 +93,11 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
         <SelectField
           id="mode"
           label={t('backup.mode')}
-          help={t(guest.type === 'lxc' && mode === 'suspend' ? 'backup.modeHelp.suspendCt' : modeHelp[mode])}
+          help={t(
+            guests.some(({ type }) => type === 'lxc') && mode === 'suspend'
+              ? 'backup.modeHelp.suspendCt'
+              : modeHelp[mode],
+          )}
           value={mode}
           onChange={(value) => setMode(value as BackupMode)}
           choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
@@ -100,6 +125,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
         value={prunes}
         onChange={setPrunes}
       />
+      {props.children}
     </FormDialog>
   );
 }

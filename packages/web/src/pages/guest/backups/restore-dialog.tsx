@@ -91,8 +91,7 @@ export default function RestoreDialog(props: {
   const pool = usePoolField(vmid, newid);
   const taken = rows.some((row) => String(row.vmid) === newid);
   const obstacle = useReplaceObstacle(guest, state);
-  const confirmed =
-    typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
+  const confirmed = [String(vmid), guest.name, guest['display-name']].includes(typed.trim());
   const disks = diskKeysIn(config);
   const sizes = useVolumeSizes(source, volume.volid, guest.type === 'lxc' && mode !== 'config');
   const ready = {

@@ -87,6 +87,12 @@ export const defaultHotplug = ['network', 'disk', 'usb'] as const;
 
 const allRows: readonly OptionRow[] = [
   { key: 'name', label: 'column.name', option: { kind: 'text' } },
+  {
+    key: 'display-name',
+    label: 'options.displayName',
+    help: 'options.displayNameHelp',
+    option: { kind: 'text' },
+  },
   { key: 'tags', label: 'guest.tags', help: 'wizard.tagsHelp', option: { kind: 'text' } },
   { key: 'onboot', label: 'wizard.onboot', option: { kind: 'flag', preset: false } },
   { key: 'startup', label: 'options.startup', option: { kind: 'startup' } },
@@ -162,7 +168,7 @@ const allRows: readonly OptionRow[] = [
 ];
 
 export const optionRows: readonly OptionRow[] = [
-  ...optionRowsInGroup(allRows, 'general', 'name tags ostype protection'),
+  ...optionRowsInGroup(allRows, 'general', 'name display-name tags ostype protection'),
   ...optionRowsInGroup(allRows, 'start', 'onboot startup boot reboot freeze'),
   ...optionRowsInGroup(
     allRows,

@@ -3,6 +3,12 @@ import { type OptionRow, optionRowsInGroup } from '../config/option-list.ts';
 import { distributions } from './container-model.ts';
 
 const allRows: readonly OptionRow[] = [
+  {
+    key: 'display-name',
+    label: 'options.displayName',
+    help: 'options.displayNameHelp',
+    option: { kind: 'text' },
+  },
   { key: 'tags', label: 'guest.tags', help: 'wizard.tagsHelp', option: { kind: 'text' } },
   { key: 'onboot', label: 'wizard.onboot', option: { kind: 'flag', preset: false } },
   { key: 'startup', label: 'options.startup', option: { kind: 'startup' } },
@@ -105,7 +111,7 @@ const allRows: readonly OptionRow[] = [
 ];
 
 export const containerOptions: readonly OptionRow[] = [
-  ...optionRowsInGroup(allRows, 'general', 'tags ostype arch timezone protection'),
+  ...optionRowsInGroup(allRows, 'general', 'display-name tags ostype arch timezone protection'),
   ...optionRowsInGroup(allRows, 'start', 'onboot startup entrypoint env'),
   ...optionRowsInGroup(allRows, 'console', 'cmode console tty'),
   ...optionRowsInGroup(allRows, 'system', 'unprivileged features hookscript debug'),

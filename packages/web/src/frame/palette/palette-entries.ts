@@ -1,8 +1,12 @@
 /** Search and ranking for the command palette. The module is pure so that the ordering can be unit tested. */
+import { fold, searchWords } from '../../util/search-text.ts';
+
 export interface PaletteEntry {
   readonly key: string;
-  readonly kind: 'object' | 'page' | 'action';
+  readonly kind: 'object' | 'page' | 'action' | 'manual';
   readonly title: string;
+  /** The title in the other language. It ranks like the title. */
+  readonly alias?: string | undefined;
   /** Additional search keywords, such as tags, node and status. */
   readonly words: string;
   /** Tiebreaker between equal matches. The higher rank wins. */
@@ -19,10 +23,14 @@ const limit = 50;
  * 4. in the keywords
  */
 export function findEntries<E extends PaletteEntry>(entries: readonly E[], text: string): E[] {
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = searchWords(text);
   const scored: { entry: E; score: number }[] = [];
   for (const entry of entries) {
-    const score = scoreOf(entry, words);
+    const keywords = fold(`${entry.words} ${entry.alias ?? ''}`);
+    const score = Math.max(
+      scoreOf(fold(entry.title), keywords, words),
+      entry.alias ? scoreOf(fold(entry.alias), keywords, words) : 0,
+    );
     if (score > 0) scored.push({ entry, score: score + (entry.rank ?? 0) / 100 });
   }
   return scored
@@ -31,9 +39,7 @@ export function findEntries<E extends PaletteEntry>(entries: readonly E[], text:
     .map(({ entry }) => entry);
 }
 
-function scoreOf(entry: PaletteEntry, words: readonly string[]): number {
-  const title = entry.title.toLowerCase();
-  const keywords = entry.words.toLowerCase();
+function scoreOf(title: string, keywords: string, words: readonly string[]): number {
   let sum = 1;
   for (const word of words) {
     const at = title.indexOf(word);

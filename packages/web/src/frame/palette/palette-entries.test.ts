@@ -21,6 +21,13 @@ describe('findEntries', () => {
     expect(titles('prod db')).toEqual(['101 db']);
     expect(titles('prod nothing')).toEqual([]);
   });
+  it.each(['くらすた', 'ｸﾗｽﾀ', 'クラスター', 'ＣＬＵＳＴＥＲ', 'cluster\u3000作成'])(
+    'finds an entry by %s',
+    (text) => {
+      const cluster = { ...entry('Create cluster'), alias: 'クラスタを作成' };
+      expect(findEntries([...entries, cluster], text)).toEqual([cluster]);
+    },
+  );
   it('ranks prefix matches first', () => {
     expect(titles('100')).toEqual(['100 web-1', '1000 old-web']);
     expect(titles('web')[0]).toBe('100 web-1');

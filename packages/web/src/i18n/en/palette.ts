@@ -1,0 +1,13 @@
+/** English strings for the command palette. */
+export const palette = {
+  'palette.action': 'Action',
+  'palette.incomplete': 'Some settings or manual topics could not be loaded. Reload the page to search them.',
+  'palette.loading': 'Searching settings and the manual…',
+  'palette.manual': 'Manual',
+  'palette.nothing': 'No results',
+  'palette.placeholder': 'Search guests, pages, settings and the manual, or type a command',
+  'palette.results': 'Results',
+  'palette.tasks': 'Show tasks',
+  'palette.themeDark': 'Switch to dark theme',
+  'palette.themeLight': 'Switch to light theme',
+} as const;

@@ -1,0 +1,241 @@
+/** The dialogs that ask for the settings of a bulk action. */
+import { checkFormat } from '@ryokan/api/schema/formats.ts';
+import { useState } from 'react';
+import { guestGroups } from '../../../api/guest-groups.ts';
+import type { PowerAction } from '../../../api/guest-kinds.ts';
+import { useResources } from '../../../api/hooks.ts';
+import { useCan } from '../../../api/privileges.ts';
+import { type Guest, guestDisplayName, type Resource, tagsOf } from '../../../api/rows.ts';
+import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { dismissToast, toast } from '../../../components/feedback/toasts.tsx';
+import { useShownState } from '../../../forms/core/shown-state.ts';
+import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
+import { actionLabels, confirmText } from '../actions/guest-run.ts';
+import { BackupForm } from '../backups/backup-dialog.tsx';
+import { ExpiryField } from '../snapshots/expiry-field.tsx';
+import { useSnapshotLimits } from '../snapshots/snapshot-limits.ts';
+import { nameProblem, proposedName } from '../snapshots/snapshot-tree.ts';
+import { type BulkOperation, BulkRun } from './bulk-run.ts';
+import {
+  backupOperation,
+  hasMemoryState,
+  poolOperation,
+  powerOperation,
+  snapshotOperation,
+  tagOperation,
+} from './operations.ts';
+
+interface Props {
+  readonly guests: readonly Guest[];
+  readonly onClose: () => void;
+}
+
+export function BulkDialog({ action, ...props }: Props & { action: BulkAction }) {
+  switch (action) {
+    case 'snapshot':
+      return <SnapshotDialog {...props} />;
+    case 'backup':
+      return <BackupDialog {...props} />;
+    case 'tags':
+      return <TagDialog {...props} />;
+    case 'pool':
+      return <PoolDialog {...props} />;
+    default:
+      return <PowerDialog {...props} action={action} />;
+  }
+}
+
+/** Starts the operation and replaces the form with the results. */
+async function runAndShow(guests: readonly Guest[], operation: BulkOperation): Promise<typeof stayOpen> {
+  setGuestDialog({ run: new BulkRun(guests, operation) });
+  return stayOpen;
+}
+
+const maxListedGuests = 12;
+
+function GuestList({ guests }: Pick<Props, 'guests'>) {
+  const t = useT();
+  return (
+    <ul className="ry-id-list">
+      {guests.slice(0, maxListedGuests).map((guest) => (
+        <li key={guest.id}>{guestDisplayName(guest)}</li>
+      ))}
+      {guests.length > maxListedGuests ? (
+        <li className="ry-subtle">{t('bulk.more', { count: guests.length - maxListedGuests })}</li>
+      ) : null}
+    </ul>
+  );
+}
+
+/** The table already shows the state of each guest, so the results open only on request. */
+function PowerDialog({ guests, action, onClose }: Props & { action: PowerAction }) {
+  const t = useT();
+  const [first] = guests;
+  const text = first && confirmText(first, action);
+  return (
+    <ConfirmDialog
+      title={t('bulk.title', { action: t(actionLabels[action]), count: guests.length })}
+      confirm={t(actionLabels[action])}
+      danger={action === 'stop'}
+      onClose={onClose}
+      run={async () => {
+        const run = new BulkRun(guests, powerOperation(action));
+        const progress = toast({ ...run.summary(), link: run.link() });
+        void run.finished.then(() => dismissToast(progress));
+      }}
+    >
+      {text ? <p>{t(text)}</p> : null}
+      <GuestList guests={guests} />
+    </ConfirmDialog>
+  );
+}
+
+function SnapshotDialog({ guests, onClose }: Props) {
+  const t = useT();
+  const format = useFormat();
+  const [snapname, setName] = useState(() => proposedName(new Date()));
+  const [description, setDescription] = useState('');
+  const [expire, setExpire] = useState('');
+  const running = guests.filter(hasMemoryState);
+  const [ram, setRam] = useShownState<boolean>(running.length > 0, false);
+  const size = format.bytes(running.reduce((sum, { maxmem = 0 }) => sum + maxmem, 0));
+  const limits = useSnapshotLimits({ vmid: guests.map(({ vmid }) => vmid).join(',') });
+  const params = { snapname, ...(description ? { description } : {}), ...(expire ? { expire } : {}) };
+  return (
+    <FormDialog
+      title={t('bulk.formTitle', { action: t('bulk.snapshot'), count: guests.length })}
+      submit={t('snapshot.takeSubmit')}
+      ready={snapname !== ''}
+      checks={limits}
+      onClose={onClose}
+      onSubmit={() => runAndShow(guests, snapshotOperation(params, ram))}
+    >
+      <TextField
+        id="snapname"
+        label={t('column.name')}
+        required
+        mono
+        value={snapname}
+        onChange={(value) => setName(value.trim())}
+        check={(value) => nameProblem(value, []) && t('snapshot.nameForm')}
+      />
+      <AreaField
+        id="description"
+        label={t('snapshot.description')}
+        value={description}
+        onChange={setDescription}
+      />
+      <ExpiryField value={expire} onChange={setExpire} />
+      {running.length > 0 ? (
+        <CheckField
+          id="vmstate"
+          label={t('snapshot.withRam')}
+          help={ram ? t('snapshot.withRamHelp', { size }) : t('snapshot.withoutRamHelp')}
+          value={ram}
+          onChange={setRam}
+        />
+      ) : null}
+      <GuestList guests={guests} />
+    </FormDialog>
+  );
+}
+
+function BackupDialog({ guests, onClose }: Props) {
+  const t = useT();
+  const can = useCan();
+  return (
+    <BackupForm
+      title={t('bulk.formTitle', { action: t('bulk.backup'), count: guests.length })}
+      guests={guests}
+      isRunning={guests.some(({ status }) => status !== 'stopped')}
+      onClose={onClose}
+      onSubmit={(options) => runAndShow(guests, backupOperation(guests, options, can))}
+    >
+      <GuestList guests={guests} />
+    </BackupForm>
+  );
+}
+
+const typedTags = (text: string) => tagsOf({ tags: text.normalize('NFKC').toLowerCase() });
+const tagsIn = (rows: readonly Resource[]) => [...new Set(rows.flatMap(tagsOf))].sort();
+
+function TagDialog({ guests, onClose }: Props) {
+  const t = useT();
+  const { rows } = useResources();
+  const [added, setAdded] = useState('');
+  const [removed, setRemoved] = useState('');
+  const check = (text: string) => {
+    const problem = checkFormat('pve-tag-list', typedTags(text).join(';'));
+    return problem === undefined ? undefined : localized(problem);
+  };
+  return (
+    <FormDialog
+      title={t('bulk.formTitle', { action: t('bulk.tagChange'), count: guests.length })}
+      submit={t('action.save')}
+      ready={typedTags(`${added};${removed}`).length > 0}
+      onClose={onClose}
+      onSubmit={() => runAndShow(guests, tagOperation(typedTags(added), typedTags(removed)))}
+    >
+      <TextField
+        id="added-tags"
+        label={t('bulk.addTags')}
+        help={t('wizard.tagsHelp')}
+        suggestions={tagsIn(rows)}
+        value={added}
+        onChange={setAdded}
+        check={check}
+      />
+      <TextField
+        id="removed-tags"
+        label={t('bulk.removeTags')}
+        help={t('bulk.removeTagsHelp')}
+        suggestions={tagsIn(guests)}
+        value={removed}
+        onChange={setRemoved}
+      />
+      <GuestList guests={guests} />
+    </FormDialog>
+  );
+}
+
+/** Not a valid pool name. '' means that the user has not chosen yet. */
+const noPool = '*';
+
+function PoolDialog({ guests, onClose }: Props) {
+  const t = useT();
+  const can = useCan();
+  const pools = guestGroups(useResources().rows, 'pool').flatMap(([name]) => name || []);
+  const [pool, setPool] = useState('');
+  return (
+    <FormDialog
+      title={t('bulk.formTitle', { action: t('bulk.poolChange'), count: guests.length })}
+      submit={t('action.save')}
+      ready={pool !== ''}
+      onClose={onClose}
+      onSubmit={() => runAndShow(guests, poolOperation(pool === noPool ? '' : pool))}
+    >
+      <SelectField
+        id="pool"
+        label={t('group.pool')}
+        help={t('bulk.poolHelp')}
+        required
+        value={pool}
+        onChange={setPool}
+        choices={[
+          ...pools.map((name) => ({
+            value: name,
+            label: name,
+            disabled: !can(`/pool/${name}`, 'Pool.Allocate'),
+          })),
+          { value: noPool, label: t('group.noPool') },
+        ]}
+      />
+      <GuestList guests={guests} />
+    </FormDialog>
+  );
+}

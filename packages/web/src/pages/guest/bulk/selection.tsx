@@ -1,0 +1,63 @@
+/** The checkboxes and bulk action buttons of guest tables. */
+import { Button } from '@patternfly/react-core';
+import { canOnGuest, useCan } from '../../../api/privileges.ts';
+import { type Guest, isGuest, labelOf, type Resource } from '../../../api/rows.ts';
+import type { Selection } from '../../../components/tables/data-table.tsx';
+import { type PlainKey, useT } from '../../../i18n/index.ts';
+import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
+import { actionLabels } from '../actions/guest-run.ts';
+
+interface Offer {
+  readonly action: BulkAction;
+  readonly label: PlainKey;
+  /** One of these is enough. */
+  readonly privileges: readonly string[];
+  readonly forTemplates?: true;
+}
+
+const offers: readonly Offer[] = [
+  ...(['start', 'shutdown', 'reboot', 'stop'] as const).map((action) => ({
+    action,
+    label: actionLabels[action],
+    privileges: ['VM.PowerMgmt'],
+  })),
+  { action: 'snapshot', label: 'bulk.snapshot', privileges: ['VM.Snapshot'] },
+  { action: 'backup', label: 'bulk.backup', privileges: ['VM.Backup'], forTemplates: true },
+  { action: 'tags', label: 'guest.tags', privileges: ['VM.Config.Options'], forTemplates: true },
+  {
+    action: 'pool',
+    label: 'group.pool',
+    privileges: ['VM.Allocate', 'Permissions.Modify'],
+    forTemplates: true,
+  },
+];
+
+export function useBulkSelection(): Selection<Resource> {
+  const t = useT();
+  const can = useCan();
+  const applies = (offer: Offer, guest: Guest) => offer.forTemplates || !guest.template;
+  const isPossible = (offer: Offer, guest: Guest) =>
+    applies(offer, guest) && offer.privileges.some((privilege) => canOnGuest(can, guest, privilege));
+  return {
+    labelOf,
+    isSelectable: (row) => isGuest(row) && offers.some((offer) => isPossible(offer, row)),
+    actions: (rows) =>
+      offers.map((offer) => {
+        // A guest for which the user lacks the privilege stays in the list, so that its result says so.
+        const guests = rows
+          .filter(isGuest)
+          .filter((guest) => applies(offer, guest))
+          .sort((a, b) => a.vmid - b.vmid);
+        return (
+          <Button
+            key={offer.action}
+            variant="secondary"
+            isDisabled={!guests.some((guest) => isPossible(offer, guest))}
+            onClick={() => setGuestDialog({ action: offer.action, guests })}
+          >
+            {t(offer.label)}
+          </Button>
+        );
+      }),
+  };
+}
