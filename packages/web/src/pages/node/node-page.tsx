@@ -7,6 +7,7 @@ import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
+import { unusedClusterTabs } from '../datacenter/tabs.ts';
 import NotFound from '../not-found.tsx';
 import { nodeTabs } from './tabs.ts';
 
@@ -43,6 +44,7 @@ export default function NodePage() {
   if (!row) return loaded ? <NotFound what={t('node.notFound', { node })} /> : <Loading />;
   const Tab = tabs[tab];
   if (!Tab) return <Navigate to={`/node/${node}/summary`} replace />;
+  const hidesCeph = tab !== 'ceph' && unusedClusterTabs(rows).includes('ceph');
   return (
     <ObjectPage
       key={node}
@@ -62,7 +64,7 @@ export default function NodePage() {
         </Suspense>
       }
       basePath={`/node/${node}`}
-      tabs={nodeTabs(t)}
+      tabs={nodeTabs(t).filter(({ key }) => !(hidesCeph && key === 'ceph'))}
       tab={tab}
     >
       <UnlessOffline key={tab} node={tab === 'guests' ? undefined : node}>
