@@ -3,6 +3,7 @@
  * lines are in English. For clients that translate, messages that have an ID are also written to
  * `<UPID>.texts`, one JSON object per line.
  */
+import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -11,13 +12,17 @@ import { type AnyText, msg, Text, type WireText } from '@ryokan/api/text.ts';
 import { isNoSpace } from '../host/files.ts';
 import { eachLine } from '../host/line-file.ts';
 
-export function taskLogPath(folder: string, upid: string): string {
+export function taskLogPath(folder: string, upid: string, suffix = ''): string {
   const starttime = parseUpid(upid)?.starttime ?? 0;
   // The ID field of a UPID may contain a slash, which is not valid in a file name.
-  return join(folder, (starttime & 15).toString(16).toUpperCase(), upid.replaceAll('/', '%2f'));
+  const name = upid.replaceAll('/', '%2f') + suffix;
+  // The ID of a backup task lists its guests, which can exceed the maximum length of a file name.
+  const fitting =
+    Buffer.byteLength(name) > 255 ? createHash('sha256').update(upid).digest('hex') + suffix : name;
+  return join(folder, (starttime & 15).toString(16).toUpperCase(), fitting);
 }
 
-const textsPath = (folder: string, upid: string): string => `${taskLogPath(folder, upid)}.texts`;
+const textsPath = (folder: string, upid: string): string => taskLogPath(folder, upid, '.texts');
 
 /**
  * Ignores out-of-space errors, because a full disk must not fail the task or prevent its undo steps from
