@@ -1,4 +1,4 @@
-/** Findings and remedies that the dialogs of a guest show before they are submitted. */
+/** Findings, confirmations and results in the dialogs and the summary of a guest. */
 export const guestChecks = {
   'check.cloneHere': 'Clone on {{node}}',
   'check.cloneNotShared':
@@ -46,4 +46,34 @@ export const guestChecks = {
   'bulk.unknownState': 'Unknown',
   'bulk.waiting': 'Waiting',
   'bulk.warned': 'Finished with warnings. See the task log.',
+  'console.port': 'Serial port',
+  'console.window': 'Open in new window',
+  'guest.missingNodes':
+    'This list may be incomplete. These nodes are offline or could not be queried: {{nodes}}',
+  'guest.configError': 'The configuration of this guest is invalid',
+  'guest.warning': 'This guest has a warning',
+  'guest.confirmTitle': '{{action}} {{name}}?',
+  'notes.changed': 'The notes were changed while you were editing. Saving replaces this version:',
+  'notes.empty': 'No notes. Describe what this guest is used for and who is responsible for it.',
+  'notes.saveFailed': 'Failed to save the notes',
+  'remove.noVolumes': 'This guest has no volumes.',
+  'remove.purge': 'Remove from backup jobs, replication, HA and permissions',
+  'remove.purgeHelp': 'Otherwise they apply to the next guest that uses this VMID.',
+  'remove.title': 'Remove {{name}}?',
+  'remove.type': 'Enter {{vmid}} to confirm',
+  'remove.unreferenced': 'Delete unreferenced volumes owned by this guest',
+  'remove.unreferencedHelp': 'Searches all storages for volumes with this VMID.',
+  'remove.warning': 'The guest and the following volumes are permanently deleted:',
+  'summary.addresses': 'IP addresses',
+  'summary.agentSilent': 'The guest agent is not responding.',
+  'summary.bootdisk': 'Boot disk',
+  'summary.diskio': 'Disk I/O',
+  'summary.machine': 'Machine type',
+  'summary.memoryOfNode': 'Host memory',
+  'summary.network': 'Network',
+  'summary.noAgent': 'Not detected yet. The guest agent can report them.',
+  'summary.ha': 'High availability',
+  'summary.ostype': 'OS type',
+  'guest.overrulesShutdown': 'A shutdown is in progress. Stop ends it immediately.',
+  'summary.details': 'Details',
 } as const;

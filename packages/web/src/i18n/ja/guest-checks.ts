@@ -1,4 +1,4 @@
-/** Findings and remedies that the dialogs of a guest show before they are submitted. */
+/** Findings, confirmations and results in the dialogs and the summary of a guest. */
 export const guestChecks = {
   'check.cloneHere': '{{node}} にクローン',
   'check.cloneNotShared':
@@ -40,4 +40,34 @@ export const guestChecks = {
   'bulk.unknownState': '不明',
   'bulk.waiting': '待機中',
   'bulk.warned': '完了しましたが、警告があります。タスクのログを確認してください。',
+  'console.port': 'シリアルポート',
+  'console.window': '新しいウィンドウで開く',
+  'guest.missingNodes':
+    'この一覧は不完全な可能性があります。次のノードはオフラインか、情報を取得できませんでした: {{nodes}}',
+  'guest.configError': 'このゲストの設定は正しくありません',
+  'guest.warning': 'このゲストに警告があります',
+  'guest.confirmTitle': '{{name}} を{{action}}しますか?',
+  'notes.changed': '編集中にメモが変更されました。保存すると、次の内容は上書きされます。',
+  'notes.empty': 'メモはありません。このゲストの用途と担当者を記入してください。',
+  'notes.saveFailed': 'メモを保存できませんでした',
+  'remove.noVolumes': 'このゲストにボリュームはありません。',
+  'remove.purge': 'バックアップジョブ、レプリケーション、HA、アクセス権からも削除する',
+  'remove.purgeHelp': '削除しない場合、次にこの VMID を使用するゲストに適用されます。',
+  'remove.title': '{{name}} を削除しますか?',
+  'remove.type': '確認のため {{vmid}} と入力してください',
+  'remove.unreferenced': 'このゲストが所有する、参照されていないボリュームも削除する',
+  'remove.unreferencedHelp': 'すべてのストレージで、この VMID のボリュームを検索します。',
+  'remove.warning': 'このゲストと次のボリュームは完全に削除されます:',
+  'summary.addresses': 'IP アドレス',
+  'summary.agentSilent': 'ゲストエージェントが応答しません。',
+  'summary.bootdisk': 'ブートディスク',
+  'summary.diskio': 'ディスク I/O',
+  'summary.machine': 'マシンタイプ',
+  'summary.memoryOfNode': 'ホストのメモリ',
+  'summary.network': 'ネットワーク',
+  'summary.noAgent': '未検出です。ゲストエージェントを使うと取得できます。',
+  'summary.ha': '高可用性 (HA)',
+  'summary.ostype': 'OS の種類',
+  'guest.overrulesShutdown': 'シャットダウンが進行中です。強制停止すると、直ちに終了します。',
+  'summary.details': '詳細',
 } as const;
