@@ -28,6 +28,7 @@ export interface Page extends Destination {
 const synonyms: Readonly<Record<string, string>> = {
   certificates: 'tls ssl https',
   disks: 'smart',
+  pools: 'quotas self-service クォータ セルフサービス',
   realms: 'ldap active directory openid oidc sso 認証',
   shell: 'terminal ターミナル',
   storage: 'nfs smb cifs iscsi s3 pbs',

@@ -70,7 +70,8 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
   ],
   'node/network': [
     { label: 'network.interfaces', words: 'bridge bond vlan mtu gateway ブリッジ ボンド ゲートウェイ' },
-    { label: 'natBridge.title', words: 'dhcp port forwarding ポート転送 ポートフォワーディング' },
+    { label: 'natBridge.title', words: 'dhcp' },
+    { label: 'portForward.title', words: 'nat ポート転送 ポートフォワーディング' },
   ],
   'node/system': [
     { label: 'system.dnsServers' },
@@ -111,6 +112,7 @@ const accountTabs: Readonly<Record<string, Setting>> = {
     label: 'account.factors',
     words: '2fa tfa mfa totp webauthn passkey パスキー 二段階認証 多要素認証',
   },
+  'ssh-keys': { label: 'account.sshKeys', words: 'public key 公開鍵 キー' },
   sessions: { label: 'account.sessions' },
 };
 

@@ -34,7 +34,12 @@ export default function SearchPage() {
     <ResourceTable
       label={t('tab.search')}
       rows={shown}
-      empty={<Empty title={t(groupings.some((by) => search.has(by)) ? 'tree.nothing' : 'search.nothing')} />}
+      empty={
+        <Empty
+          of={kind === 'storage' ? 'storages' : 'guests'}
+          title={t(groupings.some((by) => search.has(by)) ? 'tree.nothing' : 'search.nothing')}
+        />
+      }
       actions={
         <>
           {groupings.map((by) => (
