@@ -41,7 +41,7 @@ const initrdModules = [
 ];
 
 /** Extra packages for the cloud-init image. cloud-init configures DNS through systemd-resolved. */
-const cloudPackages = ['cloud-init', 'systemd-resolved'];
+const cloudPackages = ['cloud-init', 'systemd-resolved', 'openssh-server'];
 
 /** Units that tests do not need. They add seconds to an emulated boot or start in the middle of a test. */
 const disabledUnits = [
