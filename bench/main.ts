@@ -22,6 +22,7 @@ import { firstPaint } from './first-paint.ts';
 import { health } from './health.ts';
 import { http } from './http.ts';
 import { idle } from './idle.ts';
+import { launch } from './launch.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
 import { type Bench, CannotMeasure, type Figure } from './lib/figure.ts';
@@ -43,6 +44,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'vm-start': vmStart,
   lxc,
   clone,
+  launch,
   mirror,
   migration,
   snapshot,

@@ -40,6 +40,7 @@ export const serverModules: readonly string[] = [
   'status',
   'metrics',
   'ha',
+  'launch',
   'migration',
   'placement',
   'reclaim',
@@ -108,6 +109,7 @@ const encapsulated = [
     importers: [
       ...composition,
       'backup/container/',
+      'launch/lxc/',
       'migration/lxc/',
       'placement/lxc/',
       'replication/lxc/',

@@ -51,6 +51,29 @@ export const containerRoutes: readonly Route[] = [
     'POST /nodes/([^/]+)/aplinfo',
     (data, [, node], { storage = '' }) => ok(data.startTask(node as string, 'download', storage, 6000)),
   ],
+  [
+    'GET /nodes/([^/]+)/launch',
+    () =>
+      ok({
+        images: [
+          { image: 'debian-13', type: 'qemu', kind: 'cloud', description: 'Debian 13', cached: 0, signed: 0 },
+          { image: 'debian-13', type: 'lxc', kind: 'container', description: 'debian-13', cached: 1 },
+        ],
+        storages: { qemu: ['local'], lxc: ['local'] },
+        bridges: ['vmbr0'],
+        'may-change-network': 1,
+        pools: ['', 'web'],
+        problems: [],
+      }),
+  ],
+  ['POST /nodes/([^/]+)/launch', (data, [, node]) => ok(data.startTask(node as string, 'launch', '', 1000))],
+  [
+    'GET /nodes/([^/]+)/launch/([^/]+)',
+    () =>
+      ok([
+        { vmid: 100, type: 'qemu', name: 'web', state: 'ready', nat: 0, command: 'ssh debian@192.0.2.10' },
+      ]),
+  ],
   ['GET /nodes/([^/]+)/query-oci-repo-tags', () => ok(['latest', '1.27', '1.26', '1.25-alpine'])],
   [
     'POST /nodes/([^/]+)/storage/([^/]+)/oci-registry-pull',

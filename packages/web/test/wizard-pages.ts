@@ -16,6 +16,7 @@ async function fillTemplate(page: Page): Promise<void> {
 }
 
 export const wizardPages: readonly PageScenario[] = [
+  { name: 'launch', path: '/create/launch?node=pve1', act: (page: Page) => page.fill('#name', 'web') },
   ...['general', 'os', 'system', 'disks', 'cpu', 'memory', 'network', 'confirm'].map((step, index) => ({
     name: `wizard-${index}-${step}`,
     path: '/create/qemu?node=pve1',

@@ -38,6 +38,7 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'nodes.storage.file-restore.list': backup,
   'nodes.storage.file-restore.download': backup,
   'storage.content.create': { size: '1M', filename: 'vm-100-disk-9.raw' },
+  'launch.create': { image: 'missing', name: 'web' },
   'qemu.unlink': { idlist: 'scsi0' },
 };
 

@@ -134,6 +134,14 @@ export const references: Readonly<Record<string, Reference>> = {
   // Only root@pam may call these two methods.
   'snapshotJob.runOnNode:vmid': notOwned,
   'snapshotJob.expire:vmid': notOwned,
+  // Tested with a limited user in test/integration/vm/launch.test.ts.
+  'launch:image': notOwned,
+  'launch:bridge': notOwned,
+  'launch:pool': notOwned,
+  'launch:storage': notOwned,
+  // A login name inside the guest.
+  'launch:user': notOwned,
+  'cluster.images:user': notOwned,
   'copy-to': { foreign: ['theirs'] },
   'backup.copy:storage': { foreign: ['theirs'], extraParams: { target: 'theirs' } },
   'backup.copy:target': { foreign: ['theirs'] },
@@ -179,6 +187,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'target-bridge bridges',
   'an address: what `url-reach` allows, see templates.test.ts and storage-download.test.ts':
     'url reference mirror suite target-endpoint',
+  'the image catalog, which administrators of the datacenter edit': 'checksums signature signing-key',
   'from the catalogue of the datacenter': 'template',
   'the upload that the gateway has received: bad-input-uploads.test.ts': 'tmpfilename',
   'names of options, which are only written to the task log': 'unused-options unmet-options',

@@ -5,8 +5,10 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 export interface SigningKey {
   /** Writes a detached signature of `file` to `output`. */
   sign(file: string, output: string): Promise<void>;
-  /** Writes the public key to `output`, as a keyring for gpgv. */
-  export(output: string): Promise<void>;
+  /** Writes `file` with an inline signature to `output`. */
+  signInline(file: string, output: string): Promise<void>;
+  /** Writes the public key to `output`, as a keyring for gpgv or as text. */
+  export(output: string, isArmored?: boolean): Promise<void>;
 }
 
 /** Generates a key without a passphrase. `home` is the gpg home directory and must not exist yet. */
@@ -20,6 +22,8 @@ export async function makeSigningKey(home: string): Promise<SigningKey> {
   await gpg('--passphrase', '', '--quick-generate-key', 'test@example.com', 'ed25519', 'sign');
   return {
     sign: (file, output) => gpg('--armor', '--output', output, '--detach-sign', file),
-    export: (output) => gpg('--output', output, '--export', 'test@example.com'),
+    signInline: (file, output) => gpg('--output', output, '--clearsign', file),
+    export: (output, isArmored) =>
+      gpg(isArmored ? '--armor' : '--no-armor', '--output', output, '--export', 'test@example.com'),
   };
 }

@@ -211,7 +211,7 @@ export async function customizeDebian(root: string, { files, packages }: Changes
   }
 }
 
-function runInChroot(
+export function runInChroot(
   root: string,
   program: string,
   args: readonly string[],

@@ -36,6 +36,7 @@ export * from './backup/file-restore.ts';
 export * from './firewall/diagnostics.ts';
 export * from './firewall/firewall.ts';
 export * from './guests/guest-repair.ts';
+export * from './guests/launch.ts';
 export * from './guests/snapshot-jobs.ts';
 export * from './ha/ha.ts';
 export * from './ha/ha-requests.ts';

@@ -22,6 +22,7 @@ import { cephCommands } from './operations/ceph-commands.ts';
 import { cpusetsCommand } from './operations/cpusets.ts';
 import { diskReplaceCommand } from './operations/disk-replace.ts';
 import { doctorCommand } from './operations/doctor.ts';
+import { launchCommands } from './operations/launch.ts';
 import { selftestCommand } from './operations/selftest.ts';
 import { pruneCommand } from './prune-command.ts';
 import { replicationCommands } from './replication-commands.ts';
@@ -213,6 +214,7 @@ export const localCommands: readonly LocalCommand[] = [
   cpusetsCommand,
   ...importCommands,
   ...restoreCommands,
+  ...launchCommands,
   ...templateCommands,
   ...accessCommands,
   ...clusterCommands,

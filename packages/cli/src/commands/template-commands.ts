@@ -17,7 +17,7 @@ const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(sess
  * Prints rows as JSON or YAML if requested, and otherwise as unwrapped columns that scripts can parse. The
  * header is omitted if all titles are empty.
  */
-async function printRows(
+export async function printRows(
   session: Session,
   rows: readonly Record<string, unknown>[],
   titles: readonly string[],

@@ -24,6 +24,7 @@ import { selftestHandlers } from '../api/handlers/cluster/selftest.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
 import { destroyHandlers } from '../api/handlers/guests/destroy.ts';
+import { launchHandlers } from '../api/handlers/guests/launch.ts';
 import { guestPowerHandlers } from '../api/handlers/guests/power.ts';
 import { quotaHandlers } from '../api/handlers/guests/quotas.ts';
 import { rescanHandlers } from '../api/handlers/guests/rescan.ts';
@@ -233,6 +234,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   snapshotHandlers(table, services);
   snapshotJobTaskHandlers(table, services);
   cloneHandlers(table, services);
+  launchHandlers(table, services);
   destroyHandlers(table, services);
   rescanHandlers(table, services);
   quotaHandlers(table, services);

@@ -11,6 +11,7 @@ export const createPages: readonly {
   readonly title: PlainKey;
   readonly about: PlainKey;
 }[] = [
+  { path: '/create/launch', title: 'create.launch', about: 'create.launchAbout' },
   { path: '/create/qemu', title: 'create.vm', about: 'create.vmAbout' },
   { path: '/create/lxc', title: 'create.container', about: 'create.containerAbout' },
   { path: '/create/import', title: 'import.palette', about: 'create.importAbout' },

@@ -9,6 +9,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'account/ssh-keys': 'guest-access',
   'api-docs': 'api',
   'create/import': 'import',
+  'create/launch': 'launch',
   'create/lxc': 'containers#create',
   'create/qemu': 'vms',
   'datacenter/acme': 'certificates#order-a-certificate-with-acme',

@@ -10,6 +10,7 @@ import { guestChecks } from './en/guest-checks.ts';
 import { guestProtection } from './en/guest-protection.ts';
 import { hardware } from './en/hardware.ts';
 import { importing } from './en/import.ts';
+import { launch } from './en/launch.ts';
 import { mappings } from './en/mappings.ts';
 import { reclaim } from './en/reclaim.ts';
 import { snapshots } from './en/snapshots.ts';
@@ -28,6 +29,7 @@ export const enGuests = {
   ...guestChecks,
   ...hardware,
   ...importing,
+  ...launch,
   ...mappings,
   ...reclaim,
   ...snapshots,

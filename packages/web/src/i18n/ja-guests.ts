@@ -10,6 +10,7 @@ import { guestChecks } from './ja/guest-checks.ts';
 import { guestProtection } from './ja/guest-protection.ts';
 import { hardware } from './ja/hardware.ts';
 import { importing } from './ja/import.ts';
+import { launch } from './ja/launch.ts';
 import { mappings } from './ja/mappings.ts';
 import { reclaim } from './ja/reclaim.ts';
 import { snapshots } from './ja/snapshots.ts';
@@ -28,6 +29,7 @@ export const jaGuests = {
   ...guestChecks,
   ...hardware,
   ...importing,
+  ...launch,
   ...mappings,
   ...reclaim,
   ...snapshots,

@@ -77,6 +77,7 @@ const texts: Readonly<Record<string, Key>> = {
   acmerefresh: 'task.acmerefresh',
   acmedeactivate: 'task.acmedeactivate',
   download: 'task.download',
+  launch: 'create.launch',
   aplupdate: 'task.aplupdate',
   ocipull: 'task.ocipull',
   vzdump: 'task.vzdump',

@@ -43,6 +43,17 @@ export const storageDocuments = {
     ...setting,
     onJoin: 'merge',
   }),
+  cloudImage: defineDocument({
+    path: 'images/{id}.json',
+    ...setting,
+    onJoin: 'add',
+    schema: Type.Object({
+      url: Type.Optional(Type.String()),
+      file: Type.Optional(Type.String({ pattern: '^[^/,]+$' })),
+    }),
+    onDamage: 'refuse',
+    indent: 2,
+  }),
   sharedSetAside: defineDocument({ path: 'set-aside/{id}.json', ...setting, ...setAside, onJoin: 'add' }),
   localSetAside: defineDocument({ path: 'nodes/{node}/set-aside/{id}.json', ...ofNode, ...setAside }),
   sharedRename: defineDocument({ path: 'renames/{backend}/{id}.json', ...setting, ...rename, onJoin: 'add' }),

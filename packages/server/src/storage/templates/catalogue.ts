@@ -12,10 +12,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { ExecError, run } from '../../host/process/exec.ts';
-import { sandboxed } from '../../host/process/sandbox.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import { download, withoutPassword } from '../uploads/download.ts';
+import { checkSignature } from '../uploads/signature.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { unpack } from '../uploads/unpack.ts';
 import { defaultTemplates, type TemplateSource } from './defaults.ts';
@@ -152,14 +151,12 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
   }
 }
 
-/** Verifies the index with gpgv, which accepts a signature only if its key is in the keyring. */
 async function verifySignature(
   index: string,
   signature: string,
   keyring: string,
   url: string,
 ): Promise<void> {
-  const read = { '/index': index, '/signature': signature, '/keyring': keyring };
   const missing = (cause: unknown) =>
     new RyokanError(
       'state',
@@ -168,24 +165,14 @@ async function verifySignature(
         cause,
       },
     );
-  const command = await sandboxed({ read, cpu: 60 }, '/usr/bin/gpgv', [
-    ...['--homedir', '/tmp', '--keyring', '/keyring', '/signature', '/index'],
-  ]).catch((cause: unknown) => {
+  const { problem } = await checkSignature({ file: index, signature, keyring }).catch((cause: unknown) => {
     throw cause instanceof RyokanError ? cause : missing(cause);
   });
-  try {
-    await run(command.program, command.args);
-  } catch (error) {
-    if (!(error instanceof ExecError)) throw error;
-    const reason =
-      error.stderr
-        .trim()
-        .split('\n')
-        .at(-1)
-        ?.replace(/^gpgv: /, '') ?? '';
-    const text = msg(
+  if (problem === undefined) return;
+  throw new RyokanError(
+    'failed',
+    msg(
       'templates.badSignature',
-    )`The index ${withoutPassword(url)} is not signed by a key of '${keyring}': ${reason}`;
-    throw new RyokanError('failed', text, { cause: error });
-  }
+    )`The index ${withoutPassword(url)} is not signed by a key of '${keyring}': ${problem}`,
+  );
 }

@@ -31,8 +31,13 @@ export interface FetchOptions {
 }
 
 export interface DownloadOptions extends FetchOptions {
-  /** Path of the file to create. It must not exist yet. */
+  /** Path of the file to create. It must not exist yet, unless `resumeAt` is set. */
   readonly target: string;
+  /**
+   * Size of the part that `target` already has. The file is overwritten if the server cannot continue there. The
+   * caller must verify the whole file, because `hash` gets only the new bytes.
+   */
+  readonly resumeAt?: number;
   /** Maximum download size in bytes. */
   readonly maxBytes: number;
   readonly hash?: Hash;
@@ -57,13 +62,19 @@ const maxRedirects = 10;
  * errors, and with 'no-space' if the file is too large. On failure, the caller must remove any partial file.
  */
 export async function download(url: string, options: DownloadOptions): Promise<number> {
-  const { response, url: reached } = await openUrl(url, 'GET', options);
-  const size = contentLength(response);
+  const { resumeAt } = options;
+  const { response, url: reached } = await openUrl(url, 'GET', options, resumeAt);
+  const offset = response.statusCode === 200 ? 0 : (resumeAt ?? 0);
+  const length = contentLength(response);
+  const size = length === undefined ? undefined : offset + length;
   try {
+    // The file has no bytes beyond the offset.
+    if (response.statusCode === 416) return offset;
     if (size !== undefined && size > options.maxBytes) throw tooLargeError(size, options.maxBytes);
     options.onStart?.(withoutPassword(reached), size);
-    const file = await open(options.target, 'wx', 0o600);
-    const meter = new Meter(size, options);
+    const resumeFlag = offset > 0 ? 'a' : 'w';
+    const file = await open(options.target, resumeAt === undefined ? 'wx' : resumeFlag, 0o600);
+    const meter = new Meter(offset, size, options);
     await pipeline(response, meter, file.createWriteStream({ flush: true }), signalOf(options));
     return meter.done;
   } catch (error) {
@@ -98,9 +109,8 @@ export async function queryUrl(url: string, options: FetchOptions = {}): Promise
 
 /** Stream that counts and hashes the downloaded bytes and enforces the size limit. */
 class Meter extends Transform {
-  done = 0;
-
   constructor(
+    public done: number,
     private readonly size: number | undefined,
     private readonly options: DownloadOptions,
   ) {
@@ -139,19 +149,20 @@ class BadStatus extends RyokanError {
   }
 }
 
-/** Sends a request and follows redirects. Throws unless the final response has status 200. */
+/** Sends a request and follows redirects. Throws unless the final response has status 200, or answers the range from `offset`. */
 async function openUrl(
   text: string,
   method: 'GET' | 'HEAD',
   options: FetchOptions,
+  offset = 0,
 ): Promise<{ response: IncomingMessage; url: URL }> {
   let url = parseUrl(text);
   for (let hops = 0; hops <= maxRedirects; hops++) {
-    const response = await send(url, method, options).catch((error: unknown) => {
+    const response = await send(url, method, options, offset).catch((error: unknown) => {
       throw toDownloadError(text, error, options);
     });
     const { statusCode = 0, headers } = response;
-    if (statusCode === 200) return { response, url };
+    if (statusCode === 200 || (offset > 0 && [206, 416].includes(statusCode))) return { response, url };
     response.destroy();
     if (![301, 302, 303, 307, 308].includes(statusCode) || headers.location === undefined) {
       throw new BadStatus(statusCode, url, response.statusMessage ?? '');
@@ -180,9 +191,18 @@ function parseUrl(text: string, base?: URL): URL {
   return url;
 }
 
-async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Promise<IncomingMessage> {
+async function send(
+  url: URL,
+  method: 'GET' | 'HEAD',
+  options: FetchOptions,
+  offset: number,
+): Promise<IncomingMessage> {
   const { verifyCertificates, signal, idleTimeoutMs = 60_000, reach = 'any', proxy } = options;
-  const headers = { accept: '*/*', 'accept-encoding': 'identity' };
+  const headers = {
+    accept: '*/*',
+    'accept-encoding': 'identity',
+    ...(offset > 0 ? { range: `bytes=${offset}-` } : {}),
+  };
   const timeout = Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' });
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(), idleTimeoutMs);

@@ -16,7 +16,10 @@ export function NoGuests({ node }: { node?: string }) {
       action={
         hasAreaPrivilege('vms', 'VM.Allocate') ? (
           <>
-            <Button onClick={() => navigate(`/create/qemu${query}`)}>{t('create.vm')}</Button>
+            <Button onClick={() => navigate(`/create/launch${query}`)}>{t('create.launch')}</Button>
+            <Button variant="secondary" onClick={() => navigate(`/create/qemu${query}`)}>
+              {t('create.vm')}
+            </Button>
             <Button variant="secondary" onClick={() => navigate(`/create/lxc${query}`)}>
               {t('create.container')}
             </Button>

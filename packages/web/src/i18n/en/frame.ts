@@ -9,6 +9,8 @@ export const frame = {
   'create.menu': 'Create',
   'create.menuLabel': 'Create VM or container',
   'create.vm': 'Create VM',
+  'create.launch': 'Launch from image',
+  'create.launchAbout': 'A VM or container with SSH in one step',
   'create.vmAbout': 'Full virtualization for any operating system',
   'kind.lxc': 'Container',
   'kind.qemu': 'VM',

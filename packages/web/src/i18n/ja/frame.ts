@@ -9,6 +9,8 @@ export const frame = {
   'create.menu': '作成',
   'create.menuLabel': '仮想マシンまたはコンテナを作成',
   'create.vm': '仮想マシンを作成',
+  'create.launch': 'イメージから起動',
+  'create.launchAbout': 'SSH で接続できる VM やコンテナをすぐに作成',
   'create.vmAbout': 'あらゆる OS に対応する完全仮想化',
   'kind.lxc': 'コンテナ',
   'kind.qemu': '仮想マシン',

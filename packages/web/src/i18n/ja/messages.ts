@@ -26,6 +26,7 @@ import { health } from './messages/health.ts';
 import { imports } from './messages/import.ts';
 import { job } from './messages/job.ts';
 import { kvm } from './messages/kvm.ts';
+import { launch } from './messages/launch.ts';
 import { logs } from './messages/logs.ts';
 import { lxc } from './messages/lxc.ts';
 import { mapping } from './messages/mapping.ts';
@@ -77,6 +78,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...imports,
   ...job,
   ...kvm,
+  ...launch,
   ...logs,
   ...lxc,
   ...network,

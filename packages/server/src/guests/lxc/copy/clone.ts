@@ -16,7 +16,7 @@ import { requireLxcConfig } from '../config.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { idRanges } from '../ids.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import { runContainerSetup } from '../lifecycle/run-setup.ts';
+import { type ContainerSetupRequest, runContainerSetup } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
 import { clearInheritedMount } from '../volumes/mount-protection.ts';
@@ -109,11 +109,12 @@ function withNewMac(key: string, text: string, store: ConfigStore): string {
  * Gives the clone its own identity. Two systems with the same machine-id would request the same DHCP lease
  * (systemd-networkd puts it in the client identifier) and would appear as one machine in aggregated journals.
  */
-async function resetIdentity(
+export async function resetIdentity(
   services: GuestServices,
   newid: number,
   values: Readonly<Record<string, string>>,
   task: TaskContext,
+  setup: Pick<ContainerSetupRequest, 'origin' | 'sshKeys' | 'password'> = { origin: 'clone' },
 ): Promise<void> {
   const config = requireLxcConfig(values, newid);
   const ids = idRanges(config);
@@ -121,6 +122,6 @@ async function resetIdentity(
   if (rootfs === undefined) return;
   const { log } = task;
   await withMounted({ services, vmid: newid, ids }, { rootfs }, task, (root) =>
-    runContainerSetup({ vmid: newid, root, ids, config, origin: 'clone', log }),
+    runContainerSetup({ vmid: newid, root, ids, config, ...setup, log }),
   );
 }

@@ -1,0 +1,141 @@
+/** Handlers for launching guests and for the catalog of cloud images. */
+import {
+  imageCatalogList,
+  imageCatalogRemove,
+  imageCatalogSet,
+  launchCreate,
+  launchOptions,
+  launchResult,
+} from '@ryokan/api/methods/guests/launch.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { withTexts } from '@ryokan/api/text.ts';
+import { requireValid } from '@ryokan/api/validate.ts';
+import { rootUser } from '../../../access/user-config.ts';
+import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import {
+  cloudImage,
+  cloudImageIds,
+  isSigned,
+  removeCloudImage,
+  setCloudImage,
+} from '../../../launch/images/catalog.ts';
+import { launchGuests } from '../../../launch/launch.ts';
+import { listOffers } from '../../../launch/offers.ts';
+import { usableBridges, usablePools, usableStorages } from '../../../launch/places.ts';
+import { planLaunch } from '../../../launch/plan.ts';
+import { LaunchResults } from '../../../launch/results.ts';
+import type { LaunchTask } from '../../../launch/steps.ts';
+import { natBridge } from '../../../network/nat-bridge.ts';
+import type { Services } from '../../../node/services.ts';
+import { withCurrentTask } from '../../../tasks/current-task.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { authorize, type Caller } from '../../authorize.ts';
+import { createCall } from '../../call.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
+
+const bit = (value: boolean | undefined): 0 | 1 => (value ? 1 : 0);
+
+export function launchHandlers(table: HandlerTable, services: Services): void {
+  const results = new LaunchResults(services);
+  table.on(launchResult, ({ upid }, call) => results.list(call, upid));
+  table.on(launchOptions, async ({ node }, call) => {
+    const pools = usablePools(services, call);
+    const { offers, problems } =
+      pools.length > 0 ? await listOffers(services, call) : { offers: [], problems: [] };
+    const bridges = await usableBridges(services, call);
+    const nat = natBridge(services)?.name;
+    return {
+      images: offers.map(({ source, ...offer }) => ({ ...offer, kind: source.kind })),
+      storages: {
+        qemu: await usableStorages(services, call, 'images'),
+        lxc: await usableStorages(services, call, 'rootdir'),
+      },
+      bridges,
+      ...(nat && bridges.includes(nat) ? { 'nat-bridge': nat } : {}),
+      'may-change-network': bit(call.can(`/nodes/${node}`, ['Sys.Modify'])),
+      pools,
+      problems: problems.map((message) => withTexts({ message })),
+    };
+  });
+  table.onTask(launchCreate, {
+    async check(params, call) {
+      authorizePoolUse(services, call, params.pool);
+      await planLaunch(services, call, params);
+    },
+    async plan(params, call) {
+      const { offer, network, names } = await planLaunch(services, call, params);
+      if (!offer.cached) skipInDryRun(`downloads ${offer.image}`);
+      if (network?.isNew) skipInDryRun(`creates the bridge ${network.bridge} with DHCP and NAT`);
+      skipInDryRun(`creates and starts ${names.join(', ')}`);
+    },
+    run: (params, task) =>
+      launchGuests(services, callOf(services, task), params, withSteps(table, services, task)),
+  });
+  catalogHandlers(table, services);
+}
+
+function catalogHandlers(table: HandlerTable, { store }: Services): void {
+  table.on(imageCatalogList, () =>
+    cloudImageIds(store)
+      .flatMap((id) => cloudImage(store, id) ?? [])
+      .map((image) => ({ ...image, signed: bit(isSigned(image)), disable: bit(image.disable) })),
+  );
+  table.on(imageCatalogSet, async ({ id, delete: deleted = '', ...change }, call) => {
+    await setCloudImage(store, id, change, splitList(deleted), call.user);
+    return null;
+  });
+  table.on(imageCatalogRemove, async ({ id }, call) => {
+    await removeCloudImage(store, id, call.user);
+    return null;
+  });
+}
+
+const callOf = (services: Services, task: TaskContext) =>
+  createCall(services, { user: task.user, remote: 'local', source: task });
+
+function withAccessTo(caller: Caller, vmid: number): Caller {
+  const granted = `/vms/${vmid}`;
+  return {
+    user: caller.user,
+    isRoot: caller.isRoot,
+    can: (path, privileges, any) => path === granted || caller.can(path, privileges, any),
+    authorize(path, privileges, any) {
+      if (path !== granted) caller.authorize(path, privileges, any);
+    },
+  };
+}
+
+/** Runs task methods in this worker, with the checks of the dispatcher. Other methods go to the daemon. */
+function withSteps(table: HandlerTable, services: Services, parent: TaskContext): LaunchTask {
+  const { node } = services.settings;
+  return {
+    ...parent,
+    async step(method, values, { asRoot, publicTemplate, signal = parent.signal } = {}) {
+      signal.throwIfAborted();
+      const task = { ...parent, signal, user: asRoot ? rootUser : parent.user };
+      const params: Record<string, unknown> = requireValid(method.params, { ...values, node });
+      const entry = table.get(method.id);
+      if (entry?.kind !== 'task') {
+        await clusterClient(services, { user: task.user, signal }).send(node, method, params);
+        return;
+      }
+      const call = callOf(services, task);
+      authorize(
+        method.permission,
+        params,
+        publicTemplate ? withAccessTo(call, publicTemplate) : call,
+        services.access,
+      );
+      try {
+        for (const { name, args } of (await entry.handler.check?.(params, call)) ?? []) task.undo(name, args);
+        await withCurrentTask(task, () => entry.handler.run(params, task));
+      } catch (error) {
+        await task.rollBack();
+        throw error;
+      }
+      task.keep();
+    },
+  };
+}

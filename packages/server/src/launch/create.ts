@@ -1,0 +1,154 @@
+/** Creates one guest of a launch, ready to be started. */
+import { textOf } from '@ryokan/api/errors.ts';
+import { lxcConfigSet, lxcCreate, lxcDestroy, lxcResize } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
+import { qemuConfigSetAsync, qemuDestroy, qemuResize } from '@ryokan/api/methods/qemu/qemu.ts';
+import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { RawParams } from '@ryokan/api/validate.ts';
+import { isLinkable } from '../guests/core/copy/clone.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { lockOf } from '../guests/core/guest-store.ts';
+import { type Guest, loadGuest } from '../guests/guest.ts';
+import { waitUntil } from '../util/wait-until.ts';
+import { setContainerLogin } from './lxc/login.ts';
+import type { LaunchPlan } from './plan.ts';
+import type { LaunchTask } from './steps.ts';
+
+export interface NewGuest {
+  readonly vmid: number;
+  readonly name: string;
+}
+
+const methods = {
+  qemu: {
+    clone: qemuClone,
+    nameKey: 'name',
+    set: qemuConfigSetAsync,
+    resize: qemuResize,
+    destroy: qemuDestroy,
+  },
+  lxc: { clone: lxcClone, nameKey: 'hostname', set: lxcConfigSet, resize: lxcResize, destroy: lxcDestroy },
+} as const;
+
+const bridgePort = ({ network, request: { tag } }: LaunchPlan): string =>
+  `bridge=${network?.bridge},firewall=1${tag ? `,tag=${tag}` : ''}`;
+
+export function createFromArchive(
+  plan: LaunchPlan,
+  ostemplate: string,
+  { vmid, name }: NewGuest,
+  task: LaunchTask,
+): Promise<void> {
+  const { pool, cores, memory } = plan;
+  return task.step(lxcCreate, {
+    vmid,
+    ostemplate,
+    pool,
+    cores,
+    memory,
+    hostname: name,
+    unprivileged: true,
+    rootfs: `${plan.storage}:${plan.disk}`,
+    net0: `name=eth0,${bridgePort(plan)},ip=dhcp`,
+    password: plan.request.password,
+    'ssh-public-keys': plan.keys,
+  });
+}
+
+export async function createFromTemplate(
+  services: GuestServices,
+  plan: LaunchPlan,
+  template: number,
+  { vmid, name }: NewGuest,
+  task: LaunchTask,
+): Promise<void> {
+  const { clone, nameKey, destroy } = methods[plan.offer.type];
+  const isFree = () => lockOf(services, template) !== 'backup';
+  if (!isFree()) task.log(msg('launch.waitingForBackup')`waiting for the backup of template ${template}`);
+  await waitUntil(isFree, { intervalMs: 1000, signal: task.signal });
+  const full = await needsFullClone(services, plan, loadGuest(services, template));
+  await task.step(
+    clone,
+    {
+      vmid: template,
+      newid: vmid,
+      [nameKey]: name,
+      pool: plan.pool,
+      full,
+      storage: full ? plan.storage : undefined,
+    },
+    { publicTemplate: plan.offer.source.kind === 'cloud' ? template : undefined },
+  );
+  try {
+    await configure(services, plan, loadGuest(services, vmid), task);
+  } catch (error) {
+    await task.rollBack();
+    // This task has just created the clone and has not started it.
+    await task
+      .step(destroy, { vmid }, { signal: new AbortController().signal })
+      .catch((cause: unknown) =>
+        task.warn(
+          msg('launch.cloneKept')`The incomplete guest ${vmid} could not be removed: ${textOf(cause)}`,
+        ),
+      );
+    throw error;
+  }
+}
+
+async function needsFullClone(
+  services: GuestServices,
+  { request, storage }: LaunchPlan,
+  template: Guest,
+): Promise<boolean> {
+  for (const disk of template.disks()) {
+    const own = parseVolumeId(disk.volid).storage;
+    if (own !== (storage ?? own)) return true;
+    if (!(await isLinkable(services, template.driver, disk))) return true;
+  }
+  return request.full === true;
+}
+
+async function configure(
+  services: GuestServices,
+  plan: LaunchPlan,
+  guest: Guest,
+  task: LaunchTask,
+): Promise<void> {
+  const { vmid } = guest;
+  const { type } = plan.offer;
+  const values = {
+    cores: plan.cores,
+    memory: plan.memory?.toString(),
+    ...(type === 'qemu' ? vmValues(plan, guest) : {}),
+  };
+  if (Object.values(values).some((value) => value !== undefined))
+    await task.step(methods[type].set, { vmid, ...values });
+  if (type === 'lxc' && plan.setsLogin)
+    await setContainerLogin(services, vmid, { sshKeys: plan.keys, password: plan.request.password }, task);
+  const disks = guest.disks();
+  const order = ['rootfs', ...(guest.config.properties.boot?.split(/[=;,]/) ?? [])];
+  const [disk = disks[0]] = order.flatMap((key) => disks.filter((candidate) => candidate.key === key));
+  if (disk && plan.disk && (await services.storage.info(disk.volid)).size < plan.disk * 1024 ** 3)
+    await task.step(methods[type].resize, { vmid, disk: disk.key, size: `${plan.disk}G` });
+}
+
+function vmValues(plan: LaunchPlan, { config: { properties } }: Guest): RawParams {
+  const { source } = plan.offer;
+  const image = source.kind === 'cloud' ? source.image : undefined;
+  const keys = new Set(
+    `${decodeURIComponent(properties.sshkeys ?? '')}\n${plan.keys ?? ''}`.split('\n').filter(Boolean),
+  );
+  const login = {
+    ciuser: plan.request.user ?? image?.user,
+    cipassword: plan.request.password,
+    sshkeys: plan.keys && encodeURIComponent([...keys].join('\n')),
+    ipconfig0: properties.ipconfig0 ?? 'ip=dhcp',
+  };
+  return {
+    ...(plan.cores && properties.sockets ? { sockets: 1 } : {}),
+    ...(image ? { cpu: image.cpu ?? 'x86-64-v2-AES', net0: `virtio,${bridgePort(plan)}` } : {}),
+    ...(plan.setsLogin ? login : {}),
+  };
+}

@@ -1,0 +1,157 @@
+/**
+ * Keeps each downloaded build of a cloud image as an ordinary template. A newer build becomes another template, so
+ * it cannot change the linked clones of an older one.
+ */
+import { createHash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { VmidAssigner } from '../../guests/core/next-vmid.ts';
+import { defineStateFile } from '../../host/records/state-file.ts';
+import type { LaunchTask } from '../steps.ts';
+import type { CloudImage } from './catalog.ts';
+import { ImageFetcher } from './fetch.ts';
+
+interface CachedImage {
+  readonly recipe: string;
+  readonly digest: string;
+  readonly storage: string;
+  readonly vmid: number;
+  readonly fingerprint: string;
+  /** Time of the download in seconds since the epoch. */
+  readonly ctime: number;
+}
+
+/** The newest entry comes first. Losing the file costs only a download. */
+const records = defineStateFile<CachedImage[], GuestServices>({
+  path: ({ paths }) => join(paths.root, 'cached-images.json'),
+  schema: Type.Array(Type.Object({ vmid: Type.Integer(), fingerprint: Type.String() })),
+  onDamage: 'reset',
+});
+
+/** Templates are numbered from here by convention, which leaves 100 for the first guest. */
+const firstTemplateVmid = 9000;
+
+const hashOf = (value: unknown): string => createHash('sha256').update(JSON.stringify(value)).digest('hex');
+
+/** Identifies the settings of an entry that determine the template. */
+const recipeOf = ({ id, url, file, checksum, bios, signature, ...image }: CloudImage): string =>
+  hashOf([id, url, file, checksum, bios, signature, image['signing-key']]);
+
+/**
+ * Every user may clone a cached image. A template that was edited, or another guest with its VMID, may hold private
+ * data, so it must get another fingerprint.
+ */
+function fingerprintOf({ store, settings }: GuestServices, vmid: number): string | undefined {
+  const owner = guestOwner(store, vmid);
+  if (owner?.type !== 'qemu' || owner.node !== settings.node) return undefined;
+  const { properties } = salvageGuest(store, 'qemu', owner.node, vmid).file;
+  return hashOf(
+    Object.entries(properties)
+      .filter(([key]) => !['lock', 'name', 'meta'].includes(key))
+      .sort(),
+  );
+}
+
+export const allCachedImages = (services: GuestServices): CachedImage[] =>
+  (records.read(services) ?? []).filter(
+    ({ vmid, fingerprint }) => fingerprintOf(services, vmid) === fingerprint,
+  );
+
+export const cachedBuilds = (services: GuestServices, image: CloudImage): CachedImage[] =>
+  allCachedImages(services).filter(({ recipe }) => recipe === recipeOf(image));
+
+/** Runs a download that concurrent launches share. They wait for as long as it takes. */
+export function withDownloadLock<T>(
+  { locks }: GuestServices,
+  name: string,
+  task: LaunchTask,
+  work: () => Promise<T>,
+): Promise<T> {
+  const lock = `image-${name}`;
+  if (locks.holder(lock))
+    task.log(msg('launch.waitingForDownload')`waiting for another task that downloads ${name}`);
+  return locks.with(lock, work, { timeout: 7 * 86_400_000, signal: task.signal });
+}
+
+/** Returns the VMID of the template. No server is contacted if the image is cached, unless `refresh` is set. */
+export async function ensureImageTemplate(
+  services: GuestServices,
+  image: CloudImage,
+  { storage, refresh }: { readonly storage: string; readonly refresh: boolean },
+  task: LaunchTask,
+): Promise<number> {
+  const onStorage = () => cachedBuilds(services, image).filter((cached) => cached.storage === storage);
+  const usable = () => (refresh ? undefined : onStorage()[0]?.vmid);
+  const fetchCurrent = async () => {
+    const fetcher = new ImageFetcher(services, image, task);
+    const build = await fetcher.currentBuild();
+    const { digest } = build;
+    const known = onStorage().find((cached) => cached.digest === digest);
+    if (known) return remember(services, known);
+    const path = await fetcher.fetch(build);
+    const vmid = await createTemplate(services, image, { storage, path, digest }, task);
+    const fingerprint = fingerprintOf(services, vmid) ?? '';
+    await remember(services, {
+      recipe: recipeOf(image),
+      digest,
+      storage,
+      vmid,
+      fingerprint,
+      ctime: Math.floor(Date.now() / 1000),
+    });
+    await rm(path, { force: true });
+    return vmid;
+  };
+  return usable() ?? withDownloadLock(services, image.id, task, async () => usable() ?? fetchCurrent());
+}
+
+async function remember(services: GuestServices, cached: CachedImage): Promise<number> {
+  await services.locks.with('cached-images', () =>
+    records.write(services, [
+      cached,
+      ...allCachedImages(services).filter(({ vmid }) => vmid !== cached.vmid),
+    ]),
+  );
+  return cached.vmid;
+}
+
+function createTemplate(
+  services: GuestServices,
+  image: CloudImage,
+  { storage, path, digest }: Readonly<Record<'storage' | 'path' | 'digest', string>>,
+  task: LaunchTask,
+): Promise<number> {
+  const config = {
+    template: true,
+    name: `${image.id.replaceAll('.', '-')}-${new Date().toISOString().slice(0, 10).replaceAll('-', '')}`,
+    description: `${image.file} (${digest.slice(0, 16)})`,
+    ostype: 'l26',
+    // A clone has this size until it is configured, so it must fit into a small quota.
+    memory: '256',
+    scsihw: 'virtio-scsi-single',
+    scsi0: `${storage}:0,import-from=${path},discard=on`,
+    // Cloud kernels may lack the drivers for IDE and SATA.
+    scsi1: `${storage}:cloudinit`,
+    // Some images hang without a serial port.
+    serial0: 'socket',
+    boot: 'order=scsi0',
+    ...(image.bios === 'ovmf'
+      ? { bios: 'ovmf', efidisk0: `${storage}:1,efitype=4m,pre-enrolled-keys=0` }
+      : {}),
+  };
+  const hasOwnRange = datacenterOption(services.store, 'next-id') !== undefined;
+  return new VmidAssigner(services).assign(
+    async (vmid) => {
+      await task.step(qemuCreate, { vmid, ...config }, { asRoot: true });
+      task.log(msg('launch.cached')`${image.id} is kept as template ${vmid}`);
+      return vmid;
+    },
+    hasOwnRange ? [] : Array(firstTemplateVmid).keys(),
+  );
+}

@@ -1,0 +1,124 @@
+/** The launch task: provides the image and the network, and then creates and starts one guest after another. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
+import { templateDownload } from '@ryokan/api/methods/storage/templates.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestLabel } from '../guests/core/guest-store.ts';
+import { identityOf } from '../guests/core/identity.ts';
+import { VmidAssigner } from '../guests/core/next-vmid.ts';
+import { loadGuest } from '../guests/guest.ts';
+import { addPortForward } from '../guests/network/port-forwards.ts';
+import { powerMethods } from '../guests/power-methods.ts';
+import { natBridge } from '../network/nat-bridge.ts';
+import { createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
+import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
+import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
+import { recordLaunchedGuest, sshPort } from './results.ts';
+import type { LaunchTask } from './steps.ts';
+
+/** Stops at the first failure, because the next guest would fail too. The guests before it are kept. */
+export async function launchGuests(
+  services: GuestServices,
+  caller: Caller,
+  request: LaunchRequest,
+  task: LaunchTask,
+): Promise<void> {
+  const plan = await planLaunch(services, caller, request);
+  const { names, network } = plan;
+  const create = await prepareSource(services, caller, plan, task);
+  if (network?.isNew) await task.step(nodeNatBridge, { iface: network.bridge });
+  if (!plan.setsLogin && plan.keys)
+    task.warn(
+      msg(
+        'launch.keysNotSet',
+      )`Your SSH keys are not added, because the template does not support it or you lack the privilege. Use the login of the template.`,
+    );
+  const vmids = new VmidAssigner(services);
+  for (const [index, name] of names.entries()) {
+    task.progress(index / names.length, name);
+    try {
+      const vmid = await vmids.assign((vmid) => create({ vmid, name }).then(() => vmid));
+      await start(services, plan, { vmid, name }, task);
+    } catch (cause) {
+      if (index === 0) throw cause;
+      throw new RyokanError(
+        'failed',
+        msg(
+          'launch.partial',
+        )`${index} of ${names.length} guests were launched. '${name}' failed: ${textOf(cause)}`,
+        { cause },
+      );
+    }
+  }
+}
+
+/** Downloads the image if necessary, and returns the function that creates a guest from it. */
+async function prepareSource(
+  services: GuestServices,
+  caller: Caller,
+  plan: LaunchPlan,
+  task: LaunchTask,
+): Promise<(guest: NewGuest) => Promise<void>> {
+  const { source } = plan.offer;
+  if (source.kind === 'container') {
+    const volid = source.volid ?? (await downloadArchive(services, caller, source.file, task));
+    return (guest) => createFromArchive(plan, volid, guest, task);
+  }
+  const place = { storage: plan.storage ?? '', refresh: plan.request.refresh === true };
+  const template =
+    source.kind === 'template' ? source.vmid : await ensureImageTemplate(services, source.image, place, task);
+  return (guest) => createFromTemplate(services, plan, template, guest, task);
+}
+
+async function downloadArchive(
+  services: GuestServices,
+  caller: Caller,
+  template: string,
+  task: LaunchTask,
+): Promise<string> {
+  const storage = await requireStorage(services, caller, 'vztmpl');
+  await withDownloadLock(services, template, task, () =>
+    task.step(templateDownload, { storage, template }, { asRoot: true }),
+  );
+  return `${storage}:vztmpl/${template}`;
+}
+
+async function start(
+  services: GuestServices,
+  { offer, request }: LaunchPlan,
+  { vmid, name }: NewGuest,
+  task: LaunchTask,
+): Promise<void> {
+  const { type } = offer;
+  const { properties } = loadGuest(services, vmid).config;
+  const isNat = properties.net0?.split(',').includes(`bridge=${natBridge(services)?.name}`) === true;
+  const hasSsh = offer.ssh !== 0 && Object.keys(properties).some((key) => /^net\d/.test(key));
+  const port =
+    request['forward-ssh'] && isNat && hasSsh
+      ? await addPortForward(services, { vmid, guestPort: sshPort }, task.user)
+      : undefined;
+  const user = type === 'lxc' ? 'root' : properties.ciuser;
+  await recordLaunchedGuest(services, {
+    upid: task.upid,
+    owner: task.user,
+    identity: identityOf(properties),
+    vmid,
+    type,
+    name,
+    user,
+    port,
+    isNat,
+    hasSsh,
+  });
+  const label = `${guestLabel(type)} ${vmid} (${name})`;
+  await task.step(powerMethods[type].start, { vmid }).catch((cause: unknown) => {
+    throw new RyokanError(
+      'failed',
+      msg('launch.notStarted')`${label} was created, but could not be started: ${textOf(cause)}`,
+      { cause },
+    );
+  });
+  task.log(msg('launch.started')`started ${label}`);
+}

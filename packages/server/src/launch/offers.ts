@@ -1,0 +1,177 @@
+/** Everything that a caller can launch: cloud images, container templates, and guests that are templates. */
+import { ParameterError, textOf } from '@ryokan/api/errors.ts';
+import type { OfferedImage } from '@ryokan/api/methods/guests/launch.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import { offeredTemplates } from '../storage/templates/catalogue.ts';
+import { defaultTemplates } from '../storage/templates/defaults.ts';
+import { imageServer } from '../storage/templates/image-server.ts';
+import { mayReadVolume } from '../storage/volume-access.ts';
+import { allCachedImages, cachedBuilds } from './images/cache.ts';
+import { type CloudImage, cloudImage, cloudImageIds, isSigned } from './images/catalog.ts';
+import { storagesFor } from './places.ts';
+
+export type Source =
+  | { readonly kind: 'cloud'; readonly image: CloudImage }
+  | { readonly kind: 'container'; readonly file: string; readonly volid: string | undefined }
+  | { readonly kind: 'template'; readonly vmid: number; readonly node: string };
+
+export interface Offer extends Omit<OfferedImage, 'kind'> {
+  readonly source: Source;
+}
+
+function cloudOffers(services: GuestServices, id: string): Offer[] {
+  const image = cloudImage(services.store, id);
+  if (!image || image.disable) return [];
+  const [cached] = cachedBuilds(services, image);
+  return [
+    {
+      image: id,
+      type: 'qemu',
+      description: image.description ?? id,
+      cached: cached ? 1 : 0,
+      ...(cached ? { ctime: cached.ctime } : {}),
+      signed: isSigned(image) ? 1 : 0,
+      source: { kind: 'cloud', image },
+    },
+  ];
+}
+
+async function containerOffers(
+  services: GuestServices,
+  caller: Caller,
+  problems: AnyText[],
+): Promise<Offer[]> {
+  const instead =
+    <T>(fallback: T[]) =>
+    (error: unknown) => {
+      problems.push(textOf(error));
+      return fallback;
+    };
+  const readable = storagesFor(services, 'vztmpl').filter((storage) =>
+    mayReadVolume(caller, { storage, content: 'vztmpl' }),
+  );
+  const lists = readable.map((storage) =>
+    services.storage.list(storage, { content: 'vztmpl' }).catch(instead<never>([])),
+  );
+  const volids = (await Promise.all(lists)).flat().map(({ volid }) => volid);
+  const listed = await offeredTemplates(services).catch(
+    instead(defaultTemplates().map(({ offer }) => offer)),
+  );
+  const offers = new Map<string, Offer>();
+  const add = (image: string, file: string, volid: string | undefined) => {
+    const lacksSsh = listed.some(
+      ({ template, source, type }) => template === file && (source === imageServer || type === 'oci'),
+    );
+    const source = { kind: 'container', file, volid } as const;
+    if (!offers.has(image))
+      offers.set(image, {
+        image,
+        type: 'lxc',
+        description: image,
+        cached: volid ? 1 : 0,
+        ...(lacksSsh ? { ssh: 0 as const } : {}),
+        source,
+      });
+  };
+  const fileOf = (volid: string) => volid.slice(volid.lastIndexOf('/') + 1);
+  for (const { package: name, template } of listed.filter(({ section }) => section === 'system'))
+    add(
+      name.replace(/-(?:standard|default)$/, ''),
+      template,
+      volids.find((volid) => fileOf(volid) === template),
+    );
+  for (const volid of volids) add(volid, fileOf(volid), volid);
+  return [...offers.values()];
+}
+
+function templateOffers(services: GuestServices, caller: Caller): Offer[] {
+  const { store } = services;
+  const cached = new Set(allCachedImages(services).map(({ vmid }) => vmid));
+  return [...usedVmids(store)].flatMap((vmid): Offer[] => {
+    const owner = guestOwner(store, vmid);
+    if (!owner || cached.has(vmid) || !caller.can(`/vms/${vmid}`, ['VM.Clone'])) return [];
+    const { template, name, hostname } = salvageGuest(store, owner.type, owner.node, vmid).file.properties;
+    if (template !== '1') return [];
+    const image = String(vmid);
+    return [
+      {
+        image,
+        type: owner.type,
+        description: name ?? hostname ?? image,
+        cached: 1,
+        source: { kind: 'template', vmid, node: owner.node },
+      },
+    ];
+  });
+}
+
+/** A source that cannot be read is reported in `problems`, and does not hide the others. */
+export async function listOffers(
+  services: GuestServices,
+  caller: Caller,
+): Promise<{ offers: Offer[]; problems: AnyText[] }> {
+  const problems: AnyText[] = [];
+  const cloud = cloudImageIds(services.store).flatMap((id) => {
+    try {
+      return cloudOffers(services, id);
+    } catch (error) {
+      problems.push(textOf(error));
+      return [];
+    }
+  });
+  const templates = templateOffers(services, caller).filter(
+    ({ source }) => source.kind === 'template' && source.node === services.settings.node,
+  );
+  return {
+    offers: [...cloud, ...(await containerOffers(services, caller, problems)), ...templates],
+    problems,
+  };
+}
+
+/** Catalog names win over the names of templates, so that a user cannot replace the image that others launch. */
+export async function requireOffer(
+  services: GuestServices,
+  caller: Caller,
+  name: string,
+  container: boolean,
+): Promise<Offer> {
+  const problems: AnyText[] = [];
+  const find = async (): Promise<Offer[]> => {
+    const templates = () =>
+      templateOffers(services, caller).filter(({ type }) => !container || type === 'lxc');
+    if (/^\d+$/.test(name)) return templates().filter(({ image }) => image === name);
+    if (!container && cloudImageIds(services.store).includes(name)) return cloudOffers(services, name);
+    const archive = (await containerOffers(services, caller, problems)).find(({ image }) => image === name);
+    if (archive && !container && !name.includes(':'))
+      throw new ParameterError({
+        image: msg('launch.containerOnly')`'${name}' exists only for containers. Add the option 'container'.`,
+      });
+    return archive ? [archive] : templates().filter(({ description }) => description === name);
+  };
+  const found = await find();
+  const [offer] = found;
+  if (!offer)
+    throw new ParameterError({
+      image:
+        problems[0] ??
+        msg(
+          'launch.unknownImage',
+        )`'${name}' is not an image or a template that you can use. 'ryokan image list' shows them.`,
+    });
+  if (found.length > 1)
+    throw new ParameterError({
+      image: msg(
+        'launch.ambiguousTemplate',
+      )`Several templates are named '${name}'. Specify one of the VMIDs ${found.map(({ image }) => image).join(', ')}.`,
+    });
+  if (offer.source.kind === 'template' && offer.source.node !== services.settings.node)
+    throw new ParameterError({
+      node: msg(
+        'launch.templateElsewhere',
+      )`The template '${name}' is on node '${offer.source.node}'. Launch it there.`,
+    });
+  return offer;
+}

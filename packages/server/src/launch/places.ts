@@ -1,0 +1,56 @@
+/** The pools, storages and bridges that a caller can use for a new guest. The best one comes first. */
+import { readUserConfig } from '../access/access-documents.ts';
+import type { Caller } from '../access/caller.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { bridges } from '../network/bridge.ts';
+import { natBridge } from '../network/nat-bridge.ts';
+import type { ContentType } from '../storage/driver.ts';
+import { contentOf, isForNode, isOn } from '../storage/storage-config.ts';
+
+export const diskContent = { qemu: 'images', lxc: 'rootdir' } as const;
+
+/** The empty name means no pool. */
+export function usablePools({ store }: GuestServices, caller: Caller): string[] {
+  const pools = [...readUserConfig(store).pools.keys()].filter((pool) =>
+    caller.can(`/pool/${pool}`, ['VM.Allocate']),
+  );
+  return caller.can('/vms', ['VM.Allocate']) ? ['', ...pools] : pools;
+}
+
+/** Returns the enabled storages of this node for a content type, without contacting them. */
+export const storagesFor = ({ storage, settings }: GuestServices, content: ContentType): string[] =>
+  storage
+    .configs()
+    .filter((config) => isForNode(config, settings.node) && !isOn(config.properties.disable))
+    .filter((config) => contentOf(config, ['images', 'rootdir']).includes(content))
+    .map((config) => config.storage);
+
+export const mayAllocate = (caller: Caller, storage: string): boolean =>
+  caller.can(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+
+export async function usableStorages(
+  services: GuestServices,
+  caller: Caller,
+  content: ContentType,
+): Promise<string[]> {
+  const permitted = storagesFor(services, content).filter((storage) => mayAllocate(caller, storage));
+  const summaries = await Promise.all(permitted.map((storage) => services.storage.summary(storage)));
+  return summaries
+    .filter((summary) => summary.active && summary.available > 0 && summary.content.includes(content))
+    .sort((a, b) => b.available - a.available)
+    .map(({ config }) => config.storage);
+}
+
+/** Bridges of other programs, and those that the node creates for a VLAN or a firewall. */
+const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr)|\dv\d+$/;
+
+/** The NAT bridge comes first, because it is the only one that is known to have DHCP. */
+export async function usableBridges(services: GuestServices, caller: Caller): Promise<string[]> {
+  const nat = natBridge(services)?.name;
+  const others = (await bridges())
+    .map(({ name }) => name)
+    .filter((name) => name !== nat && !internalBridge.test(name));
+  return [...(nat ? [nat] : []), ...others.sort()].filter((name) =>
+    caller.can(`/sdn/zones/localnetwork/${name}`, ['SDN.Use']),
+  );
+}

@@ -1,0 +1,195 @@
+/** Fills in the defaults of a launch, and throws if it cannot succeed. It changes nothing. */
+import { availableParallelism } from 'node:os';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import { type launchCreate, launchSizes } from '@ryokan/api/methods/guests/launch.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
+import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
+import { assertPoolExists } from '../access/pools.ts';
+import { savedSshKeys } from '../access/ssh-keys.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
+import { loadGuest } from '../guests/guest.ts';
+import { interfaceExists } from '../network/bridge.ts';
+import { authorizeBridgeUse } from '../network/bridge-access.ts';
+import { natBridge } from '../network/nat-bridge.ts';
+import type { ContentType } from '../storage/driver.ts';
+import { cachedBuilds } from './images/cache.ts';
+import { type Offer, requireOffer } from './offers.ts';
+import {
+  diskContent,
+  mayAllocate,
+  storagesFor,
+  usableBridges,
+  usablePools,
+  usableStorages,
+} from './places.ts';
+
+export type LaunchRequest = ParamsOf<typeof launchCreate>;
+
+/** An undefined value keeps that of the template. */
+export interface LaunchPlan {
+  readonly request: LaunchRequest;
+  readonly offer: Offer;
+  readonly names: readonly string[];
+  readonly pool: string | undefined;
+  readonly storage: string | undefined;
+  readonly network: { readonly bridge: string; readonly isNew: boolean } | undefined;
+  readonly cores: number | undefined;
+  readonly memory: number | undefined;
+  readonly disk: number | undefined;
+  readonly keys: string | undefined;
+  /** False for a template whose login the caller cannot change. */
+  readonly setsLogin: boolean;
+}
+
+type Can = (privilege: Privilege) => boolean;
+
+export async function planLaunch(
+  services: GuestServices,
+  caller: Caller,
+  request: LaunchRequest,
+): Promise<LaunchPlan> {
+  const pool = request.pool ?? (usablePools(services, caller)[0] || undefined);
+  const path = pool === undefined ? '/vms' : `/pool/${pool}`;
+  const can: Can = (privilege) => caller.can(path, [privilege]) || caller.can('/vms', [privilege]);
+  const authorize = (...privileges: Privilege[]) =>
+    caller.authorize(
+      path,
+      privileges.filter((privilege) => !can(privilege)),
+    );
+  authorize('VM.Allocate', 'VM.PowerMgmt');
+  if (pool !== undefined) assertPoolExists(services.store, pool);
+  authorizeAllocateSpace(caller, request.storage);
+  authorizeBridgeUse(caller, request);
+  if (request['forward-ssh']) caller.authorize(`/nodes/${request.node}`, ['Sys.Modify']);
+
+  const offer = await requireOffer(services, caller, request.image, request.container === true);
+  const isTemplate = offer.source.kind === 'template';
+  if (!isTemplate) authorize('VM.Config.CPU', 'VM.Config.Memory', 'VM.Config.Disk', 'VM.Config.Network');
+  const storage = request.storage ?? (isTemplate ? undefined : await defaultStorage(services, caller, offer));
+  if (storage !== undefined) services.storage.assertContentAllowed(storage, diskContent[offer.type]);
+  const network = isTemplate ? undefined : await planNetwork(services, caller, request);
+  const setsLogin = canSetLogin(services, caller, offer, can);
+  assertUnused(request, [
+    ...(isTemplate ? (['bridge', 'tag', 'nat'] as const) : []),
+    ...(setsLogin ? [] : (['password', 'user'] as const)),
+    ...(offer.type === 'lxc' ? (['user'] as const) : []),
+    ...(offer.source.kind === 'cloud' ? [] : (['refresh'] as const)),
+  ]);
+  const keyText = request['ssh-public-keys'] ?? savedSshKeys(services.store, caller.user).join('\n');
+  const keys = keyText.trim() === '' ? undefined : requireSshKeys('ssh-public-keys', keyText);
+  if (!isTemplate && keys === undefined && request.password === undefined)
+    throw new ParameterError({
+      'ssh-public-keys': msg(
+        'launch.noLogin',
+      )`Nobody could log in to the guest. Specify a public SSH key or a password, or save a key in your account.`,
+    });
+  const size = await planSize(services, request, isTemplate ? undefined : storage);
+  return { request, offer, names: namesOf(request), pool, storage, network, keys, setsLogin, ...size };
+}
+
+const namesOf = ({ name, count = 1 }: LaunchRequest): string[] =>
+  count === 1
+    ? [name]
+    : Array.from({ length: count }, (_, index) => name.replace(/^[^.]+/, `$&-${index + 1}`));
+
+function assertUnused(request: LaunchRequest, options: readonly (keyof LaunchRequest)[]): void {
+  const option = options.find((name) => request[name]);
+  if (option)
+    throw new ParameterError({
+      [option]: msg('launch.optionUnused')`This option cannot be applied to '${request.image}'. Omit it.`,
+    });
+}
+
+function canSetLogin(services: GuestServices, caller: Caller, { source, type }: Offer, can: Can): boolean {
+  if (source.kind !== 'template') return true;
+  const { properties } = loadGuest(services, source.vmid).config;
+  // Root in a privileged container can become root on the node.
+  if (type === 'lxc')
+    return properties.unprivileged === '1' ? can('VM.Config.Options') : caller.can('/', ['Sys.Modify']);
+  const hasCloudInit = Object.entries(properties).some(
+    ([key, value]) => /^(?:ide|sata|scsi)\d/.test(key) && value.includes('cloudinit'),
+  );
+  return (
+    hasCloudInit &&
+    !properties.cicustom?.includes('user=') &&
+    (can('VM.Config.Cloudinit') || can('VM.Config.Network'))
+  );
+}
+
+/** A named size is reduced to what the node has. `storage` is undefined for a template, which keeps its disk size. */
+async function planSize(services: GuestServices, request: LaunchRequest, storage: string | undefined) {
+  const name = request.size ?? (storage === undefined ? undefined : 'small');
+  const size = name && launchSizes[name];
+  const usableGiB = async (id: string) =>
+    Math.max(1, Math.floor(((await services.storage.summary(id)).available / 1024 ** 3) * 0.8));
+  return {
+    cores: request.cores ?? (size && Math.min(size.cores, availableParallelism())),
+    memory: request.memory ?? size?.memory,
+    disk: request.disk ?? (size && storage ? Math.min(size.disk, await usableGiB(storage)) : undefined),
+  };
+}
+
+async function defaultStorage(
+  services: GuestServices,
+  caller: Caller,
+  { source, type }: Offer,
+): Promise<string> {
+  const cached = source.kind === 'cloud' ? cachedBuilds(services, source.image) : [];
+  const enabled = storagesFor(services, diskContent[type]);
+  return (
+    cached.find(({ storage }) => enabled.includes(storage) && mayAllocate(caller, storage))?.storage ??
+    requireStorage(services, caller, diskContent[type])
+  );
+}
+
+export async function requireStorage(
+  services: GuestServices,
+  caller: Caller,
+  content: ContentType,
+): Promise<string> {
+  const [storage] = await usableStorages(services, caller, content);
+  if (storage !== undefined) return storage;
+  throw new RyokanError(
+    'state',
+    msg(
+      'launch.noStorage',
+    )`No active storage for the content '${content}' is available to you on this node. Ask an administrator for Datastore.AllocateSpace on one.`,
+  );
+}
+
+async function planNetwork(
+  services: GuestServices,
+  caller: Caller,
+  request: LaunchRequest,
+): Promise<LaunchPlan['network']> {
+  if (request.nat) assertUnused(request, ['bridge', 'tag']);
+  const nat = natBridge(services)?.name;
+  const existing = request.nat ? nat : (request.bridge ?? (await usableBridges(services, caller))[0]);
+  if (existing !== undefined && !interfaceExists(existing))
+    throw new ParameterError({
+      bridge: msg('launch.noSuchBridge')`The bridge '${existing}' does not exist on this node.`,
+    });
+  if (
+    existing === undefined &&
+    (nat || request.nat === false || !caller.can(`/nodes/${request.node}`, ['Sys.Modify']))
+  )
+    throw new RyokanError(
+      'state',
+      msg(
+        'launch.noBridge',
+      )`No bridge is available to you on this node. Ask an administrator for a bridge, and for SDN.Use on it.`,
+    );
+  const bridge = existing ?? freeBridgeName();
+  authorizeBridgeUse(caller, { bridge, tag: request.tag });
+  return { bridge, isNew: existing === undefined };
+}
+
+function freeBridgeName(): string {
+  let number = 0;
+  while (interfaceExists(`vmbr${number}`)) number++;
+  return `vmbr${number}`;
+}

@@ -1,0 +1,40 @@
+/** Japanese messages about launching guests and cloud images. */
+export const launch = {
+  'launch.badKey': '「gpg --export --armor」で出力した OpenPGP 公開鍵のテキストを指定してください。',
+  'launch.settingMissing': 'カタログのエントリにはこの設定が必要です。',
+  'launch.noOwnEntry':
+    'カタログに「{0}」の独自の設定はありません。組み込みのイメージを非表示にするには「disable」を設定してください。',
+  'launch.unsigned': '{0} の署名は検証しません。チェックサムはサーバとの接続によってのみ保護されます',
+  'launch.notListed': '{0} に「{1}」がありません。「ryokan image set」でエントリを修正してください。',
+  'launch.verifying': 'チェックサムを検証しています',
+  'launch.resuming': '{0} のダウンロードを {1} の位置から再開します',
+  'launch.mirrorSkipped': 'ミラー {0} をスキップします: {1}',
+  'launch.badSignature':
+    '{1} から取得した {0} の署名が無効です ({2})。配布元の鍵が更新された場合は、「ryokan image set」で「signing-key」を設定してください。',
+  'launch.signatureValid': '署名は有効です',
+  'launch.insecureChecksums':
+    '{0} は署名がなく、通信中に改ざんされるおそれがあります。HTTPS を使うか、「ryokan image set」で「checksum」または署名を設定してください。',
+  'launch.waitingForDownload': '{0} をダウンロードしている別のタスクを待っています',
+  'launch.cached': '{0} をテンプレート {1} として保存しました',
+  'launch.containerOnly': '「{0}」はコンテナ専用です。オプション「container」を追加してください。',
+  'launch.unknownImage':
+    '「{0}」は使用できるイメージまたはテンプレートではありません。「ryokan image list」で一覧を確認できます。',
+  'launch.ambiguousTemplate':
+    '「{0}」という名前のテンプレートが複数あります。VMID ({1}) を指定してください。',
+  'launch.templateElsewhere': 'テンプレート「{0}」はノード「{1}」にあります。そのノードで起動してください。',
+  'launch.noLogin':
+    'このままではゲストにログインできません。SSH 公開鍵かパスワードを指定するか、アカウントに鍵を保存してください。',
+  'launch.optionUnused': 'このオプションは「{0}」には適用できません。指定を外してください。',
+  'launch.noStorage':
+    'このノードには、コンテンツ「{0}」に使用できる有効なストレージがありません。Datastore.AllocateSpace を管理者に依頼してください。',
+  'launch.noSuchBridge': 'ブリッジ「{0}」はこのノードに存在しません。',
+  'launch.noBridge':
+    'このノードには使用できるブリッジがありません。ブリッジとその SDN.Use を管理者に依頼してください。',
+  'launch.waitingForBackup': 'テンプレート {0} のバックアップの完了を待っています',
+  'launch.cloneKept': '作成途中のゲスト {0} を削除できませんでした: {1}',
+  'launch.keysNotSet':
+    'テンプレートが対応していないか権限がないため、SSH 鍵は追加されません。テンプレートのログイン情報を使用してください。',
+  'launch.partial': '{1} 台中 {0} 台のゲストを起動しました。「{2}」は失敗しました: {3}',
+  'launch.notStarted': '{0} を作成しましたが、起動できませんでした: {1}',
+  'launch.started': '{0} を起動しました',
+} as const;

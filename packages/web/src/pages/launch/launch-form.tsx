@@ -1,0 +1,163 @@
+import {
+  launchCreate,
+  launchResult,
+  launchSizeNames,
+  launchSizes,
+  maxLaunchCount,
+  type OfferedImage,
+} from '@ryokan/api/methods/guests/launch.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { useEffect, useRef, useState } from 'react';
+import { waitForTaskSuccess } from '../../api/run.ts';
+import { api } from '../../api/session.ts';
+import { rulesOf } from '../../forms/core/rules.ts';
+import { useChoice, useShownState } from '../../forms/core/shown-state.ts';
+import { CheckField, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
+import { type Check, FormDialog, stayOpen } from '../../forms/form-dialog.tsx';
+import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
+import { useLoginFields } from './login-fields.tsx';
+import { type LaunchOptions, usePlaceFields } from './place-fields.tsx';
+
+const groups = { cloud: 'launch.vms', container: 'launch.containers', template: 'launch.templates' } as const;
+const keyOf = ({ type, image }: OfferedImage): string => `${type}/${image}`;
+
+export function LaunchForm(props: {
+  options: LaunchOptions;
+  isLoading: boolean;
+  nodes: readonly string[];
+  node: string;
+  onNode: (node: string) => void;
+  onLaunched: (upid: string, keyFile: string | undefined) => void;
+  onClose: () => void;
+}) {
+  const t = useT();
+  const { options, node } = props;
+  const [imageKey, setImageKey] = useChoice(options.images.map(keyOf));
+  const image = options.images.find((candidate) => keyOf(candidate) === imageKey);
+  const isTemplate = image?.kind === 'template';
+  const [name, setName] = useState('');
+  const [count, setCount] = useState('1');
+  const sizes = [
+    ...(isTemplate ? [{ value: '', label: t('launch.sizeOfTemplate') }] : []),
+    ...launchSizeNames.map((value) => {
+      const { cores, memory, disk } = launchSizes[value];
+      const figures = { cores, memory: memory / 1024 };
+      return {
+        value,
+        label: isTemplate
+          ? t('launch.sizeWithoutDisk', figures)
+          : t('launch.sizeWithDisk', { ...figures, disk }),
+      };
+    }),
+  ];
+  const [sizeName, setSize] = useChoice(sizes.map(({ value }) => value));
+  const size = launchSizeNames.find((known) => known === sizeName);
+  const ctime = image?.ctime;
+  const [refresh, setRefresh] = useShownState(ctime !== undefined, false);
+  const login = useLoginFields(isTemplate, image?.ssh !== 0);
+  const place = usePlaceFields(options, image);
+  const [task, setTask] = useState<string>();
+  const isOpen = useRef(true);
+  useEffect(() => {
+    isOpen.current = true;
+    return () => {
+      isOpen.current = false;
+    };
+  }, []);
+  const submit = async () => {
+    const upid = await api.call(launchCreate, {
+      node,
+      name,
+      refresh,
+      image: image?.image ?? '',
+      container: image?.type === 'lxc',
+      count: Number(count),
+      ...(size ? { size } : {}),
+      ...login.params,
+      ...place.params,
+    });
+    setTask(upid);
+    await waitForTaskSuccess(upid).catch(async (error: unknown) => {
+      // Once a guest exists, submitting the form again would create it twice.
+      if ((await api.call(launchResult, { node, upid })).length === 0) throw error;
+    });
+    if (isOpen.current) props.onLaunched(upid, login.keyFile);
+    return stayOpen;
+  };
+  const problems = options.problems.map(
+    (problem): Check => ({ state: 'warning', text: localized(textIn(problem, 'message') ?? '') }),
+  );
+  const download = image?.signed === 0 ? t('launch.downloadUnsigned') : t('launch.download');
+  return (
+    <FormDialog
+      wide
+      title={t('create.launch')}
+      submit={t('launch.submit')}
+      failed=""
+      rules={rulesOf(launchCreate)}
+      ready={image !== undefined && name !== '' && count !== ''}
+      checks={[...place.checks, ...login.checks, ...problems]}
+      checking={props.isLoading}
+      task={task}
+      onSubmit={submit}
+      onClose={props.onClose}
+    >
+      <div className="ry-form-grid ry-launch-fields">
+        <TextField
+          id="name"
+          label={t('launch.name')}
+          required
+          value={name}
+          onChange={(value) => setName(value.trim())}
+        />
+        <NumberField
+          id="count"
+          label={t('launch.count')}
+          required
+          min={1}
+          max={maxLaunchCount}
+          value={count}
+          onChange={setCount}
+        />
+        <SelectField
+          id="image"
+          label={t('launch.image')}
+          help={image?.cached === 0 ? download : undefined}
+          value={imageKey}
+          onChange={setImageKey}
+          choices={options.images.map((offer) => ({
+            value: keyOf(offer),
+            label: `${offer.description} (${offer.type === 'lxc' ? 'CT' : 'VM'}${offer.kind === 'template' ? ` ${offer.image}` : ''})`,
+            group: t(groups[offer.kind]),
+          }))}
+        />
+        <SelectField id="size" label={t('launch.size')} value={sizeName} onChange={setSize} choices={sizes} />
+        {props.nodes.length > 1 ? (
+          <SelectField
+            id="node"
+            label={t('launch.node')}
+            value={node}
+            onChange={props.onNode}
+            choices={props.nodes.map((value) => ({ value, label: value }))}
+          />
+        ) : null}
+        {place.fields}
+        {login.passwordField}
+      </div>
+      {login.keysField}
+      {place.forwardField}
+      {ctime === undefined ? null : (
+        <CheckField
+          id="refresh"
+          label={t('launch.refresh')}
+          help={t('launch.refreshHelp', {
+            date: new Date(ctime * 1000).toLocaleDateString(document.documentElement.lang),
+          })}
+          value={refresh}
+          onChange={setRefresh}
+        />
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,49 @@
+/** Launches guests from an image: first the form, then the login commands. The URL keeps the result across a reload. */
+import { launchOptions } from '@ryokan/api/methods/guests/launch.ts';
+import { useLocation, useNavigate, useSearchParams } from 'react-router';
+import { useOnlineNodeNames } from '../../api/hooks.ts';
+import { useCall } from '../../api/query.ts';
+import { Loaded } from '../../components/feedback/loaded.tsx';
+import { useChoice } from '../../forms/core/shown-state.ts';
+import { useT } from '../../i18n/index.ts';
+import { keyFileOf } from './key-pair.ts';
+import { LaunchForm } from './launch-form.tsx';
+import { LaunchResult } from './launch-result.tsx';
+
+export default function LaunchPage() {
+  const t = useT();
+  const navigate = useNavigate();
+  const isFirstPage = useLocation().key === 'default';
+  const [search, setSearch] = useSearchParams();
+  const upid = search.get('task');
+  const nodes = useOnlineNodeNames();
+  const [node, setNode] = useChoice(nodes, search.get('node') ?? undefined);
+  // With `everyMs`, the form and its input stay while the options of another node load.
+  const options = useCall(
+    launchOptions,
+    { node },
+    { enabled: node !== '' && !upid, everyMs: 0, staleTime: 0 },
+  );
+  return (
+    <>
+      <h1 className="pf-v6-screen-reader">{t('create.launch')}</h1>
+      {upid ? (
+        <LaunchResult upid={upid} keyFile={keyFileOf(search.get('key') ?? '')} />
+      ) : (
+        <Loaded answer={options}>
+          {(data) => (
+            <LaunchForm
+              options={data}
+              isLoading={options.isPlaceholderData}
+              nodes={nodes}
+              node={node}
+              onNode={setNode}
+              onLaunched={(task, key) => setSearch({ task, ...(key ? { key } : {}) }, { replace: true })}
+              onClose={() => void (isFirstPage ? navigate('/') : navigate(-1))}
+            />
+          )}
+        </Loaded>
+      )}
+    </>
+  );
+}

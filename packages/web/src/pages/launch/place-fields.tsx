@@ -1,0 +1,86 @@
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { launchOptions, OfferedImage } from '@ryokan/api/methods/guests/launch.ts';
+import { useSearchParams } from 'react-router';
+import { useChoice, useShownState } from '../../forms/core/shown-state.ts';
+import { CheckField, SelectField } from '../../forms/fields.tsx';
+import type { Check } from '../../forms/form-dialog.tsx';
+import { useT } from '../../i18n/index.ts';
+
+export type LaunchOptions = ResultOf<typeof launchOptions>;
+
+/** No bridge can have this name. */
+const newNat = '+nat';
+
+/** The pool, storage and network of a launch, and what the user lacks for them. */
+export function usePlaceFields(options: LaunchOptions, image: OfferedImage | undefined) {
+  const t = useT();
+  const isTemplate = image?.kind === 'template';
+  const mayChange = options['may-change-network'] === 1;
+  const nat = options['nat-bridge'];
+  const storages = options.storages[image?.type ?? 'qemu'];
+  const bridges = isTemplate ? [] : [...options.bridges, ...(mayChange && !nat ? [newNat] : [])];
+  const [pool, setPool] = useChoice(options.pools, useSearchParams()[0].get('pool') ?? undefined);
+  const [storage, setStorage] = useChoice(['', ...storages]);
+  const [bridge, setBridge] = useChoice(bridges);
+  const canForward =
+    mayChange && image?.ssh !== 0 && (isTemplate ? nat !== undefined : bridge === nat || bridge === newNat);
+  const [forwards, setForwards] = useShownState(canForward, true, false);
+  const checks: Check[] = [];
+  if (options.pools.length === 0) checks.push({ state: 'error', text: t('launch.noPool') });
+  if (storages.length === 0) checks.push({ state: 'error', text: t('launch.noStorage') });
+  if (!isTemplate && bridges.length === 0) checks.push({ state: 'error', text: t('launch.noBridge') });
+  if (bridge === newNat) checks.push({ state: 'info', text: t('launch.createsNat') });
+  return {
+    params: {
+      ...(pool ? { pool } : {}),
+      ...(storage ? { storage } : {}),
+      ...(bridge === newNat ? { nat: true } : {}),
+      ...(bridge && bridge !== newNat ? { bridge } : {}),
+      'forward-ssh': forwards,
+    },
+    checks,
+    forwardField: canForward ? (
+      <CheckField
+        id="forward-ssh"
+        label={t('launch.forward')}
+        help={t('launch.forwardHelp')}
+        value={forwards}
+        onChange={setForwards}
+      />
+    ) : null,
+    fields: (
+      <>
+        {options.pools.some(Boolean) ? (
+          <SelectField
+            id="pool"
+            label={t('wizard.pool')}
+            value={pool}
+            onChange={setPool}
+            choices={options.pools.map((value) => ({ value, label: value || t('wizard.noPool') }))}
+          />
+        ) : null}
+        {storages.length > 1 ? (
+          <SelectField
+            id="storage"
+            label={t('launch.storage')}
+            value={storage}
+            onChange={setStorage}
+            choices={['', ...storages].map((value) => ({ value, label: value || t('launch.automatic') }))}
+          />
+        ) : null}
+        {bridges.length > 1 ? (
+          <SelectField
+            id="bridge"
+            label={t('launch.bridge')}
+            value={bridge}
+            onChange={setBridge}
+            choices={bridges.map((value) => ({
+              value,
+              label: value === newNat ? t('launch.newNat') : value,
+            }))}
+          />
+        ) : null}
+      </>
+    ),
+  };
+}

@@ -1,0 +1,113 @@
+/** Launches guests on a node that starts without a bridge. test/lab/launch-debian.test.ts logs in to real ones. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { busyboxTemplate, type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
+import { type ImageServer, startImageServer } from '../../support/images/image-server.ts';
+import { type ApiSession, logIn } from '../../support/node/api-session.ts';
+import type { Parameters } from '../../support/node/http-client.ts';
+import { projectRoot } from '../../support/node/node.ts';
+
+let lab: ContainerLab;
+let server: ImageServer;
+let student: ApiSession;
+
+const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me@laptop';
+const at = (path: string) => `${lab.node.path}${path}`;
+const config = (vmid = 0) => lab.admin.get<Record<string, unknown>>(at(`/qemu/${vmid}/config`));
+const request = { image: 'debian-13', name: 'box', memory: 64, disk: 1, 'ssh-public-keys': key };
+
+/** Returns the VMIDs of the new guests. */
+async function launch(session: ApiSession, params: Parameters = {}): Promise<number[]> {
+  const upid = String(await session.call('POST', at('/launch'), { ...request, ...params }));
+  const { exitstatus = '' } = await session.waitForTask(upid, 300);
+  if (!/^(?:OK|WARNINGS)/.test(exitstatus)) throw new Error(exitstatus);
+  const guests = await session.get<{ vmid: number }[]>(at(`/launch/${encodeURIComponent(upid)}`));
+  return guests.map(({ vmid }) => vmid);
+}
+
+beforeAll(async () => {
+  lab = await openContainerLab('launch1');
+  const { admin, node } = lab;
+  await admin.run('DELETE', at('/network/nat-bridge'), { iface: 'vmbr0' });
+  server = await startImageServer(node);
+  await server.publishEmpty('8M');
+  for (const poolid of ['class', 'staff']) await admin.call('POST', '/pools', { poolid });
+  await admin.call('POST', '/access/users', { userid: 'student@pve', password: 'a long password' });
+  const grants = {
+    '/pool/class': 'PVEVMAdmin',
+    '/storage/local': 'PVEDatastoreUser',
+    '/sdn/zones/localnetwork/vmbr0': 'PVESDNUser',
+  };
+  for (const [path, roles] of Object.entries(grants))
+    await admin.call('PUT', '/access/acl', { path, roles, users: 'student@pve' });
+  student = await logIn(node.url, 'student@pve', 'a long password');
+}, 600_000);
+
+afterAll(async () => {
+  student?.close();
+  await server?.stop();
+  await lab?.close();
+});
+
+test('creates a key, the NAT bridge and linked clones with one command', async () => {
+  await expect(launch(student)).rejects.toThrow('No bridge is available to you');
+  const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
+  const words = 'launch debian-13 web --count 2 --memory 64 --disk 1 --timeout 0 --forward-ssh'.split(' ');
+  const { stdout, stderr } = await run(join(projectRoot, 'ryokan'), words, { env, timeout: 300_000 });
+  expect(stderr).toContain('.ssh/ryokan was created');
+  expect(stdout).toMatch(/# web-2, also at port \d+/);
+  expect(await config(101)).toMatchObject({
+    name: 'web-2',
+    ciuser: 'debian',
+    ipconfig0: 'ip=dhcp',
+    sshkeys: expect.stringContaining('ssh-ed25519'),
+    net0: expect.stringContaining('bridge=vmbr0'),
+    scsi0: expect.stringMatching(/base-9000.*size=1G/),
+    scsi1: expect.stringContaining('vm-101-cloudinit'),
+  });
+  expect(await lab.admin.get(at('/qemu/101/status/current'))).toMatchObject({ status: 'running' });
+  expect((await lab.node.cli('image', 'list')).stdout).toMatch(/debian-13 +VM +yes/);
+});
+
+test('uses a newer build only on request, and leaves existing guests unchanged', async () => {
+  const before = [await config(100), await config(9000)];
+  await server.publishEmpty('16M');
+  const [cached] = await launch(student);
+  const [fresh] = await launch(student, { refresh: 1 });
+  expect((await config(cached)).scsi0).toContain('base-9000');
+  expect((await config(fresh)).scsi0).toContain('base-9001');
+  expect([await config(100), await config(9000)]).toEqual(before);
+  expect(await student.get(at('/qemu'))).toHaveLength(2);
+});
+
+test.each<[Parameters, number]>([
+  [{ pool: 'staff' }, 403],
+  [{ storage: 'other' }, 403],
+  [{ bridge: 'vmbr1' }, 403],
+  [{ 'forward-ssh': 1 }, 403],
+  [{ 'ssh-public-keys': '' }, 400],
+])('refuses %j for a limited user before a task starts', async (params, status) => {
+  expect((await student.request('POST', at('/launch'), { ...request, ...params })).status).toBe(status);
+});
+
+test('removes a clone that cannot be configured', async () => {
+  await expect(launch(student, { disk: 131072 })).rejects.toThrow('scsi0');
+  expect(await student.get(at('/qemu'))).toHaveLength(2);
+});
+
+test('treats an edited image as a private template', async () => {
+  await lab.admin.call('PUT', at('/qemu/9001/config'), { name: 'golden', ciuser: 'teacher' });
+  expect((await student.request('POST', at('/launch'), { ...request, image: '9001' })).status).toBe(400);
+  const [vmid] = await launch(lab.admin, { image: 'golden' });
+  expect(await config(vmid)).toMatchObject({ ciuser: 'teacher', sshkeys: encodeURIComponent(key) });
+});
+
+test('launches containers from an archive and from a template for a limited user', async () => {
+  const [first = 0] = await launch(student, { image: busyboxTemplate });
+  expect(await lab.inside(first, 'hostname')).toBe('box');
+  await lab.create(300, { pool: 'class', unprivileged: 1, ostype: 'alpine' });
+  await lab.admin.call('POST', lab.path(300, '/template'));
+  const [clone = 0] = await launch(student, { image: '300' });
+  expect(await lab.inside(clone, 'read key </root/.ssh/authorized_keys; echo $key')).toBe(key);
+});
