@@ -191,7 +191,7 @@ export const health = {
   'health.poolDegraded': '{0} プール「{1}」は縮退しています。',
   'health.poolErrors': '{0} プール「{1}」でエラーが発生しています。',
   'health.poolRemedy': 'バックアップを確認してから、{0} で故障したディスクを特定し、交換してください。',
-  'health.lunsReadOnlyRemedy': 'サーバー側で、空き容量と LUN の書き込み禁止の設定を確認してください。',
+  'health.lunsReadOnlyRemedy': 'サーバ側で、空き容量と LUN の書き込み禁止の設定を確認してください。',
   'health.lvmDiskUnwritable': 'ストレージ「{0}」のディスクが書き込み禁止になっているか、見つかりません。',
   'health.lvmDiskUnwritableRemedy':
     '「pvs」と「journalctl -k」で原因を確認してください。SSD の寿命や SAN の容量不足で、ディスクが読み取り専用になることがあります。',
