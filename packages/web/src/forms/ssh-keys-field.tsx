@@ -40,8 +40,8 @@ export function SshKeysField(props: {
       <AreaField
         id={props.id}
         name={props.name ?? props.id}
-        label={t('newct.sshKeys')}
-        help={t('newct.sshKeysHelp')}
+        label={t('keyField.label')}
+        help={t('keyField.help')}
         placeholder="ssh-ed25519 AAAA… me@laptop"
         mono
         value={value}
@@ -50,7 +50,7 @@ export function SshKeysField(props: {
       />
       {props.withoutSaved ? null : <SavedKeys id={props.id} value={value} onChange={onChange} />}
       <Button variant="link" isInline size="sm" onClick={() => picker.current?.click()}>
-        {t('newct.sshKeysFile')}
+        {t('keyField.file')}
       </Button>
       <input
         ref={picker}
@@ -109,7 +109,7 @@ function SavedKeys({
           <Checkbox
             key={key}
             id={`${id}-saved-${index}`}
-            label={t('account.useSshKey', { name: comment || `${type} …${data.slice(-8)}` })}
+            label={t('keyField.use', { name: comment || `${type} …${data.slice(-8)}` })}
             isChecked={others.length < lines.length}
             onChange={(_event, isChecked) => onChange((isChecked ? [...others, key] : others).join('\n'))}
           />
@@ -120,9 +120,9 @@ function SavedKeys({
           variant="link"
           isInline
           size="sm"
-          onClick={() => void run(t('account.saveSshKeysFailed'), () => saveSshKeys(unsaved.join('\n')))}
+          onClick={() => void run(t('keyField.saveFailed'), () => saveSshKeys(unsaved.join('\n')))}
         >
-          {t('account.saveSshKeys')}
+          {t('keyField.save')}
         </Button>
       ) : null}
     </div>

@@ -78,7 +78,4 @@ export const account = {
   'account.noSshKeys': 'No saved keys. Public keys that you save here are offered when you create a guest.',
   'account.removeSshKey': 'Remove SSH key {{name}}?',
   'account.removeSshKeyBody': 'Guests that already have this key continue to accept it.',
-  'account.useSshKey': 'Use my key {{name}}',
-  'account.saveSshKeys': 'Add to my account',
-  'account.saveSshKeysFailed': 'Failed to save the SSH keys',
 } as const;

@@ -36,9 +36,6 @@ export const containerWizard = {
   'newct.privilegedWarning':
     'Root in the container is also root on the node. A process that escapes from the container has full control of the node. Use privileged containers only for software that you trust as much as the node itself.',
   'newct.source': 'Source',
-  'newct.sshKeys': 'SSH public keys',
-  'newct.sshKeysFile': 'Load from file',
-  'newct.sshKeysHelp': 'One key per line.',
   'newct.swapHelp': 'Used when the container runs out of memory.',
   'newct.template': 'Template',
   'newct.templateGone': '{{template}} no longer exists. Select another template.',

@@ -103,4 +103,11 @@ export const guest = {
   'console.keyboard': 'Keyboard',
   'console.layout': 'Keyboard layout of the guest',
   'console.untypable': 'The layout {{layout}} has no key for these characters: {{characters}}',
+  'keyField.label': 'SSH public keys',
+  'keyField.file': 'Load from file',
+  'keyField.help': 'One key per line.',
+  'keyField.use': 'Use my key {{name}}',
+  'keyField.save': 'Add to my account',
+  'keyField.saveFailed': 'Failed to save the SSH keys',
+  'portForward.title': 'Port forwarding',
 } as const;

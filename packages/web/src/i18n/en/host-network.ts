@@ -87,7 +87,6 @@ export const hostNetwork = {
   'hostNetwork.replacesHelp':
     'The configuration below reflects the current state of the network. {{manager}} returns if you do not keep the change.',
   'hostNetwork.return': 'Return to {{manager}}',
-  'portForward.title': 'Port forwarding',
   'portForward.add': 'Forward a port',
   'portForward.none':
     'No forwarded ports. Forward a port of this node to reach a guest from other computers.',

@@ -78,7 +78,4 @@ export const account = {
   'account.noSshKeys': '保存された鍵はありません。ここに保存した公開鍵は、ゲストの作成時に選択できます。',
   'account.removeSshKey': 'SSH 鍵 {{name}} を削除しますか?',
   'account.removeSshKeyBody': 'この鍵を設定済みのゲストには、引き続きこの鍵でログインできます。',
-  'account.useSshKey': '保存済みの鍵 {{name}} を使う',
-  'account.saveSshKeys': 'マイアカウントに追加',
-  'account.saveSshKeysFailed': 'SSH 鍵を保存できませんでした',
 } as const;

@@ -35,9 +35,6 @@ export const containerWizard = {
   'newct.privilegedWarning':
     'コンテナの root は、ノードの root でもあります。コンテナから抜け出したプロセスは、ノードを完全に制御できます。ノード自体と同じように信頼できるソフトウェアにのみ使用してください。',
   'newct.source': 'ソース',
-  'newct.sshKeys': 'SSH 公開鍵',
-  'newct.sshKeysFile': 'ファイルから読み込む',
-  'newct.sshKeysHelp': '1 行に 1 つずつ入力します。',
   'newct.swapHelp': 'メモリが不足したときに使用されます。',
   'newct.template': 'テンプレート',
   'newct.templateGone': '{{template}} は存在しません。別のテンプレートを選択してください。',

@@ -103,4 +103,11 @@ export const guest = {
   'console.keyboard': 'キーボード',
   'console.layout': 'ゲストのキーボードレイアウト',
   'console.untypable': 'レイアウト {{layout}} では次の文字を入力できません: {{characters}}',
+  'keyField.label': 'SSH 公開鍵',
+  'keyField.file': 'ファイルから読み込む',
+  'keyField.help': '1 行に 1 つずつ入力します。',
+  'keyField.use': '保存済みの鍵 {{name}} を使う',
+  'keyField.save': 'マイアカウントに追加',
+  'keyField.saveFailed': 'SSH 鍵を保存できませんでした',
+  'portForward.title': 'ポート転送',
 } as const;

@@ -85,7 +85,6 @@ export const hostNetwork = {
   'hostNetwork.replacesHelp':
     '以下の設定は、現在のネットワークの状態から作成されています。変更を確定しなければ {{manager}} に戻ります。',
   'hostNetwork.return': '{{manager}} に戻す',
-  'portForward.title': 'ポート転送',
   'portForward.add': 'ポートを転送',
   'portForward.none':
     '転送中のポートはありません。ノードのポートを転送すると、ほかのコンピュータからゲストに接続できます。',

@@ -7,6 +7,7 @@ import './firewall.css';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { Panel } from '../../../components/facts.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -92,12 +93,12 @@ export function PacketLog({ target }: { target: FirewallTarget }) {
   const t = useT();
   const visible = useVisible();
   const [since] = useState(() => Math.floor(Date.now() / 1000) - hour);
-  const { data } = useCall(
+  const answer = useCall(
     target.calls.log,
     { ...target.path, since, limit: 0 },
     { everyMs: visible ? 5_000 : 0 },
   );
-  const lines = (data ?? []).slice(-maxLogLines).map(({ t: text }) => text);
+  const lines = (answer.data ?? []).slice(-maxLogLines).map(({ t: text }) => text);
   return (
     <Panel title={t('firewall.logLast')}>
       {lines.length > 0 ? (
@@ -105,7 +106,7 @@ export function PacketLog({ target }: { target: FirewallTarget }) {
           <pre>{lines.join('\n')}</pre>
         </section>
       ) : (
-        <p className="ry-subtle">{t('firewall.logNone')}</p>
+        <Loaded answer={answer}>{() => <p className="ry-subtle">{t('firewall.logNone')}</p>}</Loaded>
       )}
     </Panel>
   );

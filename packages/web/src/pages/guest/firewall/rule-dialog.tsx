@@ -1,3 +1,4 @@
+import { textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
@@ -10,6 +11,7 @@ import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { commitFirewallChange, type FirewallTarget, type Rule } from './firewall-calls.ts';
 
 interface Props {
@@ -74,7 +76,7 @@ export default function RuleDialog(props: Props) {
     value: draft[key],
     onChange: (value: string) => set({ [key]: value }),
   });
-  const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group }).data ?? [];
+  const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group });
   const title = rule
     ? t('firewall.ruleTitle', { pos: rule.pos })
     : t(group ? 'firewall.addGroup' : 'firewall.addRule');
@@ -100,8 +102,9 @@ export default function RuleDialog(props: Props) {
           required
           value={draft.action}
           onChange={(action) => set({ action })}
-          choices={[{ value: '', label: '' }, ...plain(groups.map((entry) => entry.group))]}
-          help={groups.length === 0 ? t('firewall.groupNone') : undefined}
+          choices={[{ value: '', label: '' }, ...plain((groups.data ?? []).map((entry) => entry.group))]}
+          help={groups.data?.length === 0 ? t('firewall.groupNone') : undefined}
+          problem={groups.error ? localized(textOf(groups.error)) : undefined}
         />
       ) : (
         <>
