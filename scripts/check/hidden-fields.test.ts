@@ -75,6 +75,8 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/import/choice-fields.tsx': [4, 'importParams'],
   'pages/import/import-page.tsx': [1, cleared],
   'pages/import/source-field.tsx': [1, fixed],
+  'pages/launch/launch-form.tsx': [1, fixed],
+  'pages/launch/place-fields.tsx': [1, fixed],
   'pages/login.tsx': [2, dropped],
   'pages/logs/filters.tsx': [1, filter],
   'pages/node/certificates/acme-dialog.tsx': [1, dropped],
