@@ -1,0 +1,103 @@
+/**
+ * The input and output of the SDN compiler. A plan is the complete SDN state of one node. It is stored as JSON, so
+ * that the node can restore it without the cluster, and must therefore stay readable by later versions.
+ */
+import type { AnyText } from '@ryokan/api/text.ts';
+
+/** An interface of the node that the SDN configuration does not create. */
+export interface HostLink {
+  readonly name: string;
+  readonly kind: 'bridge' | 'vlan-aware-bridge' | 'ovs-bridge' | 'other';
+  readonly mtu: number;
+  /** In CIDR notation, without link-local addresses. */
+  readonly addresses: readonly string[];
+  /** The ports of a bridge that lead to the physical network. */
+  readonly uplinks: readonly string[];
+}
+
+export interface HostFacts {
+  readonly node: string;
+  readonly links: readonly HostLink[];
+  /** The kernel's route to each peer of a zone or controller. A peer without a route is missing. */
+  readonly routes: Readonly<Record<string, { readonly device: string; readonly source: string }>>;
+}
+
+/** An `iface` stanza. Stanzas with the same name are merged. */
+export interface PlannedInterface {
+  readonly name: string;
+  /** Follows the name, as in `inet static`. Stanzas with different methods stay separate. */
+  readonly method?: string;
+  /** Lines such as `bridge_stp off`. */
+  readonly options: readonly string[];
+  /** Set if the stanza only adds options to an interface of the host. */
+  readonly extendsHost?: boolean;
+}
+
+/** A subnet that this node routes. */
+export interface PlannedSubnet {
+  readonly cidr: string;
+  readonly gateway?: string | undefined;
+  /** Whether this node translates the source address of packets that leave the zone. */
+  readonly snat: boolean;
+  readonly dnsServer?: string | undefined;
+}
+
+export interface PlannedVnet {
+  readonly name: string;
+  readonly zone: string;
+  /** How frames reach the other nodes. VNets are probed unless this is `none`. */
+  readonly transport: 'none' | 'vlan' | 'vxlan';
+  readonly tag?: number | undefined;
+  readonly mtu: number;
+  readonly isolatePorts: boolean;
+  /** Empty in zones that only switch frames. */
+  readonly subnets: readonly PlannedSubnet[];
+  readonly dhcp: boolean;
+  /** The VRF device, and the other devices on which routed packets of the zone arrive. */
+  readonly vrf?: { readonly name: string; readonly devices: readonly string[] } | undefined;
+}
+
+/** Traffic between nodes that the node's firewall must let pass. */
+export interface PeerTraffic {
+  readonly protocol: 'tcp' | 'udp' | 'ospf';
+  readonly port?: number;
+  /** Addresses or networks. If omitted, any address matches. */
+  readonly peers?: readonly string[];
+  readonly interfaces?: readonly string[];
+  /** VXLAN has no authentication, so packets with these VNIs are dropped unless they come from `peers`. */
+  readonly vnis?: readonly number[];
+}
+
+/** The reason why a zone or fabric cannot be set up on this node. */
+export interface PlanProblem {
+  readonly zone: string;
+  readonly text: AnyText;
+}
+
+export interface NodePlan {
+  readonly interfaces: readonly PlannedInterface[];
+  readonly vnets: readonly PlannedVnet[];
+  readonly peerTraffic: readonly PeerTraffic[];
+  /** Configuration files of routing services by name, such as `frr.conf`. */
+  readonly files: Readonly<Record<string, string>>;
+  readonly problems: readonly PlanProblem[];
+}
+
+/** What one zone, or the routing configuration, adds to the plan. */
+export type PlanPart = Partial<NodePlan>;
+
+export const mergeParts = (parts: readonly PlanPart[]): NodePlan => ({
+  interfaces: parts.flatMap((part) => part.interfaces ?? []),
+  vnets: parts.flatMap((part) => part.vnets ?? []),
+  peerTraffic: parts.flatMap((part) => part.peerTraffic ?? []),
+  files: Object.fromEntries(parts.flatMap((part) => Object.entries(part.files ?? {}))),
+  problems: parts.flatMap((part) => part.problems ?? []),
+});
+
+/** The addresses that the DHCP server of a zone gives to one network device. */
+export interface DhcpReservation {
+  readonly mac: string;
+  readonly ip4?: string | undefined;
+  readonly ip6?: string | undefined;
+  readonly hostname?: string | undefined;
+}
