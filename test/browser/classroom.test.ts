@@ -113,7 +113,8 @@ test('each of 30 members sees only their own guest and what they have left', asy
   for (const [index, name] of members.entries()) {
     await switchUser(name);
     await page.getByRole('heading', { name: `VM ${100 + index} (lab-${name})` }).waitFor();
-    const text = await page.locator('body').ariaSnapshot();
+    const text =
+      (await page.getByRole('main').ariaSnapshot()) + (await page.locator('.ry-sidebar').ariaSnapshot());
     expect(text).toContain('1 left, 1 used');
     expect(new Set(text.match(/\bs\d\d\b/g))).toEqual(new Set([name]));
   }

@@ -130,6 +130,7 @@ export function actionEntries(t: Translate, onGo: (path: string) => void): Entry
       ? createPages.map(({ path, title }) => action(path, t(title), () => onGo(path)))
       : []),
     action('mine', t('nav.myMachines'), () => onGo('/my-machines')),
+    action('my-machines', t('nav.myMachines'), () => onGo('/my-machines')),
     action('api', t('apiDocs.title'), () => onGo('/api-docs')),
     ...(['en', 'ja'] as const).map((language) => {
       const name = language === 'ja' ? '日本語' : 'English';

@@ -19,6 +19,7 @@ export const quotas = {
   'quotas.guests': 'Guests',
   'quotas.keysAdded': 'Added. The keys take effect at the next start.',
   'quotas.keysFailed': 'Could not add the SSH keys',
+  'quotas.launch': 'New guest',
   'quotas.left': '{{left}} left, {{used}} used',
   'quotas.members': 'Members: {{members}}',
   'quotas.memory': 'Memory',

@@ -20,6 +20,7 @@ export const quotas = {
   'quotas.guests': 'ゲスト数',
   'quotas.keysAdded': '追加しました。次回の起動時に反映されます。',
   'quotas.keysFailed': 'SSH 鍵を追加できませんでした',
+  'quotas.launch': 'ゲストを追加',
   'quotas.left': '残り {{left}}、使用中 {{used}}',
   'quotas.members': 'メンバー: {{members}} 人',
   'quotas.memory': 'メモリ',

@@ -5,7 +5,7 @@ import { Link } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../api/privileges.ts';
 import { guestDisplayName, isGuest } from '../../api/rows.ts';
-import { session } from '../../api/session.ts';
+import { hasAreaPrivilege, session } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
@@ -80,10 +80,17 @@ function Machines({ quotas }: { quotas: readonly Quota[] }) {
 function QuotaPanel({ quota }: { quota: Quota }) {
   const t = useT();
   const format = useFormat();
+  const can = useCan();
+  const mayLaunch =
+    can(`/pool/${quota.poolid}`, 'VM.Allocate') && hasAreaPrivilege('storage', 'Datastore.AllocateSpace');
+  const launchPath = `/create/launch?${new URLSearchParams({ pool: quota.poolid })}`;
   const end = quota['effective-end'];
   const hasEnded = end !== undefined && end * 1000 <= Date.now();
   return (
-    <Panel title={t('quotas.editTitle', { pool: quota.poolid })}>
+    <Panel
+      title={t('quotas.editTitle', { pool: quota.poolid })}
+      actions={mayLaunch && !hasEnded ? <Link to={launchPath}>{t('quotas.launch')}</Link> : null}
+    >
       <div className="ry-form-rows">
         <QuotaMeters quota={quota} />
         {end === undefined ? null : (
