@@ -193,7 +193,8 @@ export async function commitRestore(
       sameDiskOn: undefined,
     });
   // If the replaced disks are gone already, a refusal would leave the guest without any.
-  const recordsFact = backupState(store, vmid).restoringFrom !== undefined;
+  const recordsFact =
+    present.file.properties.lock !== 'create' && restoreRecords(store, vmid).restoringFrom !== undefined;
   await writeGuest(store, present, { ...kept, properties }, task.user, { recordsFact });
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });

@@ -1,5 +1,5 @@
 /** Rules that run inside every transaction, so that no operation can forget them and no parallel one can bypass them. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { retryWhile } from '../../util/wait-until.ts';
 import { type CommitOptions, type Condition, type ConfigStore, ConflictError, type Write } from '../store.ts';
 
 export type StoreView = Pick<ConfigStore, 'get'>;
@@ -20,24 +20,20 @@ export interface Transaction {
 /** Throws to refuse the transaction. It may run several times, and must return quickly if no write concerns it. */
 export type TransactionHook = (transaction: Transaction) => void;
 
-/** Each conflict means that another transaction has succeeded, so only a defect reaches this limit. */
-const maxAttempts = 500;
+/** Each conflict means that another transaction has succeeded, so only a defect reaches the timeout. */
+const retries = { intervalMs: 2, maxIntervalMs: 50, timeoutMs: 120_000 };
 
 export function withTransactionHooks(store: ConfigStore, hooks: readonly TransactionHook[]): ConfigStore {
   return {
     get: (path) => store.get(path),
     list: (prefix) => store.list(prefix),
-    async commit(conditions, writes, options = {}) {
-      for (let attempt = 1; ; attempt++) {
-        try {
-          return await commitOnce(store, hooks, conditions, writes, options);
-        } catch (error) {
-          if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
-          if (conditions.some(({ path }) => path === error.path)) throw error;
-        }
-        await sleep(Math.random() * Math.min(2 ** attempt, 100));
-      }
-    },
+    commit: (conditions, writes, options = {}) =>
+      retryWhile(
+        // The caller handles a conflict of its own conditions.
+        (error) => error instanceof ConflictError && !conditions.some(({ path }) => path === error.path),
+        () => commitOnce(store, hooks, conditions, writes, options),
+        retries,
+      ),
     watch: (prefix, onChange) => store.watch(prefix, onChange),
     history: (path, limit) => store.history(path, limit),
     historyIndex: store.historyIndex,

@@ -70,7 +70,8 @@ export function provisionMembers(
   );
 }
 
-async function provision(run: Provisioning, request: Request): Promise<void> {
+/** The caller must exclude another run for the same pool. */
+export async function provision(run: Provisioning, request: Request): Promise<void> {
   const { services, client, task } = run;
   const { store, settings } = services;
   const { poolid } = request;

@@ -38,7 +38,7 @@ export function quotaReport(
         left,
         end,
         owner,
-        plan,
+        plan: plan && { ...plan, templates: [...plan.templates] },
         'effective-end': earliest < Infinity ? earliest : undefined,
       };
     });
