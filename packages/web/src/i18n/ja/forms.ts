@@ -30,7 +30,7 @@ export const forms = {
   'check.noStorage': '{{node}} には、この種類のファイルを保存できるストレージがありません。',
   'check.useStorage': '{{storage}} を使用',
   'form.discard': '破棄',
-  'form.discardQuestion': '入力内容を破棄しますか？',
+  'form.discardQuestion': '入力内容を破棄しますか?',
   'form.keepEditing': '編集を続ける',
   'unseen.title': '現在の権限で表示できる{{objects}}はありません',
   'unseen.advice':

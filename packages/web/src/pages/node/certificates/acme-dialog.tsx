@@ -6,6 +6,7 @@ import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-opti
 import { Fragment, useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -29,7 +30,8 @@ export function AcmeSettingsDialog(props: {
   }));
   const [account, setAccount] = useState(initial.account);
   const [rows, setRows] = useState(initial.domains.length > 0 ? initial.domains : [emptyDomain]);
-  const plugins = useCall(acmePluginList, {}).data?.map(({ plugin }) => plugin) ?? [];
+  const pluginList = useCall(acmePluginList, {});
+  const plugins = pluginList.data?.map(({ plugin }) => plugin) ?? [];
   const domains = rows.flatMap(({ domain, plugin, alias = '' }) =>
     domain.trim() === ''
       ? []
@@ -89,6 +91,7 @@ export function AcmeSettingsDialog(props: {
                 : undefined
             }
             value={row.plugin}
+            warning={pluginList.error ? describeError(pluginList.error, t).text : undefined}
             onChange={(plugin) => change(at, { plugin })}
             choices={[...new Set([standalonePlugin, ...plugins, row.plugin])].map((value) => ({
               value,
