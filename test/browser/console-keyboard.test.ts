@@ -1,16 +1,16 @@
 /** Types into the console of a real VM, in Chromium and Firefox, and reads the scan codes that the guest receives. */
 import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { type Browser, firefox, type Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openBrowser, screenshot } from '../support/browser/browser.ts';
-import { connectedScreen, logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
+import { firefoxPath, webDriverKeys, withFirefox } from '../support/browser/firefox.ts';
+import { logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 
-const firefoxPath = process.env.FIREFOX ?? '/usr/bin/firefox-esr';
-/** Boot code that stores 0xff at 0x8000, followed by each byte from the keyboard controller. */
-const recorder = 'fa31c08ec0bf0080fcb0ffaae464a80174fae460aaebf5';
+/** Boot code that stores 0xff at 0x8000, followed by each byte from the keyboard controller. It polls at each timer tick. */
+const recorder = 'fa31c08ec0bf0080fcb0fee621fbb0ffaae464a8017503f4ebf7e460aaebf2';
 const patience = { timeout: 60_000, interval: 500 };
 
 let node: TestNode;
@@ -33,13 +33,11 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-/** Opens the console of a new VM. `expectCodes` waits for the next scan codes, in which a release has bit 7 set. */
-async function withConsole(
-  browser: Browser,
-  vmid: number,
-  options: readonly string[],
-  use: (page: Page, expectCodes: (codes: string) => Promise<void>) => Promise<void>,
-): Promise<void> {
+/**
+ * Starts a VM, and returns a function that waits for its next scan codes. A release has bit 7 set. Send at most 16
+ * codes at a time, which is what the keyboard buffers while a busy machine keeps the guest waiting.
+ */
+async function startRecorder(vmid: number, ...options: string[]) {
   const path = `${node.path}/qemu/${vmid}`;
   const received = async () => {
     const dump = String(await admin.call('POST', `${path}/monitor`, { command: 'xp /128xb 0x8000' }));
@@ -50,69 +48,71 @@ async function withConsole(
     expected.push(codes);
     await expect.poll(received, patience).toBe(expected.join(' '));
   };
-  try {
-    const disk = ['--ide0', `local:0,import-from=${folder}/keys.raw`, '--boot', 'order=ide0'];
-    await node.cli('qm', 'create', String(vmid), '--memory', '64', ...disk, ...options);
-    const page = await browser.newPage({ ignoreHTTPSErrors: true });
-    page.setDefaultTimeout(patience.timeout);
-    await logInByForm(page, node);
-    await admin.run('POST', `${path}/status/start`);
-    await page.goto(`${node.url}/qemu/${vmid}/console`);
-    await connectedScreen(page);
-    await expectCodes('ff');
-    await use(page, expectCodes);
-  } finally {
-    await browser.close();
-    await admin.run('POST', `${path}/status/stop`);
-  }
+  const disk = ['--ide0', `local:0,import-from=${folder}/keys.raw`, '--boot', 'order=ide0'];
+  await node.cli('qm', 'create', String(vmid), '--memory', '64', '--start', '1', ...disk, ...options);
+  onTestFinished(async () => void (await admin.run('POST', `${path}/status/stop`)));
+  await expectCodes('ff');
+  return expectCodes;
 }
 
-async function paste(page: Page, text: string, layout?: string): Promise<void> {
+async function paste(page: Page, text: string): Promise<void> {
   await page.getByRole('button', { name: 'Paste text' }).click();
   await page.locator('#paste-text').fill(text);
-  if (layout) await page.locator('#paste-layout').selectOption(layout);
   await pressInDialog(page, 'Type text');
 }
 
 test('pasted text and the keyboard of a phone follow the layout of the running VM', async () => {
-  await withConsole(await openBrowser(), 100, ['--keyboard', 'ja'], async (page, expectCodes) => {
-    await paste(page, '@:A_~\\|');
-    await expectCodes('1a 9a 28 a8 2a 1e 9e aa 2a 73 f3 aa 2a 0d 8d aa 73 f3 2a 7d fd aa');
+  const expectCodes = await startRecorder(100, '--keyboard', 'ja');
+  const browser = await openBrowser();
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage({ ignoreHTTPSErrors: true });
+  page.setDefaultTimeout(patience.timeout);
+  await logInByForm(page, node);
+  await page.goto(`${node.url}/qemu/100/console`);
+  await paste(page, '@:A_');
+  await expectCodes('1a 9a 28 a8 2a 1e 9e aa 2a 73 f3 aa');
+  await paste(page, '~\\|');
+  await expectCodes('2a 0d 8d aa 73 f3 2a 7d fd aa');
 
-    await page.setViewportSize({ width: 390, height: 800 });
-    const tap = (name: string) => page.getByRole('button', { name, exact: true }).click();
-    await tap('Keyboard');
-    await page.keyboard.insertText('@');
-    await page.keyboard.press('Backspace');
-    await tap('Ctrl');
-    await page.keyboard.insertText('c');
-    await tap('↑');
-    await expectCodes('1a 9a 0e 8e 1d 2e ae 9d e0 48 e0 c8');
+  await page.setViewportSize({ width: 390, height: 800 });
+  const tap = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  await tap('Keyboard');
+  await page.keyboard.insertText('@');
+  await page.keyboard.press('Backspace');
+  await tap('Ctrl');
+  await page.keyboard.insertText('c');
+  await tap('↑');
+  await expectCodes('1a 9a 0e 8e 1d 2e ae 9d e0 48 e0 c8');
 
-    const input = await page.context().newCDPSession(page);
-    await input.send('Input.imeSetComposition', { text: 'l', selectionStart: 1, selectionEnd: 1 });
-    await expectCodes('26 a6');
-    await page.keyboard.insertText('ls');
-    await page.keyboard.press('Enter');
-    await expectCodes('1f 9f 1c 9c');
-    await screenshot(page, 'e2e/console-phone');
-  });
-}, 300_000);
+  const input = await page.context().newCDPSession(page);
+  await input.send('Input.imeSetComposition', { text: 'l', selectionStart: 1, selectionEnd: 1 });
+  await expectCodes('26 a6');
+  await page.keyboard.insertText('ls');
+  await page.keyboard.press('Enter');
+  await expectCodes('1f 9f 1c 9c');
+  await screenshot(page, 'e2e/console-phone');
+});
 
 test('Firefox logs in, types into the console and pastes with a chosen layout', async ({ skip }) => {
   skip(!existsSync(firefoxPath), 'Firefox is missing: install firefox-esr, or set FIREFOX to its path');
-  // This channel drives an unmodified Firefox through WebDriver BiDi.
-  const browser = await firefox.launch({
-    channel: 'moz-firefox',
-    executablePath: firefoxPath,
-    env: { ...process.env, HOME: folder },
-    // Only loopback stays reachable, so that Firefox contacts none of its own services.
-    firefoxUserPrefs: { 'network.dns.disabled': true },
-  });
-  await withConsole(browser, 101, [], async (page, expectCodes) => {
-    await page.keyboard.type('ls');
+  const expectCodes = await startRecorder(101);
+  const { tab, enter } = webDriverKeys;
+  await withFirefox(async (page) => {
+    await page.goto(node.url);
+    await page.find('//option[@value="pve"]');
+    await page.click('//*[@id="user"]');
+    await page.type('admin@pve');
+    await page.click('//*[@id="password"]');
+    await page.type(`${await node.adminPassword()}${enter}`);
+    await page.find('//*[@class="ry-frame"]');
+    await page.goto(`${node.url}/qemu/101/console`);
+    await page.find('//*[@role="status"][.="Connected"]');
+    await page.type('ls');
     await expectCodes('26 a6 1f 9f');
-    await paste(page, 'z@', 'de');
+    await page.click('//button[.="Paste text"]');
+    await page.click('//*[@id="paste-text"]');
+    await page.type(`z@${tab}de`);
+    await page.click('//button[.="Type text"]');
     await expectCodes('15 95 e0 38 10 90 e0 b8');
   });
-}, 300_000);
+});
