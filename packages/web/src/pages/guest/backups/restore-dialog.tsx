@@ -50,7 +50,7 @@ function useReplaceObstacle(guest: GuestRef, state: GuestState | undefined): str
  */
 export default function RestoreDialog(props: {
   /** The guest that the backup belongs to. Its `node` can read the backup, and is the default target. */
-  guest: GuestRef & { readonly name?: string | undefined };
+  guest: GuestRef & { readonly name?: string | undefined; readonly 'display-name'?: string | undefined };
   /**
    * Undefined if the guest no longer exists, in which case the backup can only be restored as a new guest.
    */
