@@ -9,6 +9,7 @@ import type { DocumentKind, Policies } from './define.ts';
 import { guestDocuments } from './guests.ts';
 import { haDocuments } from './ha.ts';
 import { quotaDocuments } from './quotas.ts';
+import { sdnDocuments } from './sdn.ts';
 import { storageDocuments } from './storage.ts';
 
 export const catalog = {
@@ -20,6 +21,7 @@ export const catalog = {
   ...guestDocuments,
   ...quotaDocuments,
   ...haDocuments,
+  ...sdnDocuments,
   ...storageDocuments,
 };
 

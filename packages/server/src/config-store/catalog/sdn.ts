@@ -1,0 +1,42 @@
+/** Software-defined networks. network/sdn/config/ reads and writes these documents. */
+import { Type } from '@ryokan/api/schema/types.ts';
+import { defineDocument } from './define.ts';
+import { setting, workingState } from './policies.ts';
+
+const sdn = { ...setting, onJoin: 'replace' } as const;
+const visible = { ...sdn, shown: { to: ['SDN.Audit'], everywhere: true } } as const;
+
+const objects = Type.Optional(
+  Type.Object({ ids: Type.Optional(Type.Record(Type.String(), Type.Object({ type: Type.String() }))) }),
+);
+
+export const sdnDocuments = {
+  sdnZones: defineDocument({ path: 'sdn/zones.cfg', ...visible }),
+  sdnVnets: defineDocument({ path: 'sdn/vnets.cfg', ...visible }),
+  sdnSubnets: defineDocument({ path: 'sdn/subnets.cfg', ...visible }),
+  sdnControllers: defineDocument({ path: 'sdn/controllers.cfg', ...visible }),
+  sdnFabrics: defineDocument({ path: 'sdn/fabrics.cfg', ...visible }),
+  sdnPrefixLists: defineDocument({ path: 'sdn/prefix-lists.cfg', ...visible }),
+  sdnRouteMaps: defineDocument({ path: 'sdn/route-maps.cfg', ...visible }),
+  // As in Proxmox VE, these two contain API keys, so their content is never shown.
+  sdnIpams: defineDocument({ path: 'sdn/ipams.cfg', ...sdn }),
+  sdnDns: defineDocument({ path: 'sdn/dns.cfg', ...sdn }),
+  /** The configuration as of the last apply. */
+  sdnRunning: defineDocument({
+    path: 'sdn/.running-config',
+    ...sdn,
+    file: 'read-only',
+    schema: Type.Object({
+      version: Type.Optional(Type.Number()),
+      zones: objects,
+      vnets: objects,
+      subnets: objects,
+      controllers: objects,
+      fabrics: objects,
+      'prefix-lists': objects,
+      'route-maps': objects,
+    }),
+    onDamage: 'refuse',
+  }),
+  sdnLock: defineDocument({ path: 'sdn/.lock', ...workingState, onLeave: 'drop', onRestore: 'drop' }),
+};
