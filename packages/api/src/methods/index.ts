@@ -89,3 +89,8 @@ export * from './storage/templates.ts';
 export * from './ceph/osd.ts';
 export * from './node/placeholders.ts';
 export * from './storage/reclaim.ts';
+export * from './sdn/addresses.ts';
+export * from './sdn/apply.ts';
+export * from './sdn/networks.ts';
+export * from './sdn/routing.ts';
+export * from './sdn/status.ts';
