@@ -80,7 +80,6 @@ function GroupFilter({ by, rows }: { by: Grouping; rows: readonly Resource[] }) 
   const [search, setSearch] = useSearchParams();
   const value = search.get(by) ?? anyGroup;
   const names = useMemo(() => guestGroups(rows, by).map(([name]) => name), [rows, by]);
-  if (value === anyGroup && !names.some(Boolean)) return null;
   const choose = (name: string) => {
     const next = new URLSearchParams(search);
     if (name === anyGroup) next.delete(by);
@@ -92,7 +91,7 @@ function GroupFilter({ by, rows }: { by: Grouping; rows: readonly Resource[] }) 
     <FormSelect
       aria-label={t(by === 'pool' ? 'tab.pools' : 'guest.tags')}
       value={value}
-      className="ry-kind"
+      className="ry-kind ry-group-filter"
       onChange={(_, name) => choose(name)}
     >
       {[...new Set([anyGroup, ...names, value])].map((name) => (
