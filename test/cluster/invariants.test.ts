@@ -132,13 +132,15 @@ test.for(clusters)(
     const isUpgrade = seed % 2 === 0;
     skip(isUpgrade && lacksOldRelease !== undefined, lacksOldRelease);
     const checkout = isUpgrade ? await oldRelease(testCacheDir(), releaseCommits.format2) : projectRoot;
-    const end = Date.now() + seconds * 1000;
+    const start = Date.now();
     const site = new Site();
     const game = new Game(site, new Random(seed));
     try {
       note(`seed ${seed}: creating the cluster`);
       await site.create(checkout);
       await settle(site, Date.now() + 60_000);
+      // The short form has a time budget, which includes the setup.
+      const end = (env.RYOKAN_INVARIANT_SECONDS ? Date.now() : start) + seconds * 1000;
       if (isUpgrade) await game.upgrade();
       await game.setResetDeadline(shortDeadlineSeconds);
       do await game.playNext();

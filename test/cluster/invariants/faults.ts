@@ -16,6 +16,8 @@ export interface Fault {
   readonly mustFailOver?: boolean;
   /** The node keeps sending heartbeats, so its own guests must keep running too. */
   readonly sparesGuests?: boolean;
+  /** No guest may even be frozen. */
+  readonly isUnnoticed?: boolean;
   /** All guests restart, but none may lose a write. */
   readonly restartsAll?: boolean;
   inject(): Promise<unknown>;

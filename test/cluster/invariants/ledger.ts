@@ -25,6 +25,15 @@ export class Ledger {
     return this.entries.at(-1);
   }
 
+  /** Returns the longest time between two acknowledgements, of which the second came after `since`. */
+  longestPauseMs(since: number): number {
+    return this.entries.reduce(
+      (longest, { time }, index) =>
+        time > since ? Math.max(longest, time - (this.entries[index - 1]?.time ?? time)) : longest,
+      0,
+    );
+  }
+
   /** Adds an acknowledgement. Returns a description if it proves that two instances of the guest were running. */
   add(entry: Entry): string | undefined {
     const { last } = this;

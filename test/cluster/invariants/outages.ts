@@ -28,6 +28,7 @@ const secondAddress = (index: number) => `10.99.1.${index + 1}`;
 const firstLinkOutage: FaultKind = (victim, site) => ({
   durationSeconds: 20,
   sparesGuests: true,
+  isUnnoticed: true,
   async inject() {
     for (const [index, { machine }] of site.hosts.entries())
       await machine.ip('address', 'replace', `${secondAddress(index)}/24`, 'dev', 'vmbr0');
@@ -41,6 +42,8 @@ const firstLinkOutage: FaultKind = (victim, site) => ({
   async heal() {
     await reconnect(site);
     for (const host of site.hosts) await eventually(() => host.cli('pvecm', 'links', '--delete', 'link1'));
+    for (const [index, { machine }] of site.hosts.entries())
+      await machine.ip('address', 'delete', `${secondAddress(index)}/24`, 'dev', 'vmbr0');
   },
 });
 
@@ -80,6 +83,7 @@ export const outageKinds: Readonly<Record<string, FaultKind>> = {
       detail: `${delayMs} ms`,
       durationSeconds: 30,
       sparesGuests: true,
+      isUnnoticed: true,
       inject: () => Promise.all(disks.map((disk) => disk.inject())),
       heal: () => Promise.all(disks.map((disk) => disk.heal())),
     };

@@ -13,6 +13,8 @@ import type { Step } from './steps.ts';
 const settleTimeoutMs = 60_000;
 /** Generous, because several guests fail over at once. failover.test.ts measures the time. */
 const failoverTimeoutSeconds = 45;
+/** A longer pause between two writes means that the guest was frozen. */
+const maxUnnoticedPauseMs = 4000;
 
 /**
  * HA refuses a move that it would not carry out (docs/guide/ha-reference.md). A settled cluster guarantees only one target for
@@ -28,11 +30,14 @@ export interface Round {
 
 /** What the cluster claimed, and what the guests had written, before the round. */
 interface Before {
+  readonly time: number;
   readonly boots: ReadonlyMap<GuestPlan, number | undefined>;
   readonly protectedGuests: readonly GuestPlan[];
   /** The reported time of each replica in ms since the epoch, by `VMID/NODE`. */
   readonly replicaTimes: ReadonlyMap<string, number>;
 }
+
+const inSeconds = (ms: number): number => Math.round(ms / 1000);
 
 /** Returns whether the step succeeded. Throws if an invariant is violated. */
 export async function playRound(site: Site, round: Round, note: (text: string) => void): Promise<boolean> {
@@ -60,7 +65,8 @@ export async function playRound(site: Site, round: Round, note: (text: string) =
   };
   // The operator's remedy may start new work, which gets its own time.
   await settle(site, (step?.finish ? Date.now() : healedAt) + settleTimeoutMs, rebootVictim);
-  note(`settled ${((Date.now() - healedAt) / 1000).toFixed(0)} s later`);
+  const pauses = guests.map((guest) => inSeconds(site.observer.ledgerOf(guest).longestPauseMs(before.time)));
+  note(`settled ${inSeconds(Date.now() - healedAt)} s later; the guests paused for ${pauses.join(', ')} s`);
   const violations = guests.flatMap((guest) => judge(site, guest, round, before, note));
   violations.push(...site.observer.violations);
   if (violations.length > 0) throw new Error(violations.slice(0, 10).join('\n'));
@@ -75,6 +81,7 @@ async function readBefore(site: Site): Promise<Before> {
     for (const { target, last_sync: time = 0 } of await site.jobsOf(guest, site.hostOf(guest)))
       if (time * 1000 <= Date.now()) replicaTimes.set(`${guest.vmid}/${target}`, time * 1000);
   return {
+    time: Date.now(),
     boots: new Map(guests.map((guest) => [guest, site.observer.ledgerOf(guest).last?.boot])),
     protectedGuests: guests.filter((guest) =>
       services.some((row) => row.sid === serviceOf(guest) && row.protected !== 0),
@@ -101,7 +108,7 @@ async function injectAndHeal(site: Site, round: Round, before: Before, note: (te
       timeout: failoverTimeoutSeconds,
       what: () => `invariant 3: failover of the protected guests ${waiting().map(({ vmid }) => vmid)}`,
     });
-    note(`all protected guests write ${((Date.now() - start) / 1000).toFixed(0)} s after the fault`);
+    note(`all protected guests write ${inSeconds(Date.now() - start)} s after the fault`);
   }
   await fault.heal();
 }
@@ -146,6 +153,8 @@ function judge(
     (wasHit && (step || !strike.fault.sparesGuests));
   if (ledger.last?.boot !== before.boots.get(guest) && !mayRestart)
     violations.push(`invariant 5: guest ${guest.vmid} was restarted on a healthy node`);
+  if (strike?.fault.isUnnoticed && ledger.longestPauseMs(before.time) > maxUnnoticedPauseMs)
+    violations.push(`invariant 5: guest ${guest.vmid} was frozen on a healthy node`);
   for (const rewind of ledger.rewinds.splice(0)) {
     const isFailover = wasHit && !strike.fault.sparesGuests && guest.replicas > 0;
     const problem = isFailover

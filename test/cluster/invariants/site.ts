@@ -19,7 +19,9 @@ import { commandOf, containerWriter, type GuestPlan, guests, serviceOf } from '.
 import { Host } from './host.ts';
 import { Observer } from './observer.ts';
 
-/** Holds the records of half an hour. */
+/** The BIOS polls while it writes, so a VM that writes at every tick needs a tenth of a core. */
+const ticksPerRecord = 3;
+/** Holds the records of 90 minutes. */
 const diskBytes = 16 * 1024 ** 2;
 
 export interface ReplicationJob {
@@ -129,7 +131,7 @@ export class Site {
       writeFileSync(path(name), '');
       truncateSync(path(name), bytes);
     }
-    await installRecordGuest(path('guest.img'));
+    await installRecordGuest(path('guest.img'), ticksPerRecord);
     await writeBusyboxTemplate(path('shared/template/cache/records.tar.gz'), containerWriter);
     await run('mkfs.btrfs', ['-q', path('pools.img')]);
     await run('mount', ['-o', 'loop', path('pools.img'), path('pools')]);

@@ -1,4 +1,4 @@
-# Boot sector of a guest that continuously writes numbered records, 18 per second.
+# Boot sector of a guest that continuously writes numbered records, one every TICKS timer ticks of 55 ms.
 #
 # Record N is stored in sector N of the boot disk. It has four 32-bit fields: 'RREC', N, a boot ID, and the sum of the first three.
 # After each completed write, the guest reports N and the boot ID on port 0xe9, so that the test knows which records must survive.
@@ -72,7 +72,9 @@ write:  movw    $0x4300, %ax
         movw    $0xe9, %dx
         cld
         rep outsb
+        .rept   TICKS
         hlt
+        .endr
         movw    $PM1_STS, %dx
         inw     %dx, %ax
         testw   $PWRBTN, %ax

@@ -17,9 +17,9 @@ export interface WrittenRecord {
 const sectorSize = 512;
 const magic = 0x43455252;
 
-/** Writes the record guest into the boot sector of an empty disk image. */
-export const installRecordGuest = (image: string): Promise<void> =>
-  installBootSector(image, 'record-guest.s');
+/** Writes the record guest into the boot sector of an empty disk image. A second has 18 ticks. */
+export const installRecordGuest = (image: string, ticksPerRecord = 1): Promise<void> =>
+  installBootSector(image, 'record-guest.s', { TICKS: ticksPerRecord });
 
 /** Assembles a source file of this folder into the boot sector of a raw image. */
 export async function installBootSector(
