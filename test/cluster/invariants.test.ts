@@ -21,7 +21,7 @@ import { projectRoot } from '../support/node/node.ts';
 import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
 import { sleep } from '../support/node/wait.ts';
 import { type FaultKind, faultKinds } from './invariants/faults.ts';
-import { outageKinds } from './invariants/outages.ts';
+import { outageKinds, outageVictims } from './invariants/outages.ts';
 import { playRound } from './invariants/round.ts';
 import { settle } from './invariants/settle.ts';
 import { Site } from './invariants/site.ts';
@@ -86,10 +86,10 @@ class Game {
 
   async #playOutage(name: string, kind: FaultKind): Promise<void> {
     const { site, random } = this;
-    const victim = random.pick(site.hosts);
+    const victim = random.pick(outageVictims(site));
     const fault = kind(victim, site, random);
     await this.setResetDeadline(90);
-    note(`round ${++this.rounds}: ${name} ${fault.detail ?? ''} (${victim.name})`);
+    note(`round ${++this.rounds}: ${[name, fault.detail].join(' ').trim()} (${victim.name})`);
     await playRound(site, { strike: { fault, victim, delayMs: 0 } }, (text) => note(`  ${text}`));
     await this.setResetDeadline(shortDeadlineSeconds);
   }

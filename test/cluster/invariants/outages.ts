@@ -2,10 +2,24 @@
 import { vi } from 'vitest';
 import { sleep } from '../../support/node/wait.ts';
 import { type Fault, type FaultKind, reconnect, slowDisk } from './faults.ts';
+import { guests } from './guests.ts';
+import type { Host } from './host.ts';
 import type { Site } from './site.ts';
 
 /** Time after which the guards have frozen their guests. */
 const freezeMs = 12_000;
+
+/**
+ * Returns the nodes with the most to lose, which are those with a replicated guest. The node of the container on the
+ * shared storage is the last choice, because its long deadline keeps it from freezing anything.
+ */
+export function outageVictims(site: Site): Host[] {
+  const hosts = guests.filter(({ replicas }) => replicas > 0).map((guest) => site.hostOf(guest));
+  const freezing = hosts.filter(
+    (host) => !site.guestsOn(host).some(({ type, storage }) => type === 'lxc' && storage === 'shared'),
+  );
+  return freezing.length > 0 ? freezing : hosts;
+}
 
 const setSwitch = ({ hosts }: Site, state: 'up' | 'down') =>
   Promise.all(hosts.filter(({ node }) => node.isOn).map(({ node }) => node.setCable(state)));
