@@ -9,15 +9,14 @@ import type { Site } from './site.ts';
 /** Time after which the guards have frozen their guests. */
 const freezeMs = 12_000;
 
-/**
- * Returns the nodes with the most to lose, which are those with a replicated guest. The node of the container on the
- * shared storage is the last choice, because its long deadline keeps it from freezing anything.
- */
+/** The node of the container on the shared storage has a deadline that outlasts the outages. */
+const freezesGuests = (site: Site, host: Host): boolean =>
+  !site.guestsOn(host).some(({ type, storage }) => type === 'lxc' && storage === 'shared');
+
+/** Returns the nodes with the most to lose: those with a replicated guest, which is frozen if possible. */
 export function outageVictims(site: Site): Host[] {
   const hosts = guests.filter(({ replicas }) => replicas > 0).map((guest) => site.hostOf(guest));
-  const freezing = hosts.filter(
-    (host) => !site.guestsOn(host).some(({ type, storage }) => type === 'lxc' && storage === 'shared'),
-  );
+  const freezing = hosts.filter((host) => freezesGuests(site, host));
   return freezing.length > 0 ? freezing : hosts;
 }
 
@@ -68,10 +67,10 @@ export const outageKinds: Readonly<Record<string, FaultKind>> = {
 
   'outage with a killed daemon': (victim, site) => switchOutage(site, () => victim.send('SIGKILL', 'daemon')),
 
-  // The watchdog resets the node unless a new guard starts in time.
+  // The watchdog resets the node unless a new guard finds frozen guests to adopt.
   'outage with a killed guard': (victim, site) => ({
     ...switchOutage(site, () => victim.send('SIGKILL', 'guard')),
-    sparesGuests: false,
+    sparesGuests: freezesGuests(site, victim),
   }),
 
   'outage with flapping': (_victim, site, random) =>

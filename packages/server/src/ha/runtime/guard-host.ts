@@ -14,6 +14,7 @@ import {
 import { limits } from '../../cluster/fencing/keys.ts';
 import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing/settings.ts';
 import { addressesOf, readMembers, votersOf } from '../../cluster/members-document.ts';
+import { quorumLoss } from '../../cluster/quorum.ts';
 import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { beginEpoch, haGuests } from '../../guests/core/ha-start.ts';
 import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disks.ts';
@@ -38,6 +39,7 @@ export class LocalGuardHost implements GuardHost {
   }
 
   isClustered = (): boolean => this.services.membership.members !== undefined;
+  hasLostQuorum = (): boolean => quorumLoss(this.services.paths) !== undefined;
 
   haGuests(): number[] {
     const { store, membership } = this.services;

@@ -22,6 +22,7 @@ const pollIntervalMs = 1000;
 export interface GuardHost {
   readonly node: string;
   isClustered(): boolean;
+  hasLostQuorum(): boolean;
   /** Returns the VMIDs that the guard must cover. The list is empty if this node needs no guard. */
   haGuests(): readonly number[];
   isRunning(vmid: number): boolean;
@@ -191,6 +192,8 @@ export class Protection {
   private async withdrawFalseKeys(guests: readonly number[]): Promise<void> {
     const { host, fences, liveness } = this.parts;
     if (!host.isClustered() || !fences.hasKeys(host.node)) return;
+    // While the request times out, the watchdog of a dead guard would fire before a new one adopts its frozen guests.
+    if (host.hasLostQuorum()) return;
     if (guests.length > 0) {
       const running = [...liveness.guarded(host.node)].filter((vmid) => host.isRunning(vmid));
       // If a running guest belongs to another node, the fence stays and makes the guard kill that guest.

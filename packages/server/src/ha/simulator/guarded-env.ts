@@ -120,6 +120,7 @@ export class GuardedEnv extends NodeEnv {
     return {
       node,
       isClustered: () => true,
+      hasLostQuorum: () => !this.hasQuorum(),
       haGuests: () =>
         this.managerStatus()?.value.disarm?.state === 'disarmed'
           ? []
