@@ -85,7 +85,7 @@ export async function planLaunch(
     throw new ParameterError({
       'ssh-public-keys': msg(
         'launch.noLogin',
-      )`Nobody could log in to the guest. Specify a public SSH key or a password, or save a key in your account.`,
+      )`The guest would have no login. Specify a public SSH key or a password, or save a key in your account.`,
     });
   const size = await planSize(services, request, isTemplate ? undefined : storage);
   return { request, offer, names: namesOf(request), pool, storage, network, keys, setsLogin, ...size };
