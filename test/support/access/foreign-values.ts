@@ -57,6 +57,9 @@ export const references: Readonly<Record<string, Reference>> = {
   'bulk:vms': { own: '200', foreign: ['100'] },
   pool: { own: 'mine', foreign: ['theirs'] },
   'storage:pool': notOwned,
+  'pools:network': { foreign: ['vnet/localnetwork/vmbr8'] },
+  // A label of the address, which gives no access to the guest.
+  'cluster.sdn.ips:vmid': notOwned,
   'pools.provision:templates': { own: '200', foreign: ['100'] },
   'pools.provision:group': { own: 'mine', foreign: ['theirs'] },
   poolid: { own: 'mine', foreign: ['theirs'] },
@@ -236,6 +239,13 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'uuid device devices volume-group draid-config member',
   'certificates of a node that the caller administers, and ACME settings of the datacenter':
     'certificates acme acmedomain api contact directory tos_url eab-kid eab-hmac-key',
+  'software-defined networks, with limited users in api/handlers/sdn/config.test.ts':
+    'ipam lock-token zone vnet ip mac reversedns dnszone bridge peers fabric controller secondary-controllers exitnodes ' +
+    'exitnodes-primary rt-import alias subnet dnszoneprefix dhcp-range dhcp-dns-server',
+  'routing, which administrators of SDN configure':
+    'peer-group-name route-map-in route-map-out loopback isis-domain isis-ifaces isis-net ip_prefix ip6_prefix area ' +
+    'redistribute route_filter route_map_in route_map_out fabric_id node_id interfaces public_key allowed_ips entries ' +
+    'route-map-id match set call exit-action',
   'health checks of Ceph, which belong to the datacenter': 'ttl',
   'administrators of realms: realms.test.ts':
     'acr-values audiences base_dn bind_dn capath cert certkey client-id client-key domain filter group_classes group_dn ' +

@@ -100,6 +100,13 @@ const formats = new Map<string, Check>([
     'pve-poolid',
     patternCheck(msg('format.poolName')`pool name`, /^[A-Za-z0-9.\-_]+(\/[A-Za-z0-9.\-_]+){0,2}$/),
   ],
+  [
+    'pve-pool-network',
+    patternCheck(
+      msg('format.poolNetwork')`network, such as vnet/ZONE/VNET`,
+      /^vnet\/[a-zA-Z]\w*\/[a-zA-Z][\w.-]*(\/(\*|[1-9]\d{0,3}))?$/,
+    ),
+  ],
   ['pve-priv', patternCheck(msg('format.privilege')`privilege`, /^[A-Za-z.]+$/)],
   [
     'email-or-username',

@@ -13,7 +13,7 @@ const branches = [
   `access(?:/groups(?:/${id})?|/realm(?:/${id})?)?`,
   `nodes(?:/${id})?`,
   `pool(?:/${id}(?:/${id}){0,2})?`,
-  'sdn(?:/controllers(?:/[A-Za-z0-9_-]+)?|/(?:dns|fabrics|ipams|prefix-lists|route-maps)(?:/[A-Za-z0-9]+)?' +
+  'sdn(?:/controllers(?:/[A-Za-z0-9_-]+)?|/(?:dns|fabrics|ipams|prefix-lists|route-maps)(?:/[A-Za-z0-9_-]+)?' +
     `|/zones(?:/${id}(?:/${id}(?:/[1-9][0-9]{0,3})?)?)?)?`,
   `storage(?:/${id})?`,
   'vms(?:/[1-9][0-9]{2,})?',

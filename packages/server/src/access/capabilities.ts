@@ -2,6 +2,7 @@
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { LoginResult } from './access-control.ts';
 import { privilegesOnPath } from './permissions.ts';
+import { networkPathsOf } from './pool-networks.ts';
 import type { UserConfigView } from './user-config.ts';
 
 type Capabilities = LoginResult['cap'];
@@ -65,6 +66,7 @@ export function effectivePermissions(
   const pooled = [...config.pools.values()].flatMap((pool) => [
     ...[...pool.vms].map((vmid) => `/vms/${vmid}`),
     ...[...pool.storages].map((storage) => `/storage/${storage}`),
+    ...networkPathsOf(pool),
   ]);
   const result: Record<string, ReadonlyMap<Privilege, boolean>> = {};
   for (const path of [...new Set([...basePaths, ...config.acl.keys(), ...pooled])].sort()) {

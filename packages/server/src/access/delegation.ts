@@ -15,6 +15,7 @@ import { builtinRoles, type Privilege } from '@ryokan/api/privileges.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { effectivePermissions } from './capabilities.ts';
 import { privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
+import { hasPooledNetworks } from './pool-networks.ts';
 import { rootUser, type UserConfigView } from './user-config.ts';
 
 const ordinaryPrivileges: ReadonlySet<Privilege> = new Set(
@@ -30,6 +31,7 @@ const ordinaryPrivileges: ReadonlySet<Privilege> = new Set(
 const relevantPrefixes: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Sys.Modify', 'Permissions.Modify'],
   storage: ['Datastore.', 'Permissions.Modify'],
+  sdn: ['SDN.', 'Permissions.Modify'],
   pool: ['VM.', 'Datastore.', 'Pool.', 'Sys.Modify', 'Permissions.Modify'],
 };
 
@@ -148,7 +150,9 @@ export function authorizePrivilegeChange(
   ];
   const gained = [...has].filter(([privilege, propagate]) => {
     const flag = had.get(privilege);
-    return isRelevant(path, privilege) && (flag === undefined || (propagate && !flag));
+    const hasEffect =
+      isRelevant(path, privilege) || (privilege.startsWith('SDN.') && hasPooledNetworks(after, path));
+    return hasEffect && (flag === undefined || (propagate && !flag));
   });
   const excess = gained.find(
     ([privilege, propagate]) => !canGrant(before, actor, [path, privilege, propagate]),

@@ -5,13 +5,14 @@
  * - On the same level, an entry for the user overrides the entries for the user's groups.
  * - An entry applies to subpaths only if it propagates.
  * - The NoAccess role revokes all other roles.
- * - A guest or storage in a pool also gets the roles on `/pool/<pool>`, without propagation.
+ * - A guest, storage or network in a pool also gets the roles on `/pool/<pool>`, without propagation.
  * - A privilege-separated token has the intersection of its own privileges and its user's. Any other token
  *   has its user's privileges.
  * - root@pam has all privileges, and so do its tokens unless they are privilege-separated.
  */
 import { type Privilege, privileges } from '@ryokan/api/privileges.ts';
 import { PairMemo } from './pair-memo.ts';
+import { anyVlanPath, networkPathsOf } from './pool-networks.ts';
 import {
   type AclNode,
   type RoleFlags,
@@ -164,7 +165,7 @@ class Evaluator {
   private grant(user: string, path: string): Grant {
     const subject = this.subject(user);
     let grant = grantOnPath(subject, path);
-    const pools = this.poolsByPath.get(path);
+    const pools = this.poolsOf(path);
     if (!pools || grant.denies) return grant;
     for (const pool of pools) {
       const byPool = grantOnPool(subject, pool);
@@ -172,6 +173,12 @@ class Evaluator {
       grant = this.withPool.of(grant, byPool);
     }
     return grant;
+  }
+
+  private poolsOf(path: string): readonly string[] | undefined {
+    const pools = this.poolsByPath.get(path);
+    const anyVlan = anyVlanPath(path);
+    return anyVlan ? [...(pools ?? []), ...(this.poolsByPath.get(anyVlan) ?? [])] : pools;
   }
 
   /** Roles from a pool apply to the pool's members but do not propagate further. */
@@ -333,6 +340,7 @@ function poolsByPath(config: UserConfigView): ReadonlyMap<string, readonly strin
   for (const [id, pool] of config.pools) {
     for (const vmid of pool.vms) addTo(result, `/vms/${vmid}`, id);
     for (const storage of pool.storages) addTo(result, `/storage/${storage}`, id);
+    for (const path of networkPathsOf(pool)) addTo(result, path, id);
   }
   return result;
 }

@@ -9,12 +9,14 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, readUserConfig } from './access-documents.ts';
 import { authorizePrivilegeChange } from './delegation.ts';
 import { privilegesOnPath } from './permissions.ts';
+import { anyVlanPath, coveredAclPaths, networkPathsOf } from './pool-networks.ts';
 import type { Pool, UserConfig, UserConfigView } from './user-config.ts';
 
 export interface PoolChange {
   readonly comment?: string | undefined;
   readonly vms: readonly number[];
   readonly storages: readonly string[];
+  readonly networks?: readonly string[];
   /** Removes the listed guests and storages instead of adding them. */
   readonly remove: boolean;
   /** Allows moving a guest that already belongs to another pool. */
@@ -67,6 +69,7 @@ export async function changePool(
     if (change.comment !== undefined) pool.comment = change.comment;
     if (change.remove) removeMembers(pool, id, change);
     else addMembers(config, id, change, authorizeMoveFrom);
+    changeNetworks(pool, id, change);
     authorizeMemberChange(before, { ...config }, author, change);
   });
 }
@@ -79,9 +82,13 @@ function authorizeMemberChange(
   before: UserConfigView,
   after: UserConfigView,
   author: string,
-  { vms, storages }: PoolChange,
+  { vms, storages, networks = [] }: PoolChange,
 ): void {
-  const paths = [...vms.map((vmid) => `/vms/${vmid}`), ...storages.map((storage) => `/storage/${storage}`)];
+  const paths = [
+    ...vms.map((vmid) => `/vms/${vmid}`),
+    ...storages.map((storage) => `/storage/${storage}`),
+    ...networks.flatMap((member) => coveredAclPaths(before, member)),
+  ];
   const pathsToCheck = paths.filter(
     (path) => !privilegesOnPath(before, author, path).set.has('Permissions.Modify'),
   );
@@ -92,6 +99,18 @@ function authorizeMemberChange(
   ]);
   for (const path of pathsToCheck)
     for (const subject of subjects) authorizePrivilegeChange(before, after, author, subject, path);
+}
+
+function changeNetworks(pool: Pool, id: string, { networks = [], remove }: PoolChange): void {
+  const members = new Set(pool.networks);
+  for (const network of networks) {
+    if (!remove) members.add(network);
+    else if (!members.delete(network))
+      throw new ParameterError({
+        network: msg('sdnConfig.notInPool')`network '${network}' is not in pool '${id}'`,
+      });
+  }
+  pool.networks = [...members].sort();
 }
 
 function removeMembers(pool: Pool, id: string, { vms, storages }: PoolChange): void {
@@ -198,9 +217,15 @@ export function poolOf(config: UserConfigView, vmid: number): string | undefined
   return undefined;
 }
 
-/** Returns the pools that contain the guest or storage at the given ACL path. */
+/** Returns the pools that contain the guest, storage or network at the given ACL path. */
 export function poolsContaining(config: UserConfigView, path: string): string[] {
   const [, kind, id] = path.split('/');
+  if (kind === 'sdn')
+    return [...config.pools]
+      .filter(([, pool]) =>
+        networkPathsOf(pool).some((member) => member === path || member === anyVlanPath(path)),
+      )
+      .map(([pool]) => pool);
   if (id === undefined || (kind !== 'vms' && kind !== 'storage')) return [];
   return [...config.pools]
     .filter(([, pool]) => (kind === 'vms' ? pool.vms.has(Number(id)) : pool.storages.has(id)))

@@ -18,6 +18,7 @@ export function formatUserConfig(config: UserConfigView): string {
         encode(pool.comment),
         vms.join(','),
         list(pool.storages),
+        ...(pool.networks?.length || pool.laterFields ? [(pool.networks ?? []).join(',')] : []),
         ...later(pool.laterFields),
       );
     }),

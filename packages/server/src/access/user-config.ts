@@ -5,7 +5,7 @@
  *     user:<user@realm>:<enable>:<expire>:<firstname>:<lastname>:<email>:<comment>:<keys>:
  *     token:<user@realm>!<id>:<expire>:<privsep>:<comment>:
  *     group:<id>:<users>:<comment>:
- *     pool:<id>:<comment>:<vmids>:<storages>:
+ *     pool:<id>:<comment>:<vmids>:<storages>:<networks>:
  *     role:<id>:<privileges>:
  *     acl:<propagate>:<path>:<users, @groups, tokens>:<roles>:
  *
@@ -56,6 +56,8 @@ export interface Pool extends Extensible {
   comment: string;
   vms: Set<number>;
   storages: Set<string>;
+  /** See pool-networks.ts. */
+  networks?: readonly string[];
 }
 
 /** Maps each role to its propagate flag. */
@@ -313,10 +315,10 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     return undefined;
   },
 
-  pool(config, [id = '', comment, vms = '', storages = '', ...later], report) {
+  pool(config, [id = '', comment, vms = '', storages = '', networks = '', ...later], report) {
     if (checkFormat('pve-poolid', id) !== undefined || id === '')
       return msg('config.accessInvalidPool')`invalid pool id`;
-    const pool = config.pools.get(id) ?? { comment: '', vms: new Set(), storages: new Set() };
+    const pool: Pool = config.pools.get(id) ?? { comment: '', vms: new Set(), storages: new Set() };
     const others = [...config.pools.values()].filter((other) => other !== pool);
     const taken = new Set<number>();
     for (const vmid of splitList(vms)) {
@@ -332,6 +334,7 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     config.pools.set(id, {
       ...pool,
       comment: decode(comment) || pool.comment,
+      ...(networks ? { networks: [...new Set([...(pool.networks ?? []), ...splitList(networks)])] } : {}),
       ...extension(later),
     });
     return undefined;

@@ -19,6 +19,7 @@ import { firstBinaryLine } from './file-content.ts';
 import { firewallFields, firewallProblems } from './firewall-problems.ts';
 import { guestProblems } from './guest-problems.ts';
 import { type Fields, type FileProblem, optionProblems } from './option-problems.ts';
+import { sdnFormat } from './sdn-formats.ts';
 import { secretFileChecks } from './secret-problems.ts';
 import { sectionFormats } from './section-formats.ts';
 import { sectionProblems } from './section-problems.ts';
@@ -40,7 +41,7 @@ const textChecks: Partial<Record<DocumentName, Check>> = {
 function checkOf(path: string): Check | undefined {
   const guest = parseGuestPath(path);
   if (guest) return (text) => guestProblems(guest.type, guest.vmid, text);
-  const format = sectionFormats.get(path);
+  const format = sectionFormats.get(path) ?? sdnFormat(path);
   if (format) return (text) => sectionProblems(format, text);
   const { name, kind } = identifyDocument(path);
   const inspect = kind?.inspect;

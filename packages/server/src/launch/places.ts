@@ -3,6 +3,7 @@ import { readUserConfig } from '../access/access-documents.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { bridges } from '../network/bridge.ts';
+import { bridgeAclPath } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { contentOf, isForNode, isOn } from '../storage/storage-config.ts';
@@ -42,7 +43,7 @@ export async function usableStorages(
 }
 
 /** Bridges of other programs, and those that the node creates for a VLAN or a firewall. */
-const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr)|\dv\d+$/;
+const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr|z_|vrfbr_)|\dv\d+$/;
 
 /** The NAT bridge comes first, because it is the only one that is known to have DHCP. */
 export async function usableBridges(services: GuestServices, caller: Caller): Promise<string[]> {
@@ -51,6 +52,6 @@ export async function usableBridges(services: GuestServices, caller: Caller): Pr
     .map(({ name }) => name)
     .filter((name) => name !== nat && !internalBridge.test(name));
   return [...(nat ? [nat] : []), ...others.sort()].filter((name) =>
-    caller.can(`/sdn/zones/localnetwork/${name}`, ['SDN.Use']),
+    caller.can(bridgeAclPath(services.store, name), ['SDN.Use']),
   );
 }

@@ -63,7 +63,7 @@ export async function planLaunch(
   authorize('VM.Allocate', 'VM.PowerMgmt');
   if (pool !== undefined) assertPoolExists(services.store, pool);
   authorizeAllocateSpace(caller, request.storage);
-  authorizeBridgeUse(caller, request);
+  authorizeBridgeUse(services.store, caller, request);
   if (request['forward-ssh']) caller.authorize(`/nodes/${request.node}`, ['Sys.Modify']);
 
   const offer = await requireOffer(services, caller, request.image, request.container === true);
@@ -184,7 +184,7 @@ async function planNetwork(
       )`No bridge is available to you on this node. Ask an administrator for a bridge, and for SDN.Use on it.`,
     );
   const bridge = existing ?? freeBridgeName();
-  authorizeBridgeUse(caller, { bridge, tag: request.tag });
+  authorizeBridgeUse(services.store, caller, { bridge, tag: request.tag });
   return { bridge, isNew: existing === undefined };
 }
 

@@ -3,7 +3,7 @@ import { authorizeBridgeUse, type BridgePort } from './bridge-access.ts';
 
 const checkedPaths = (port: BridgePort) => {
   const paths: string[] = [];
-  authorizeBridgeUse({ authorize: (path) => void paths.push(path) }, port);
+  authorizeBridgeUse({ get: () => undefined }, { authorize: (path) => void paths.push(path) }, port);
   return paths.map((path) => path.replace('/sdn/zones/localnetwork/', ''));
 };
 

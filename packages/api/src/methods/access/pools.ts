@@ -28,14 +28,22 @@ const Members = Type.Array(
   ),
 );
 
+const networks = Optional(Type.Array(Type.String(), { description: 'Networks in the pool (extension).' }));
+
 const changes = {
   comment: comment(),
   vms: Optional(Format('pve-vmid-list', { description: 'VMIDs of guests to add.' })),
   storage: Optional(Format('pve-storage-id-list', { description: 'Storages to add.' })),
+  network: Optional(
+    Format('pve-pool-network-list', {
+      description:
+        'Networks to add: `vnet/ZONE/VNET`, followed by `/TAG` for one VLAN or `/*` for all VLANs.',
+    }),
+  ),
   delete: Optional(
     Type.Boolean({
       default: false,
-      description: 'Remove the given guests and storages instead of adding them.',
+      description: 'Remove the given members instead of adding them.',
     }),
   ),
   'allow-move': Optional(
@@ -58,7 +66,12 @@ export const poolList = defineMethod({
     type: Optional(Enum(memberType.enum, { requires: 'poolid', description: memberType.description })),
   }),
   returns: Type.Array(
-    Type.Object({ poolid: Type.String(), comment: Optional(Type.String()), members: Optional(Members) }),
+    Type.Object({
+      poolid: Type.String(),
+      comment: Optional(Type.String()),
+      members: Optional(Members),
+      networks,
+    }),
   ),
   permission: { user: 'all' },
   cli: { command: 'pveum pool list', columns: ['poolid', 'comment'] },
@@ -110,7 +123,7 @@ export const poolRead = defineMethod({
     poolid: poolId(),
     type: Optional(Enum(memberType.enum, { description: memberType.description })),
   }),
-  returns: Type.Object({ comment: Optional(Type.String()), members: Members }),
+  returns: Type.Object({ comment: Optional(Type.String()), members: Members, networks }),
   permission: { perm: '/pool/{poolid}', privs: ['Pool.Audit'] },
 });
 

@@ -61,6 +61,7 @@ import { qemuConsoleHandlers } from './qemu/qemu-consoles.ts';
 import { qemuMigrationCheckHandler } from './qemu/qemu-migration.ts';
 import type { QemuDaemonServices } from './qemu/services.ts';
 import { spiceHandlers } from './qemu/spice.ts';
+import { sdnConfigHandlers } from './sdn/config.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
@@ -112,6 +113,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   firewallDiagnosticHandlers(table, services);
   notificationHandlers(table, services);
   poolHandlers(table, services);
+  sdnConfigHandlers(table, services);
   bulkIndexHandlers(table);
   haHandlers(table, services);
   qemuMigrationCheckHandler(table, services);

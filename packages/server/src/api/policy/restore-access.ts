@@ -109,7 +109,7 @@ function authorizeRestoredConfig(
 ): void {
   const driver = guestDrivers[type];
   const properties = { ...backup, ...target.changes };
-  driver.permissions.authorizeDevices(call, properties);
+  driver.permissions.authorizeDevices(services, call, properties);
   driver.permissions.authorizeRestore?.(call, properties);
   const storageIds = targetStorages(type, backup, target);
   if (target.storage === undefined) assertStoragesExist(services, storageIds);

@@ -230,7 +230,7 @@ export interface PermissionRules {
   ): void;
   authorizeChange(services: GuestServices, caller: Caller, vmid: number, change: ConfigChange): void;
   /** Checks the bridges and host devices in the config of a cloned or restored guest. */
-  authorizeDevices(caller: Caller, properties: ConfigProperties): void;
+  authorizeDevices(services: GuestServices, caller: Caller, properties: ConfigProperties): void;
   /** Checks what else a guest that is restored with this config requires. */
   authorizeRestore?(caller: Caller, properties: ConfigProperties): void;
 }

@@ -113,7 +113,7 @@ function authorizeOptions(
       const before = present[key];
       if (before !== undefined) authorizeVolume(services, caller, key, before, attached);
     } else if (key === 'features') authorizeFeatures(text, unprivileged);
-    else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(caller, key, text);
+    else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(services, caller, key, text);
   }
 }
 
@@ -163,13 +163,17 @@ function authorizeFeatures(text: string, unprivileged: boolean): void {
   );
 }
 
-const authorizeLxcNetDevice = (caller: Caller, key: string, text: string): void =>
-  authorizeBridgeUse(caller, parseNetDevice(key, text));
+const authorizeLxcNetDevice = (services: GuestServices, caller: Caller, key: string, text: string): void =>
+  authorizeBridgeUse(services.store, caller, parseNetDevice(key, text));
 
 /** Checks that the caller may use the bridges of a restored container. */
-export function authorizeLxcNetDevices(caller: Caller, properties: Readonly<Record<string, string>>): void {
+export function authorizeLxcNetDevices(
+  services: GuestServices,
+  caller: Caller,
+  properties: Readonly<Record<string, string>>,
+): void {
   for (const [key, text] of Object.entries(properties))
-    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(caller, key, text);
+    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(services, caller, key, text);
 }
 
 export const containerPermissions: PermissionRules = {

@@ -181,7 +181,7 @@ function authorizeOptions(
       authorizeVolume(services, caller, key, text, attached);
       const drive = parseDrive(key, text);
       if (refersToVolume(drive)) authorizeForeignVolume(caller, drive.file, guest.vmid);
-    } else if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
+    } else if (/^net\d+$/.test(key)) authorizeBridge(services, caller, text);
     else if (key === 'vmstatestorage') caller.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
     // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
     else if (key === 'cicustom')
@@ -251,10 +251,14 @@ function authorizeSourceVolume(services: GuestServices, caller: Caller, volid: s
  * Checks permissions for the host devices and networks of a copied VM. They need the same permissions as in a
  * new VM.
  */
-export function authorizeVmDevices(caller: Caller, properties: Readonly<Record<string, string>>): void {
+export function authorizeVmDevices(
+  services: GuestServices,
+  caller: Caller,
+  properties: Readonly<Record<string, string>>,
+): void {
   if (caller.isRoot) return;
   for (const [key, text] of Object.entries(properties)) {
-    if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
+    if (/^net\d+$/.test(key)) authorizeBridge(services, caller, text);
     else if (isMappable(key)) {
       if (privilegeFor(key, text) === 'root') throw onlyRoot(key);
       authorizeMapping(caller, key, text);
@@ -273,8 +277,8 @@ function authorizeMapping(caller: Caller, key: string, text: string): void {
 const onlyRoot = (key: string) =>
   new RyokanError('forbidden', msg('access.rootOption')`only root can set '${key}' config`);
 
-const authorizeBridge = (caller: Caller, text: string): void =>
-  authorizeBridgeUse(caller, parsePropertyString(qemuNetFields, text));
+const authorizeBridge = (services: GuestServices, caller: Caller, text: string): void =>
+  authorizeBridgeUse(services.store, caller, parsePropertyString(qemuNetFields, text));
 
 export const vmPermissions: PermissionRules = {
   authorizeCreate: authorizeVmCreate,

@@ -53,7 +53,7 @@ export async function grantTemplateUse(
       tag: Number(option('tag')) || undefined,
       trunks: option('trunks'),
     };
-    authorizeBridgeUse({ authorize: (path) => void grants.set(path, 'PVESDNUser') }, port);
+    authorizeBridgeUse(services.store, { authorize: (path) => void grants.set(path, 'PVESDNUser') }, port);
   }
   // With propagation, a permission on a bridge would open all of its VLANs.
   for (const [path, roles] of grants)

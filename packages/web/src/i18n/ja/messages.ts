@@ -44,6 +44,7 @@ import { reclaim } from './messages/reclaim.ts';
 import { recovery } from './messages/recovery.ts';
 import { remote } from './messages/remote.ts';
 import { replication } from './messages/replication.ts';
+import { sdnConfig } from './messages/sdn-config.ts';
 import { selftest } from './messages/selftest.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
@@ -99,6 +100,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...mapping,
   ...console,
   ...quota,
+  ...sdnConfig,
   ...reclaim,
   ...recovery,
   ...snapshot,

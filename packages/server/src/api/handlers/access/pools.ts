@@ -15,10 +15,14 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
+import { coveredAclPaths } from '../../../access/pool-networks.ts';
 import { changePool, createPool, removePool, requirePool } from '../../../access/pools.ts';
 import type { Pool, View } from '../../../access/user-config.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { updateQuota } from '../../../guests/core/quota/quotas.ts';
+import { readPendingConfig } from '../../../network/sdn/config/documents.ts';
+import { missingObject } from '../../../network/sdn/config/problem.ts';
+import { findById } from '../../../network/sdn/model.ts';
 import { type ResourceRow, rowVisibleTo } from '../../../status/resources.ts';
 import { authorizePermissionChange } from '../../authorize.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -42,11 +46,11 @@ export function poolHandlers(table: HandlerTable, services: DaemonServices): voi
     }
     call.authorize(`/pool/${poolid}`, audit);
     const pool = requirePool(readUserConfig(store), poolid);
-    return [{ poolid, ...commentOf(pool), members: members(pool, type, call) }];
+    return [{ poolid, ...commentOf(pool), ...networksOf(pool), members: members(pool, type, call) }];
   });
   table.on(poolRead, ({ poolid, type }, call) => {
     const pool = requirePool(readUserConfig(store), poolid);
-    return { ...commentOf(pool), members: members(pool, type, call) };
+    return { ...commentOf(pool), ...networksOf(pool), members: members(pool, type, call) };
   });
   table.on(poolCreate, async ({ poolid, comment = '' }, call) => {
     await createPool(store, poolid, comment, call.user);
@@ -76,6 +80,9 @@ type MemberType = NonNullable<ParamsOf<typeof poolRead>['type']>;
 
 const commentOf = ({ comment }: View<Pool>) => (comment === '' ? {} : { comment });
 
+const networksOf = ({ networks = [] }: View<Pool>) =>
+  networks.length > 0 ? { networks: [...networks] } : {};
+
 const hasStorage = ({ storage }: DaemonServices, name: string): boolean =>
   storage.configs().some((config) => config.storage === name);
 
@@ -104,11 +111,18 @@ async function change(
       throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
     }
   }
+  const networks = splitList(params.network ?? '');
+  for (const network of networks) {
+    for (const path of coveredAclPaths(readUserConfig(store), network)) authorizePermissionChange(path, call);
+    const [, zone, vnet] = network.split('/');
+    if (!remove && zone !== 'localnetwork' && findById(readPendingConfig(store).vnets, vnet)?.zone !== zone)
+      throw new RyokanError('not-found', missingObject('vnets', `${zone}/${vnet}`));
+  }
   const authorizeRemovalFromPool = (pool: string) => call.authorize(`/pool/${pool}`, ['Pool.Allocate']);
   await changePool(
     store,
     poolid,
-    { comment, vms, storages, remove, allowMove },
+    { comment, vms, storages, networks, remove, allowMove },
     call.user,
     authorizeRemovalFromPool,
   );

@@ -24,7 +24,7 @@ export function cloneHandlers(table: HandlerTable, services: Services): void {
       async check(params, call) {
         const { newid, pool } = params;
         authorizePoolUse(services, call, pool);
-        authorizeClone(call, driver, await planClone(services, driver, params));
+        authorizeClone(services, call, driver, await planClone(services, driver, params));
         await authorizeVmidUse(services, call, newid);
         await claimGuest(store, driver.type, settings.node, newid, call.user, driver.cloning.claimLock, pool);
         return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
@@ -45,6 +45,7 @@ export function cloneHandlers(table: HandlerTable, services: Services): void {
  * see its contents.
  */
 function authorizeClone(
+  services: Services,
   call: Call,
   driver: GuestDriver,
   { full, copies, disks, properties }: ClonePlan,
@@ -53,5 +54,5 @@ function authorizeClone(
     ? copies.map((copy) => copy.storage)
     : disks.map((disk) => parseVolumeId(disk.volid).storage);
   authorizeAllocateSpace(call, ...storages, properties.vmstatestorage);
-  driver.permissions.authorizeDevices(call, properties);
+  driver.permissions.authorizeDevices(services, call, properties);
 }

@@ -64,6 +64,9 @@ const oneType = (type: string, fields: Fields, ...required: string[]) => ({
 const withSuffix = (types: Kind['types'], suffix: string): Kind['types'] =>
   Object.fromEntries(Object.entries(types).map(([type, options]) => [`${type}${suffix}`, options]));
 
+/** Only the server sets an `internal` option. This one limits the addresses that `url` may resolve to. */
+const reach = { 'url-reach': Type.String({ internal: true }) };
+
 export const kinds: Readonly<Record<KindName, Kind>> = {
   zones: {
     label: 'zone',
@@ -145,14 +148,14 @@ export const kinds: Readonly<Record<KindName, Kind>> = {
     label: 'ipam',
     path: catalog.sdnIpams.path(),
     id: IpamId(),
-    fields: ipamFields,
+    fields: { ...ipamFields, ...reach },
     types: ipamOptions,
   },
   dns: {
     label: 'dns',
     path: catalog.sdnDns.path(),
     id: DnsId(),
-    ...oneType('powerdns', dnsFields, 'url', 'key'),
+    ...oneType('powerdns', { ...dnsFields, ...reach }, 'url', 'key'),
   },
 };
 

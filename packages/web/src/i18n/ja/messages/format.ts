@@ -31,6 +31,7 @@ export const format = {
   'format.nodeName': 'ノード名',
   'format.numberOfAddressBits': 'アドレスのビット数 (host または 8〜64)',
   'format.parentInPath': 'パスに「..」は使用できません。',
+  'format.poolNetwork': 'ネットワーク (例: vnet/ZONE/VNET)',
   'format.poolName': 'プール名',
   'format.privilege': '権限名',
   'format.realm': 'レルム名',

@@ -1,0 +1,161 @@
+/** Transactions on the SDN configuration: edits, the lock, rollback and the record of an apply. */
+import { randomUUID } from 'node:crypto';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import { scanSections } from '../../../config-store/documents/section-document.ts';
+import { type ConfigStore, ConflictError, queueUpdate, type Write } from '../../../config-store/store.ts';
+import type { PendingConfig, RunningConfig } from '../model.ts';
+import type { Host } from './cluster-rules.ts';
+import { formatRunningConfig, pendingWrites, readPendingConfig, readRunningConfig } from './documents.ts';
+import { kinds } from './kinds.ts';
+import { pendingChanges } from './pending.ts';
+import { describeProblem, type SdnProblem } from './problem.ts';
+import { sdnProblems } from './validate.ts';
+
+export interface SdnEdit {
+  readonly author: string;
+  readonly lockToken?: string | undefined;
+}
+
+interface FinalEdit extends SdnEdit {
+  /** True by default. */
+  readonly releaseLock?: boolean | undefined;
+}
+
+const lockPath = catalog.sdnLock.path();
+const runningPath = catalog.sdnRunning.path();
+const filePaths = [...new Set(Object.values(kinds).map(({ path }) => path))];
+const maxAttempts = 50;
+
+/** Rules span the files, so a concurrent change to any of them repeats `plan`. */
+function transact(store: ConfigStore, author: string, plan: () => readonly Write[]): Promise<void> {
+  return queueUpdate(store, lockPath, async () => {
+    for (let attempt = 1; ; attempt++) {
+      const conditions = [lockPath, runningPath, ...filePaths].map((path) => ({
+        path,
+        revision: store.get(path)?.revision ?? 0,
+      }));
+      try {
+        await store.commit(conditions, plan(), { author });
+        return;
+      } catch (error) {
+        if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
+      }
+    }
+  });
+}
+
+const storedToken = (store: ConfigStore): string | undefined => store.get(lockPath)?.text.trim();
+export const isSdnLocked = (store: ConfigStore): boolean => storedToken(store) !== undefined;
+
+export function assertLockToken(store: ConfigStore, lockToken: string | undefined): void {
+  if (isSdnLocked(store) && storedToken(store) !== lockToken)
+    throw new RyokanError(
+      'locked',
+      msg(
+        'sdnConfig.locked',
+      )`invalid lock token provided! The SDN configuration is locked. Pass the token, or release the lock with 'pvesh delete /cluster/sdn/lock --force 1'`,
+    );
+}
+
+const releaseWrites = (store: ConfigStore, { lockToken, releaseLock = true }: FinalEdit): Write[] =>
+  releaseLock && lockToken !== undefined && storedToken(store) === lockToken
+    ? [{ path: lockPath, text: null }]
+    : [];
+
+const isError = ({ severity }: SdnProblem): boolean => severity === 'error';
+const identify = ({ kind, id, option, text }: SdnProblem): string => [kind, id, option, text.id].join(' ');
+
+/**
+ * Edits the pending configuration and returns the warnings that the edit causes. Only new errors refuse it, so that
+ * those of an edited file can be corrected one at a time. `edit` may run more than once.
+ */
+export async function changeSdn(
+  store: ConfigStore,
+  { author, lockToken, host }: SdnEdit & { readonly host?: Host | undefined },
+  edit: (config: PendingConfig) => PendingConfig,
+): Promise<Text[]> {
+  let added: SdnProblem[] = [];
+  await transact(store, author, () => {
+    assertLockToken(store, lockToken);
+    const previous = readPendingConfig(store);
+    const next = edit(previous);
+    const known = new Set(sdnProblems(store, previous, host).map(identify));
+    added = sdnProblems(store, next, host).filter((problem) => !known.has(identify(problem)));
+    const errors = added
+      .filter(isError)
+      .map((problem) => [problem.option, describeProblem(problem)] as const);
+    if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));
+    return pendingWrites(store, previous, next);
+  });
+  return added.map(describeProblem);
+}
+
+export async function lockSdn(store: ConfigStore, author: string, allowPending = false): Promise<string> {
+  const token = randomUUID();
+  await transact(store, author, () => {
+    assertLockToken(store, undefined);
+    if (!allowPending && pendingChanges(store).length > 0)
+      throw new RyokanError(
+        'state',
+        msg(
+          'sdnConfig.hasPending',
+        )`configuration has pending changes. Apply or discard them, or set allow-pending`,
+      );
+    return [{ path: lockPath, text: token }];
+  });
+  return token;
+}
+
+export const unlockSdn = (store: ConfigStore, { author, lockToken }: SdnEdit, force = false): Promise<void> =>
+  transact(store, author, () => {
+    if (!force) assertLockToken(store, lockToken);
+    return [{ path: lockPath, text: null }];
+  });
+
+/** Resets the files to the running configuration. */
+export const rollBackSdn = (store: ConfigStore, edit: FinalEdit): Promise<void> =>
+  transact(store, edit.author, () => {
+    assertLockToken(store, edit.lockToken);
+    const pending = readPendingConfig(store);
+    return [
+      ...pendingWrites(store, pending, { ...pending, ...readRunningConfig(store) }),
+      ...releaseWrites(store, edit),
+    ];
+  });
+
+/** Returns the pending configuration as the next running one, or throws if it must not be applied. Writes nothing. */
+export function prepareApply(store: ConfigStore, lockToken: string | undefined): RunningConfig {
+  assertLockToken(store, lockToken);
+  const pending = readPendingConfig(store);
+  // An object with a damaged header would otherwise count as deleted.
+  const unreadable = filePaths.flatMap((path) =>
+    scanSections(store.get(path)?.text ?? '')
+      .invalidLines.slice(0, 1)
+      .map((line) => msg('sdnConfig.badLine')`line ${line} of /etc/pve/${path} belongs to no section`),
+  );
+  const errors = [...unreadable, ...sdnProblems(store, pending).filter(isError).map(describeProblem)];
+  if (errors.length > 0)
+    throw new RyokanError(
+      'state',
+      msg(
+        'sdnConfig.notApplied',
+      )`Correct the SDN configuration before you apply it: ${joinTexts(errors.slice(0, 5), '; ')}`,
+    );
+  const { ipams: _ipams, dns: _dns, ...config } = pending;
+  return { ...config, version: readRunningConfig(store).version + 1 };
+}
+
+/** Records the result of `prepareApply` as applied. Edits that were made in the meantime stay pending. */
+export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: FinalEdit): Promise<void> =>
+  transact(store, edit.author, () => {
+    if (readRunningConfig(store).version >= config.version)
+      throw new RyokanError(
+        'conflict',
+        msg(
+          'sdnConfig.appliedMeanwhile',
+        )`Another task has applied the SDN configuration in the meantime. Apply it again`,
+      );
+    return [{ path: runningPath, text: formatRunningConfig(config) }, ...releaseWrites(store, edit)];
+  });

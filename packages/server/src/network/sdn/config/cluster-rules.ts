@@ -1,0 +1,120 @@
+/** Validates the SDN configuration against the guests, nodes and host interfaces that exist. */
+import { overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../../../cluster/members-document.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { interfaces } from '../../bridge.ts';
+import { findById, isOnNode, type SdnConfig } from '../model.ts';
+import { readRunningConfig } from './documents.ts';
+import { routingNodes } from './network-rules.ts';
+import { overlapping, type Problems, problemsOf } from './problem.ts';
+
+/** A node with its interfaces other than VNets. Addresses are in CIDR notation. */
+export interface Host {
+  readonly node: string;
+  readonly links: readonly { readonly name: string; readonly addresses: readonly string[] }[];
+}
+
+export async function readHost(store: ConfigStore, node: string): Promise<Host> {
+  const { vnets } = readRunningConfig(store);
+  const links = (await interfaces())
+    .filter(({ name }) => !findById(vnets, name))
+    .map(({ name, addresses }) => ({
+      name,
+      addresses: addresses.map(({ address, prefix }) => `${address}/${prefix}`),
+    }));
+  return { node, links };
+}
+
+export function* hostProblems(config: SdnConfig, { node, links }: Host): Problems {
+  for (const vnet of config.vnets) {
+    const { error } = problemsOf('vnets', vnet);
+    // This also applies outside the zone's nodes, because the name of a bridge selects its ACL path everywhere.
+    if (links.some(({ name }) => name === vnet.id))
+      yield error(
+        'vnet',
+        msg(
+          'sdnConfig.nameTaken',
+        )`node '${node}' already has an interface named '${vnet.id}'. Choose another name`,
+      );
+    const zone = findById(config.zones, vnet.zone);
+    if (!zone?.bridge || !isOnNode(zone, node)) continue;
+    const vlan = links.find(({ name }) => name === `${zone.bridge}.${zone.tag ?? vnet.tag}`);
+    if (vlan?.addresses.some((address) => !address.startsWith('fe80:')))
+      yield error(
+        'tag',
+        msg(
+          'sdnConfig.hostVlan',
+        )`node '${node}' has an address on ${vlan.name}, which the VNet would make unreachable. Choose another VLAN`,
+      );
+  }
+  const addresses = links.flatMap((link) =>
+    link.addresses.map((cidr) => ({ name: link.name, cidr, network: parseNetwork(cidr) })),
+  );
+  for (const subnet of config.subnets) {
+    const [zone, own] = [findById(config.zones, subnet.zone), parseNetwork(subnet.cidr)];
+    const nodes = zone ? routingNodes(subnet, zone) : undefined;
+    // Hosting providers route single additional addresses that may be in the node's own network.
+    if (!own || own.first === own.last || (nodes !== 'all' && !nodes?.includes(node))) continue;
+    const other = addresses.find(({ network }) => network && overlaps(network, own));
+    if (other)
+      yield problemsOf('subnets', subnet).error(
+        'subnet',
+        overlapping(subnet.cidr, `${other.cidr} (${node}, ${other.name})`),
+      );
+  }
+}
+
+/** Only a warning, because the node may have left or may join later. */
+export function* unknownNodes(store: ConfigStore, config: SdnConfig, ownNode: string): Problems {
+  const known = [ownNode, ...Object.keys(readMembers(store)?.nodes ?? {})];
+  const lists = [
+    ...config.zones.flatMap((zone) =>
+      (['nodes', 'exitnodes'] as const).map((key) => ['zones', zone, key, zone[key]] as const),
+    ),
+    ...config.controllers.flatMap((item) =>
+      (['node', 'nodes'] as const).map((key) => ['controllers', item, key, item[key]] as const),
+    ),
+    ...config.fabricNodes
+      .filter(({ role }) => role !== 'external')
+      .map((item) => ['fabricNodes', item, 'node_id', item.node_id] as const),
+  ];
+  for (const [kind, object, option, list] of lists)
+    for (const node of splitList(list ?? '').filter((name) => !known.includes(name)))
+      yield problemsOf(kind, object).warning(option, msg('node.missing')`node '${node}' does not exist`);
+}
+
+/** Returns the bridges of a guest's current and pending network devices. Snapshots do not count. */
+const bridgesIn = (guestConfig: string): string[] =>
+  guestConfig
+    .split(/^(?=\[)/m)
+    .filter((section) => !/^\[(?!PENDING\])/i.test(section))
+    .flatMap((section) =>
+      [...section.matchAll(/^net\d+:.*?\bbridge=([^,\s]+)/gm)].map(([, name = '']) => name),
+    );
+
+/** Reports the VNets that applying `config` would take away from guests. */
+export function* disconnectedGuests(store: ConfigStore, config: SdnConfig): Problems {
+  const running = readRunningConfig(store);
+  const zoneOf = ({ zones, vnets }: SdnConfig, vnet: string) => findById(zones, findById(vnets, vnet)?.zone);
+  for (const vnet of running.vnets) {
+    const [before, after] = [zoneOf(running, vnet.id), zoneOf(config, vnet.id)];
+    if (!before || (after && after.nodes === before.nodes)) continue;
+    const vmids = [catalog.vmConfig, catalog.containerConfig].flatMap((kind) =>
+      kind.list(store).flatMap(({ path, text }) => {
+        const { node = '', vmid = '' } = kind.match(path) ?? {};
+        const isLost = isOnNode(before, node) && !(after && isOnNode(after, node));
+        return isLost && bridgesIn(text).includes(vnet.id) ? [vmid] : [];
+      }),
+    );
+    if (vmids.length > 0)
+      yield problemsOf('vnets', vnet).error(
+        after ? 'nodes' : 'vnet',
+        msg(
+          'sdnConfig.usedByGuests',
+        )`guests ${vmids.join(', ')} would lose this network. Connect them to another one first`,
+      );
+  }
+}
