@@ -68,6 +68,7 @@ const samples: Record<string, string> = {
   privilege: 'VM.Audit',
   schedule: 'daily',
   vmids: '100',
+  subnet: 'x1-10.0.0.0-24',
 };
 const methods = allMethods().filter(({ transport }) => transport !== 'events');
 
@@ -87,6 +88,8 @@ beforeAll(async () => {
     comment: secret,
   });
   samples.id = 'job1';
+  await admin.call('POST', '/cluster/sdn/zones', { zone: 'x1', type: 'simple' });
+  await admin.call('POST', '/cluster/sdn/vnets', { vnet: 'x1', zone: 'x1', alias: secret });
   for (const userid of ['nobody@pve', 'exact@pve'])
     await admin.call('POST', '/access/users', { userid, password });
   unprivileged = await logIn(node.url, 'nobody@pve', password);

@@ -39,6 +39,8 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'nodes.storage.file-restore.download': backup,
   'storage.content.create': { size: '1M', filename: 'vm-100-disk-9.raw' },
   'launch.create': { image: 'missing', name: 'web' },
+  'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },
+  'cluster.sdn.ipams.status': { ipam: 'pve' },
   'qemu.unlink': { idlist: 'scsi0' },
 };
 
@@ -56,6 +58,9 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   },
   'access.sessionRenew': { status: 200, reason: 'whoever is logged in may stay so' },
   'backup.extractConfig': { status: 403, reason: checkedInHandler },
+  'cluster.sdn.vnets.get': { status: 403, reason: checkedInHandler },
+  'cluster.sdn.subnets.get': { status: 403, reason: checkedInHandler },
+  'cluster.sdn.subnets.list': { status: 403, reason: checkedInHandler },
   'cluster.acme.tos': { status: 400, reason: 'test nodes have no default ACME directory' },
   'lxc.index': { status: 500, reason: 'the sample is no container; what exists is no secret, as with VMs' },
   'lxc.status.index': {

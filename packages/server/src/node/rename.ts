@@ -71,6 +71,12 @@ const references: Readonly<Record<string, string>> = {
   'mapping/pci.cfg': mapEntry,
   'mapping/usb.cfg': mapEntry,
   'mapping/directory.cfg': mapEntry,
+  'sdn/zones.cfg': /^[ \t]+(?:nodes|exitnodes|exitnodes-primary)[ \t](?:.*[,; ])?/.source,
+  'sdn/controllers.cfg': `${nodeProperty}(?:.*[,; ])?`,
+  'sdn/fabrics.cfg': /_node:\s*[\w-]+_|[ ,]node=/.source,
+  'sdn/.running-config':
+    /"(?:nodes?|exitnodes|exitnodes-primary)":"(?:[^"]*,)?|"[\w-]+_(?=[\w-]+":\{"type":"\w+_node")|[",]node=/
+      .source,
   'notifications.cfg': 'exact:hostname=(?:.*,)?',
 };
 

@@ -58,10 +58,12 @@ export function MissingPermissions(props: {
   if (sources.loaded && hasUnseenStorages && sources.storages.length + sources.inactive.length === 0)
     missing.push(t('missing.source', { node }));
   const mayUse = (bridge: string) => can(`/sdn/zones/localnetwork/${bridge}`, 'SDN.Use');
-  const hasVlan = usePathsWith('SDN.Use').some((path) =>
-    network.bridges.some((bridge) => path.startsWith(`/sdn/zones/localnetwork/${bridge}/`)),
+  const hasVlanOrVnet = usePathsWith('SDN.Use').some(
+    (path) =>
+      /^\/sdn\/zones\/(?!localnetwork)/.test(path) ||
+      network.bridges.some((bridge) => path.startsWith(`/sdn/zones/localnetwork/${bridge}/`)),
   );
-  if (network.loaded && !hasVlan && !['*', ...network.bridges].some(mayUse))
+  if (network.loaded && !hasVlanOrVnet && !['*', ...network.bridges].some(mayUse))
     missing.push(t('missing.bridge', { node }));
 
   if (missing.length === 0) return null;

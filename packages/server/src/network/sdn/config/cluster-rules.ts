@@ -90,7 +90,7 @@ export function* unknownNodes(store: ConfigStore, config: SdnConfig, ownNode: st
 const bridgesIn = (guestConfig: string): string[] =>
   guestConfig
     .split(/^(?=\[)/m)
-    .filter((section) => !/^\[(?!PENDING\])/i.test(section))
+    .filter((section) => !/^\[(?!(?:pve:)?pending\])/i.test(section))
     .flatMap((section) =>
       [...section.matchAll(/^net\d+:.*?\bbridge=([^,\s]+)/gm)].map(([, name = '']) => name),
     );
