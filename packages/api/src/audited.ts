@@ -60,7 +60,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'user',
   ],
   ...['api-path-prefix', 'bucket', 'organization', 'otel-path', 'otel-resource-attributes'],
-  ...['alias', 'fingerprint', 'tos_url'],
+  ...['alias', 'display-name', 'fingerprint', 'tos_url'],
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
   ...['auth-id', 'method', 'path-group', 'search', 'service', 'share'],

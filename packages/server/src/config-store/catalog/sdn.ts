@@ -24,6 +24,7 @@ export const sdnDocuments = {
   /** The configuration as of the last apply. */
   sdnRunning: defineDocument({
     path: 'sdn/.running-config',
+    inJoinPreview: true,
     ...sdn,
     file: 'read-only',
     schema: Type.Object({

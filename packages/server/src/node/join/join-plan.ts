@@ -20,6 +20,7 @@ import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
 import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import { acmeJoinNotes } from '../certificates/acme/join.ts';
+import { planNetworks } from './documents/networks.ts';
 import { realmNotes } from './documents/realms.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 import { renameStorageInOption, retentionConflict } from './joined-backups.ts';
@@ -65,7 +66,8 @@ export interface PlanParts {
 
 export function planJoin(parts: PlanParts): JoinPlan {
   const { node, own, cluster } = parts;
-  const blockers: Text[] = cephJoinBlockers(parts);
+  const networks = planNetworks(parts);
+  const blockers: Text[] = [...cephJoinBlockers(parts), ...networks.blockers];
   const conflicts: Text[] = [];
   const notes: Text[] = [];
   if (readMembers(cluster)?.witness?.name === node)
@@ -99,6 +101,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
   notes.push(
     ...acmeJoinNotes(parts),
     ...realmNotes(parts),
+    ...networks.notes,
     ...datacenterNotes(parts),
     ...widenedAccessNotes(parts, renames),
   );

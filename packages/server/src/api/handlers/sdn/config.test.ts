@@ -291,3 +291,10 @@ test.each([
   await call(poolUpdate, { ...member, delete: 1 });
   expect(seesBridge(store, bob, 'net2')).toBe(false);
 });
+
+test('applies an existing file with host bits in a subnet, and warns about it', async () => {
+  const { call, write, apply } = await setUp();
+  await write('sdn/subnets.cfg', 'subnet: home-10.0.0.1-24\n\tvnet net1\n\tgateway 10.0.0.1\n');
+  await apply();
+  expect(await call(sdnPending)).toMatchObject({ changes: [], problems: [{ severity: 'warning' }] });
+});

@@ -82,6 +82,9 @@ export async function describePending({ store, settings }: Services, call: Call)
     changes: pendingChanges(store).filter(isVisible),
     problems: sdnProblems(store, pending, host)
       .filter(isVisible)
-      .map(({ text, ...problem }) => ({ ...problem, ...withTexts({ message: text }) })),
+      .map(({ text, refusesEdit: _refusesEdit, ...problem }) => ({
+        ...problem,
+        ...withTexts({ message: text }),
+      })),
   };
 }

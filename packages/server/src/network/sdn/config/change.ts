@@ -84,7 +84,7 @@ export async function changeSdn(
     const known = new Set(sdnProblems(store, previous, host).map(identify));
     added = sdnProblems(store, next, host).filter((problem) => !known.has(identify(problem)));
     const errors = added
-      .filter(isError)
+      .filter((problem) => isError(problem) || problem.refusesEdit)
       .map((problem) => [problem.option, describeProblem(problem)] as const);
     if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));
     return pendingWrites(store, previous, next);

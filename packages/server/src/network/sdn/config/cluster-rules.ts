@@ -6,7 +6,7 @@ import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { interfaces } from '../../bridge.ts';
-import { findById, isOnNode, type SdnConfig } from '../model.ts';
+import { findById, isOnNode, type SdnConfig, type Vnet } from '../model.ts';
 import { readRunningConfig } from './documents.ts';
 import { routingNodes } from './network-rules.ts';
 import { overlapping, type Problems, problemsOf } from './problem.ts';
@@ -95,8 +95,11 @@ const bridgesIn = (guestConfig: string): string[] =>
       [...section.matchAll(/^net\d+:.*?\bbridge=([^,\s]+)/gm)].map(([, name = '']) => name),
     );
 
-/** Reports the VNets that applying `config` would take away from guests. */
-export function* disconnectedGuests(store: ConfigStore, config: SdnConfig): Problems {
+/** Returns the VNets that applying `config` would take away from guests. */
+export function* lostVnets(
+  store: Pick<ConfigStore, 'get' | 'list'>,
+  config: SdnConfig,
+): Iterable<{ vnet: Vnet; vmids: number[] }> {
   const running = readRunningConfig(store);
   const zoneOf = ({ zones, vnets }: SdnConfig, vnet: string) => findById(zones, findById(vnets, vnet)?.zone);
   for (const vnet of running.vnets) {
@@ -106,15 +109,19 @@ export function* disconnectedGuests(store: ConfigStore, config: SdnConfig): Prob
       kind.list(store).flatMap(({ path, text }) => {
         const { node = '', vmid = '' } = kind.match(path) ?? {};
         const isLost = isOnNode(before, node) && !(after && isOnNode(after, node));
-        return isLost && bridgesIn(text).includes(vnet.id) ? [vmid] : [];
+        return isLost && bridgesIn(text).includes(vnet.id) ? [Number(vmid)] : [];
       }),
     );
-    if (vmids.length > 0)
-      yield problemsOf('vnets', vnet).error(
-        after ? 'nodes' : 'vnet',
-        msg(
-          'sdnConfig.usedByGuests',
-        )`guests ${vmids.join(', ')} would lose this network. Connect them to another one first`,
-      );
+    if (vmids.length > 0) yield { vnet, vmids };
   }
+}
+
+export function* disconnectedGuests(store: ConfigStore, config: SdnConfig): Problems {
+  for (const { vnet, vmids } of lostVnets(store, config))
+    yield problemsOf('vnets', vnet).error(
+      findById(config.vnets, vnet.id) ? 'nodes' : 'vnet',
+      msg(
+        'sdnConfig.usedByGuests',
+      )`guests ${vmids.join(', ')} would lose this network. Connect them to another one first`,
+    );
 }

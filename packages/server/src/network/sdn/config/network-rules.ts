@@ -117,14 +117,14 @@ function shareNode(a: readonly string[] | 'all', b: readonly string[] | 'all'): 
 function* subnetsProblems(config: SdnConfig): Problems {
   const valid: { subnet: Subnet; network: IpNetwork; nodes: readonly string[] | 'all' }[] = [];
   for (const subnet of config.subnets) {
-    const { error } = problemsOf('subnets', subnet);
+    const { error, mistake } = problemsOf('subnets', subnet);
     const [zone, vnet, network] = [
       findById(config.zones, subnet.zone),
       findById(config.vnets, subnet.vnet),
       parseNetwork(subnet.cidr),
     ];
     if (!network || network.address !== network.first)
-      yield error(
+      yield (network ? mistake : error)(
         'subnet',
         msg(
           'sdnConfig.notNetwork',
@@ -152,16 +152,20 @@ function* subnetsProblems(config: SdnConfig): Problems {
         overlaps(network, own.network) &&
         (subnet.zone === own.subnet.zone || shareNode(nodes, own.nodes)),
     );
-    if (other)
-      yield problemsOf('subnets', own.subnet).error(
-        'subnet',
-        overlapping(own.subnet.cidr, `${other.subnet.cidr} (${other.subnet.vnet})`),
-      );
+    if (!other) continue;
+    const { error, mistake } = problemsOf('subnets', own.subnet);
+    // Separate VRFs still work internally, although their exit node can reach only one of them.
+    const isInOwnVrf =
+      own.subnet.zone !== other.subnet.zone && findById(config.zones, own.subnet.zone)?.type === 'evpn';
+    yield (isInOwnVrf ? mistake : error)(
+      'subnet',
+      overlapping(own.subnet.cidr, `${other.subnet.cidr} (${other.subnet.vnet})`),
+    );
   }
 }
 
 function* addressProblems(subnet: Subnet, network: IpNetwork): Problems {
-  const { error } = problemsOf('subnets', subnet);
+  const { error, mistake } = problemsOf('subnets', subnet);
   const gateway = parseIp(subnet.gateway ?? '');
   // The gateway of a single routed address is necessarily outside it.
   if (
@@ -169,7 +173,10 @@ function* addressProblems(subnet: Subnet, network: IpNetwork): Problems {
     !contains(network, gateway) &&
     (network.first !== network.last || gateway.family !== network.family)
   )
-    yield error('gateway', outside(formatIp(gateway), subnet.cidr));
+    yield (gateway.family === network.family ? mistake : error)(
+      'gateway',
+      outside(formatIp(gateway), subnet.cidr),
+    );
   if (
     gateway &&
     network.family === 4 &&

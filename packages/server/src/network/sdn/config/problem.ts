@@ -10,12 +10,22 @@ export interface SdnProblem {
   /** The API parameter to correct. */
   readonly option: string;
   readonly text: Text;
+  /** Marks a warning about a mistake that existing files may have, but that an edit must not introduce. */
+  readonly refusesEdit?: true;
 }
 
 export type Problems = Iterable<SdnProblem>;
 
 export const problemsOf = (kind: KindName, { id }: SdnObject) => ({
   error: (option: string, text: Text): SdnProblem => ({ severity: 'error', kind, id, option, text }),
+  mistake: (option: string, text: Text): SdnProblem => ({
+    severity: 'warning',
+    kind,
+    id,
+    option,
+    text,
+    refusesEdit: true,
+  }),
   warning: (option: string, text: Text): SdnProblem => ({ severity: 'warning', kind, id, option, text }),
 });
 

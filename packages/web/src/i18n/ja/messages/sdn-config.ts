@@ -53,4 +53,8 @@ export const sdnConfig = {
   'sdnConfig.fixedProtocol':
     'ファブリック「{0}」は {1} を使っています。別のプロトコルを使うには、新しいファブリックを作成してください',
   'sdnConfig.notInPool': 'ネットワーク「{0}」はプール「{1}」に含まれていません',
+  'sdnConfig.joinBlocked':
+    'ゲスト {0} が使っている VNet「{1}」は、参加後のこのノードには存在しません。クラスタ側で作成して適用するか、ゲストをシャットダウンしてください',
+  'sdnConfig.joinReplaces':
+    'VNet は引き継がれません: {0}。参加後、ゲストはクラスタにある同名の VNet を使います。足りないものは作成し直してください',
 };
