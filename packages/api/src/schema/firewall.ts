@@ -166,7 +166,7 @@ export const referenceRow = Type.Object({
   type: Enum(['alias', 'ipset']),
   name: Type.String(),
   ref: Type.String({ description: 'Reference for use in rules.' }),
-  scope: Type.String({ description: 'dc: the datacenter; guest: this guest.' }),
+  scope: Type.String({ description: 'dc: the datacenter; guest: this guest; sdn: generated.' }),
   comment: Optional(Type.String()),
 });
 

@@ -1,5 +1,10 @@
 /** Finds the lines of a firewall file that have no effect, whether or not the firewall is enabled. */
-import { clusterFirewall, guestFirewall, nodeFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
+import {
+  clusterFirewall,
+  guestFirewall,
+  nodeFirewall,
+  vnetFirewall,
+} from '@ryokan/api/methods/firewall/firewall.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { normalizeBoolean } from '../config-store/documents/file-text.ts';
@@ -19,6 +24,7 @@ export const firewallFields = {
   cluster: withoutLimits(clusterFirewall.options.set.params.properties),
   node: withoutLimits(nodeFirewall.options.set.params.properties),
   guest: withoutLimits(guestFirewall.options.set.params.properties),
+  vnet: withoutLimits(vnetFirewall.options.set.params.properties),
 } as const;
 
 export function firewallProblems(fields: Fields, text: string): FileProblem[] {

@@ -35,6 +35,7 @@ const textChecks: Partial<Record<DocumentName, Check>> = {
   nodeOptions: (text) => optionFileProblems(nodeConfigSet.params.properties, text),
   clusterFirewall: (text) => firewallProblems(firewallFields.cluster, text),
   nodeFirewall: (text) => firewallProblems(firewallFields.node, text),
+  vnetFirewall: (text) => firewallProblems(firewallFields.vnet, text),
   guestFirewall: (text) => firewallProblems(firewallFields.guest, text),
 };
 

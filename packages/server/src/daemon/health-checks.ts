@@ -18,6 +18,7 @@ import type { FirewallWatch } from '../network/firewall/watch.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import { certificateCheck } from '../node/certificates/health.ts';
+import { sdnAddressCheck } from '../node/sdn/address-service.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
 import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
@@ -52,6 +53,7 @@ export function healthChecksOf(
     bridgeCheck,
     certificateCheck(services),
     timeSyncCheck(paths),
+    sdnAddressCheck(store),
     guestConfigCheck(live.guests),
     configFilesCheck(store, settings.node),
     refusedEditsCheck(paths.run),

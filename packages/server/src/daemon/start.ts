@@ -47,6 +47,7 @@ import { recordEvents } from '../node/logs/event-recorder.ts';
 import { reviseRestoredDocuments } from '../node/restore/documents.ts';
 import { keepReplacedKeys } from '../node/restore/keys.ts';
 import { correctRestoredOwners } from '../node/restore/owners.ts';
+import { watchAddresses } from '../node/sdn/address-service.ts';
 import { superviseSelftests } from '../node/selftest/supervisor.ts';
 import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
@@ -163,6 +164,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a
     // guest starts.
     fromComponent('firewall', daemon.firewall),
+    fromStarter('SDN addresses', () => watchAddresses(services)),
     fromStarter('port forwarding', () => watchPortForwards(services)),
     fromStarter('Ceph', () => followCephConfig(services)),
     // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover

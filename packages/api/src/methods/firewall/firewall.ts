@@ -1,4 +1,4 @@
-/** API methods for the firewalls of the datacenter, nodes and guests. */
+/** API methods for the firewalls of the datacenter, nodes, VNets and guests. */
 import { defineMethod } from '../../method.ts';
 import {
   groupName,
@@ -8,6 +8,7 @@ import {
   nodeValueOptions,
   policy,
 } from '../../schema/firewall.ts';
+import { VnetId } from '../../schema/sdn/networks.ts';
 import { Bit, Enum, Node, Null, Texts, type TProperties, Type, Vmid } from '../../schema/types.ts';
 import {
   aliasMethods,
@@ -211,6 +212,33 @@ const clusterTexts = {
 const clusterSwitch = switches({
   ebtables: 'Enable rules on the Ethernet layer, which filter spoofed ARP and MAC addresses. Default: on.',
 });
+
+/** The handlers require SDN.Audit or SDN.Allocate on the VNet for reading, and SDN.Allocate for changes. */
+const vnetLevel = {
+  id: 'cluster.sdn.vnets.firewall',
+  base: '/cluster/sdn/vnets/{vnet}/firewall',
+  params: { vnet: VnetId() },
+  read: { user: 'all' },
+  write: { user: 'all' },
+} as const satisfies Level<TProperties>;
+
+const vnetSwitch = switches({
+  enable: 'Filter the traffic in the VNet, if the firewall is enabled for the datacenter. Default: off.',
+});
+const vnetTexts = {
+  policy_forward: clusterTexts.policy_forward,
+  log_level_forward: nodeValueOptions.log_level_forward,
+};
+
+export const vnetFirewall = {
+  index: index(vnetLevel),
+  options: optionMethods(
+    vnetLevel,
+    { ...vnetSwitch.shown, ...vnetTexts },
+    { ...vnetSwitch.settable, ...vnetTexts },
+  ),
+  rules: ruleMethods(firewallSublevel(vnetLevel, 'rules'), 'a VNet'),
+};
 
 export const clusterFirewall = {
   index: index(clusterLevel),

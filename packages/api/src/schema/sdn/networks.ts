@@ -163,5 +163,9 @@ export const dnsFields = {
   ...serverFields,
   key: credential('API key.'),
   ttl: optionalInteger(0, 2 ** 31 - 1, 'Lifetime of the records in seconds.'),
-  reversemaskv6: optionalInteger(0, 128, 'Prefix length of the IPv6 reverse zones.'),
+  reversemaskv6: optionalInteger(
+    0,
+    128,
+    'Not needed: the longest matching reverse zone on the server is used.',
+  ),
 };

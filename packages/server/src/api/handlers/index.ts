@@ -61,6 +61,7 @@ import { qemuConsoleHandlers } from './qemu/qemu-consoles.ts';
 import { qemuMigrationCheckHandler } from './qemu/qemu-migration.ts';
 import type { QemuDaemonServices } from './qemu/services.ts';
 import { spiceHandlers } from './qemu/spice.ts';
+import { sdnAddressHandlers } from './sdn/addresses.ts';
 import { sdnConfigHandlers } from './sdn/config.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
@@ -114,6 +115,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   notificationHandlers(table, services);
   poolHandlers(table, services);
   sdnConfigHandlers(table, services);
+  sdnAddressHandlers(table, services);
   bulkIndexHandlers(table);
   haHandlers(table, services);
   qemuMigrationCheckHandler(table, services);

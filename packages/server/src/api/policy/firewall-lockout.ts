@@ -4,6 +4,7 @@ import type { FirewallDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall, nodeFirewall, readDocument } from '../../network/firewall/documents.ts';
 import { assertNoLockout } from '../../network/firewall/lock-out.ts';
 import { nodeFacts } from '../../network/firewall/node-facts.ts';
+import { withSdnSets } from '../../network/sdn/ipam/ip-sets.ts';
 import type { DaemonServices } from '../daemon-services.ts';
 
 /**
@@ -21,6 +22,6 @@ export async function reachabilityCheck(
   return (changed) => {
     const cluster = path === clusterFirewall ? changed : readDocument(store, clusterFirewall);
     const document = path === nodePath ? changed : readDocument(store, nodePath);
-    assertNoLockout(cluster, { ...facts, path: nodePath, document }, remote);
+    assertNoLockout(withSdnSets(store, cluster), { ...facts, path: nodePath, document }, remote);
   };
 }

@@ -10,6 +10,19 @@ const objects = Type.Optional(
   Type.Object({ ids: Type.Optional(Type.Record(Type.String(), Type.Object({ type: Type.String() }))) }),
 );
 
+const textOrNull = Type.Optional(Type.Union([Type.String(), Type.Null()]));
+const allocation = Type.Object({
+  mac: textOrNull,
+  hostname: textOrNull,
+  vmid: Type.Optional(Type.Unknown()),
+  gateway: Type.Optional(Type.Unknown()),
+  reserved: Type.Optional(Type.Boolean()),
+});
+const subnetAllocations = Type.Object({ ips: Type.Optional(Type.Record(Type.String(), allocation)) });
+const zoneAllocations = Type.Object({
+  subnets: Type.Optional(Type.Record(Type.String(), subnetAllocations)),
+});
+
 export const sdnDocuments = {
   sdnZones: defineDocument({ path: 'sdn/zones.cfg', ...visible }),
   sdnVnets: defineDocument({ path: 'sdn/vnets.cfg', ...visible }),
@@ -21,6 +34,33 @@ export const sdnDocuments = {
   // As in Proxmox VE, these two contain API keys, so their content is never shown.
   sdnIpams: defineDocument({ path: 'sdn/ipams.cfg', ...sdn }),
   sdnDns: defineDocument({ path: 'sdn/dns.cfg', ...sdn }),
+  vnetFirewall: defineDocument({ path: 'sdn/firewall/{word}.fw', ...visible }),
+  sdnAllocations: defineDocument({
+    path: 'sdn/pve-ipam-state.json',
+    ...sdn,
+    schema: Type.Object({ zones: Type.Optional(Type.Record(Type.String(), zoneAllocations)) }),
+    onDamage: 'refuse',
+  }),
+  /** The records that were sent to IPAM and DNS servers. A node that leaves must not remove those of the cluster. */
+  sdnPublished: defineDocument({
+    path: 'sdn/.published',
+    ...workingState,
+    onLeave: 'drop',
+    onRestore: 'drop',
+    file: 'read-only',
+    schema: Type.Object({
+      records: Type.Array(
+        Type.Object({
+          server: Type.String(),
+          type: Type.String(),
+          name: Type.String(),
+          content: Type.String(),
+          version: Type.String(),
+        }),
+      ),
+    }),
+    onDamage: 'reset',
+  }),
   /** The configuration as of the last apply. */
   sdnRunning: defineDocument({
     path: 'sdn/.running-config',

@@ -10,7 +10,7 @@ import {
 } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { isIP, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, TLSSocket } from 'node:tls';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { networkMatcher, parseIp } from '@ryokan/api/ip-address.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -19,7 +19,7 @@ import { assertEgressAllowed, type EgressPolicy, egressConnectOptions } from './
 import { trustedAuthorities } from './trusted-authorities.ts';
 
 export interface EgressRequest {
-  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT';
+  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Buffer | undefined;
   /** The policy of the user who entered the address (`urlReach`). Store it together with the address. */
@@ -35,6 +35,11 @@ export interface EgressRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
+interface PinnedRequest extends EgressRequest {
+  /** SHA-256 fingerprint that the certificate of an HTTPS server must have. It replaces the usual verification. */
+  readonly fingerprint?: string | undefined;
+}
+
 export interface EgressResponse {
   readonly status: number;
   readonly statusText: string;
@@ -47,7 +52,7 @@ export interface EgressResponse {
  * Resolves for every HTTP status. Rejects with RyokanError 'forbidden' if the policy blocks the address, and
  * with 'failed' otherwise. The error states only the reason, because the URL may contain a secret.
  */
-export async function egressRequest(address: string, request: EgressRequest): Promise<EgressResponse> {
+export async function egressRequest(address: string, request: PinnedRequest): Promise<EgressResponse> {
   const { timeoutMs = 10_000 } = request;
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
@@ -62,7 +67,14 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
   request.signal?.addEventListener('abort', abort);
   try {
     request.signal?.throwIfAborted();
-    return await exchange(await openRequest(url, request, controller.signal), request);
+    const pin = url.protocol === 'https:' ? request.fingerprint : undefined;
+    const outgoing = await openRequest(
+      url,
+      pin ? { ...request, verifyCertificates: false } : request,
+      controller.signal,
+    );
+    if (pin) await verifyFingerprint(outgoing, pin);
+    return await exchange(outgoing, request);
   } catch (cause) {
     if (request.signal?.aborted) throw cause;
     if (controller.signal.aborted) {
@@ -78,6 +90,22 @@ export async function egressRequest(address: string, request: EgressRequest): Pr
     clearTimeout(timer);
     request.signal?.removeEventListener('abort', abort);
   }
+}
+
+/** Must finish before the request is sent, so that its credentials reach only the right server. */
+function verifyFingerprint(outgoing: ClientRequest, expected: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    outgoing.on('error', reject).once('socket', (socket) =>
+      socket.once('secureConnect', () => {
+        const actual = socket instanceof TLSSocket ? socket.getPeerCertificate().fingerprint256 : undefined;
+        if (actual === expected.toUpperCase()) resolve();
+        else
+          outgoing.destroy(
+            Object.assign(new Error('wrong certificate'), { code: 'CERT_FINGERPRINT_MISMATCH' }),
+          );
+      }),
+    );
+  });
 }
 
 /** Opens the request, directly or through the proxy. The caller sends it with `end` and limits its time. */

@@ -7,15 +7,15 @@ import { msg } from '@ryokan/api/text.ts';
 
 /**
  * Where a name is defined: `dc` is the datacenter's firewall config and `guest` the guest's. An unscoped name
- * is looked up in the guest's config first.
+ * is looked up in the guest's config first. `sdn` has the generated IP sets.
  */
-export type Scope = 'dc' | 'guest';
+export type Scope = 'dc' | 'guest' | 'sdn';
 
 export type AddressPart =
   | { readonly kind: 'range'; readonly range: IpRange }
   | { readonly kind: 'alias' | 'ipset'; readonly scope: Scope | undefined; readonly name: string };
 
-const namePattern = /^(?:(dc|guest)\/)?([A-Za-z][\w-]+)$/;
+const namePattern = /^(?:(dc|guest|sdn)\/)?([A-Za-z][\w-]+)$/;
 
 /**
  * Splits a value such as `192.0.2.1,198.51.100.0/24`, `dc/office` or `+guest/blocked` into its parts. Throws

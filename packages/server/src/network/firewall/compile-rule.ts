@@ -50,6 +50,8 @@ export function setRanges(
   const document = documentsOf(names, scope).find(
     (candidate) => sections(candidate, 'ipset', name).length > 0,
   );
+  const generated = !document && (scope ?? 'sdn') === 'sdn' ? names.dc.sdnSet?.(name) : undefined;
+  if (generated) return effectiveRanges(generated, family);
   if (!document)
     throw new RyokanError(
       'parameter',
@@ -67,6 +69,7 @@ export function setRanges(
 }
 
 function documentsOf({ dc, guest }: FirewallNameScope, scope: Scope | undefined): FirewallDocument[] {
+  if (scope === 'sdn') return [];
   const own = guest && scope !== 'dc' ? [guest] : [];
   return scope === 'guest' ? own : [...own, dc];
 }

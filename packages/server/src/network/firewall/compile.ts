@@ -8,6 +8,7 @@
  * As in Proxmox VE, invalid lines and rules are skipped and reported, and all others take effect.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type FirewallVnet, vnetChains } from '../sdn/firewall/compile.ts';
 import { type ChainInput, isEnabled } from './compile-chain.ts';
 import {
   type BridgeFeatures,
@@ -26,6 +27,9 @@ export interface FirewallInput extends ChainInput, BridgeFeatures {
   /** Name of the nftables tables. Each node has its own. */
   readonly table: string;
   readonly guests: readonly FirewallGuest[];
+  readonly vnets?: readonly FirewallVnet[];
+  /** The result of `prepareVnetFilter`. */
+  readonly matchesBridgeNames?: boolean;
   readonly node?: FirewallNode | undefined;
 }
 
@@ -56,6 +60,7 @@ export function compileFirewall(input: FirewallInput): CompiledFirewall {
     compiler.reportLines(0, 'firewall/cluster.fw', input.cluster);
     for (const guest of input.guests) if (isEnabled(guest.document)) compiler.addGuest(guest);
     if (input.node && isNodeEnabled(input.cluster, input.node.document)) compiler.addNode(input.node);
+    compiler.addVnets(input.vnets ?? []);
   }
   return { text: compiler.text(), problems: compiler.problems };
 }
@@ -94,6 +99,17 @@ class Compiler {
     this.#inet = hostChains({ ...this.input, report: this.#reporter(0) }, node);
   }
 
+  addVnets(vnets: readonly FirewallVnet[]): void {
+    for (const { path, document } of vnets) this.reportLines(0, path, document);
+    const { inet, bridge } = vnetChains(
+      { ...this.input, report: this.#reporter(0) },
+      vnets,
+      this.input.matchesBridgeNames,
+    );
+    Object.assign(this.#inet, inet);
+    Object.assign(this.#bridge, bridge);
+  }
+
   /** Reports the lines of a document that could not be parsed. */
   reportLines(vmid: number, path: string, document: FirewallDocument): void {
     const report = this.#reporter(vmid);
@@ -113,7 +129,7 @@ class Compiler {
     return [
       deleteTablesScript(table).trimEnd(),
       ...(Object.keys(inet).length > 0 ? tableLines('inet', table, inet, this.#objects) : []),
-      ...(this.#netDevices.length > 0 ? tableLines('bridge', table, bridge) : []),
+      ...(Object.keys(this.#bridge).length > 0 ? tableLines('bridge', table, bridge) : []),
       '',
     ].join('\n');
   }
@@ -123,6 +139,7 @@ class Compiler {
    * which has priority 0.
    */
   #entrances(): Chains {
+    if (this.#netDevices.length === 0) return {};
     const verdicts = (direction: 'in' | 'out') =>
       this.#netDevices.map(({ ifname }) => `"${ifname}" : jump ${ifname}-${direction}`).join(', ');
     return {

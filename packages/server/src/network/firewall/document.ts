@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseRange } from '@ryokan/api/ip-address.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import type { SetEntry } from './address.ts';
 import { parseSetAddress } from './address-spec.ts';
 import { formatRule, invalid, parseRule, type Rule, ruleProblems, singleLine } from './rule.ts';
 
@@ -61,6 +62,8 @@ export interface FirewallDocument {
   /** Lines before the first section. */
   readonly preamble: string[];
   readonly sections: Section[];
+  /** Returns the members of an IP set that SDN generates. `withSdnSets` adds it to the datacenter's document. */
+  readonly sdnSet?: (name: string) => SetEntry[] | undefined;
 }
 
 /** An invalid line. */

@@ -19,6 +19,8 @@ import { ExecError, run } from '../../host/process/exec.ts';
 import { uptime } from '../../host/process/procfs.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 import type { Locks } from '../../tasks/locks.ts';
+import { filteredVnets } from '../sdn/firewall/documents.ts';
+import { withAllocatedAddresses, withSdnSets } from '../sdn/ipam/ip-sets.ts';
 import {
   type CompiledFirewall,
   type CompileProblem,
@@ -32,7 +34,7 @@ import { setConnectionLimits } from './conntrack/connection-limits.ts';
 import { fillOpenConnections, replacesNodeRules } from './conntrack/open-connections.ts';
 import type { FirewallDocument } from './document.ts';
 import { clusterFirewall, guestFirewall, nodeFirewall, readDocument, withLocalNetwork } from './documents.ts';
-import { firewallFeatures, prepareMarks } from './kernel-features.ts';
+import { firewallFeatures, prepareMarks, prepareVnetFilter } from './kernel-features.ts';
 import { nodeFacts } from './node-facts.ts';
 import { logGroup, syncPacketLogger } from './packet-log.ts';
 
@@ -268,13 +270,16 @@ async function compile(
   const facts = await nodeFacts(host);
   const path = nodeFirewall(settings.node);
   const document = readDocument(documents, path);
+  const vnets = filteredVnets(documents);
   const input = {
     table: firewallTable(paths.root),
-    cluster: withLocalNetwork(cluster, facts.localNetworks),
+    cluster: withSdnSets(documents, withLocalNetwork(cluster, facts.localNetworks)),
+    vnets,
+    matchesBridgeNames: vnets.length > 0 && (await prepareVnetFilter(features)),
     logGroup: logGroup(paths.root),
     guests: guardedGuests(paths).map(({ vmid, netDevices }) => ({
       vmid,
-      netDevices,
+      netDevices: netDevices.map((device) => withAllocatedAddresses(documents, vmid, device)),
       document: readDocument(documents, guestFirewall(vmid)),
     })),
     node: { ...facts, path, document, helpers: await usableHelpers(namedHelpers(optionsOf(document))) },

@@ -28,6 +28,13 @@ export async function firewallFeatures(accepts = nftAccepts): Promise<BridgeFeat
   };
 }
 
+/** Returns true if the bridge family can filter VNets, which needs nft_meta_bridge. Otherwise enables br_netfilter. */
+export async function prepareVnetFilter({ tracking }: BridgeFeatures): Promise<boolean> {
+  if (tracking === 'bridge' && (await nftAccepts(chain('meta ibrname "probe" accept')))) return true;
+  await prepareMarks();
+  return false;
+}
+
 const bridgeNetfilterSysctls = ['iptables', 'ip6tables'].map(
   (name) => `/proc/sys/net/bridge/bridge-nf-call-${name}`,
 );

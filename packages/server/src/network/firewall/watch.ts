@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { membersPath } from '../../cluster/members-document.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import { datacenterOptionsPath } from '../../config-store/documents/datacenter-options.ts';
 import { every } from '../../host/every.ts';
 import type { Logger } from '../../host/log.ts';
@@ -43,7 +44,10 @@ export class FirewallWatch {
    */
   async open(): Promise<void> {
     const { store, settings } = this.#host;
-    const inputs = [membersPath, datacenterOptionsPath, cephConfPath];
+    const sdn = [catalog.sdnRunning, catalog.sdnAllocations, catalog.vnetFirewall].map(
+      ({ prefix }) => prefix,
+    );
+    const inputs = [...sdn, membersPath, datacenterOptionsPath, cephConfPath];
     for (const prefix of ['firewall/', nodeFirewall(settings.node), ...inputs]) {
       this.#stops.push(store.watch(prefix, () => this.#schedule()));
     }

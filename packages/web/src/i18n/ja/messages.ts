@@ -45,6 +45,7 @@ import { recovery } from './messages/recovery.ts';
 import { remote } from './messages/remote.ts';
 import { replication } from './messages/replication.ts';
 import { sdnConfig } from './messages/sdn-config.ts';
+import { sdnIpam } from './messages/sdn-ipam.ts';
 import { selftest } from './messages/selftest.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
@@ -101,6 +102,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...console,
   ...quota,
   ...sdnConfig,
+  ...sdnIpam,
   ...reclaim,
   ...recovery,
   ...snapshot,

@@ -1,5 +1,5 @@
 /**
- * Firewall handlers for guests, the datacenter and this node. All levels share one implementation. See
+ * Firewall handlers for guests, VNets, the datacenter and this node. All levels share one implementation. See
  * network/firewall.
  */
 import {
@@ -7,6 +7,7 @@ import {
   containerFirewall as container,
   guestFirewall as guest,
   nodeFirewall as nodeMethods,
+  vnetFirewall,
 } from '@ryokan/api/methods/firewall/firewall.ts';
 import type {
   aliasMethods,
@@ -17,6 +18,7 @@ import type {
   setMethods,
 } from '@ryokan/api/methods/firewall/firewall-builders.ts';
 import type { TProperties } from '@ryokan/api/schema/types.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import { firewallEnforcement } from '../../../guests/network/firewall-enforcement.ts';
@@ -32,7 +34,12 @@ import * as aliases from '../../../network/firewall/edit/aliases.ts';
 import { changeDocument } from '../../../network/firewall/edit/change.ts';
 import { createOrRenameSecurityGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
 import { listSections, type SectionFields } from '../../../network/firewall/edit/named-sections.ts';
-import { clusterOptions, guestOptions, nodeOptions } from '../../../network/firewall/edit/option-kinds.ts';
+import {
+  clusterOptions,
+  guestOptions,
+  nodeOptions,
+  vnetOptions,
+} from '../../../network/firewall/edit/option-kinds.ts';
 import { changeOptions, type OptionKinds, shownOptions } from '../../../network/firewall/edit/options.ts';
 import { referencesIn } from '../../../network/firewall/edit/references.ts';
 import * as rules from '../../../network/firewall/edit/rules.ts';
@@ -45,14 +52,16 @@ import {
   confirmFirewallTrial,
   waitForFirewallTrialEnd,
 } from '../../../network/firewall/trial.ts';
+import { authorizeVnet, readPrivileges } from '../../../network/sdn/config/access.ts';
+import { sdnSetReferences, withSdnSets } from '../../../network/sdn/ipam/ip-sets.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { reachabilityCheck } from '../../policy/firewall-lockout.ts';
 import { enableGuestFirewallHandler } from './enable-guest.ts';
 
-/** Path parameters that identify the node, guest or security group. */
-type PathParams = Readonly<{ node?: string; vmid?: number; group?: string }>;
+/** Path parameters that identify the node, guest, VNet or security group. */
+type PathParams = Readonly<{ node?: string; vmid?: number; group?: string; vnet?: string }>;
 
 /** A firewall level, which determines the config document to use. */
 interface Level {
@@ -84,6 +93,7 @@ export function firewallHandlers(table: HandlerTable, services: DaemonServices):
     macros.map(({ name, description }) => ({ macro: name, descr: description })),
   );
   groupHandlers(table, services, handlers);
+  vnetHandlers(table, services);
 
   const node: Level = { owner: 'node', path: (params) => nodeFirewall(params.node ?? '') };
   handlers.rules(nodeMethods.rules, node);
@@ -127,6 +137,23 @@ function guestHandlers(
   handlers.log(records.log, ({ vmid = 0 }) => vmid);
 }
 
+/** The ACL path of a VNet contains its zone, which the request lacks, so the handlers check the permission. */
+function vnetHandlers(table: HandlerTable, services: DaemonServices): void {
+  const authorizing: Pick<HandlerTable, 'on'> = {
+    on: (method, handle) =>
+      table.on(method, (params, call) => {
+        const { vnet = '' } = params as PathParams;
+        authorizeVnet(services.store, call, vnet, method.verb === 'GET' ? readPrivileges : ['SDN.Allocate']);
+        return handle(params, call);
+      }),
+  };
+  const handlers = new LevelHandlers(authorizing, services);
+  const level: Level = { owner: 'vnet', path: ({ vnet = '' }) => catalog.vnetFirewall.path(vnet) };
+  handlers.rules(vnetFirewall.rules, level);
+  handlers.options(vnetFirewall.options, level, vnetOptions);
+  table.on(vnetFirewall.index, () => childrenOf(vnetFirewall.index, 'name'));
+}
+
 function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: LevelHandlers): void {
   const { store } = services;
   const { groups } = cluster;
@@ -154,7 +181,7 @@ function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: 
  */
 class LevelHandlers {
   constructor(
-    private readonly table: HandlerTable,
+    private readonly table: Pick<HandlerTable, 'on'>,
     private readonly services: DaemonServices,
   ) {}
 
@@ -253,9 +280,13 @@ class LevelHandlers {
 
   references<P extends TProperties>(record: ReturnType<typeof references<P>>, level: Level): void {
     const method = record as unknown as ReturnType<typeof references<None>>;
-    this.table.on(method, (params: PathParams & { type?: 'alias' | 'ipset' }) => {
+    this.table.on(method, (params: PathParams & { type?: 'alias' | 'ipset' }, call) => {
       const own = level.owner === 'guest' ? referencesIn(this.read(level, params), 'guest') : [];
-      const found = [...referencesIn(readDocument(this.services.store, clusterFirewall), 'dc'), ...own];
+      const found = [
+        ...referencesIn(readDocument(this.services.store, clusterFirewall), 'dc'),
+        ...own,
+        ...sdnSetReferences(this.services.store, call),
+      ];
       return found.filter(({ type }) => params.type === undefined || type === params.type);
     });
   }
@@ -313,10 +344,10 @@ class LevelHandlers {
     const { store } = this.services;
     level.assertChangeable?.(params);
     const path = level.path(params);
-    const check =
-      level.owner === 'guest' ? undefined : await reachabilityCheck(this.services, path, call.remote);
+    const isForGuests = level.owner === 'guest' || level.owner === 'vnet';
+    const check = isForGuests ? undefined : await reachabilityCheck(this.services, path, call.remote);
     const work = () => changeDocument({ store, path, author: call.user, check }, edit);
-    const affectsNodes = level.owner !== 'guest' && !isInDryRun();
+    const affectsNodes = !isForGuests && !isInDryRun();
     if (affectsNodes && call.confirms) await changeFirewallOnTrial(this.services, work);
     else {
       if (affectsNodes) await waitForFirewallTrialEnd(this.services, call.remote === 'local');
@@ -331,10 +362,10 @@ class LevelHandlers {
    */
   private names(level: Level, document: FirewallDocument) {
     const stored =
-      level.owner === 'guest' || level.owner === 'node'
+      level.owner === 'guest' || level.owner === 'node' || level.owner === 'vnet'
         ? readDocument(this.services.store, clusterFirewall)
         : document;
-    const dc = withLocalNetwork(stored, ['0.0.0.0/0']);
+    const dc = withSdnSets(this.services.store, withLocalNetwork(stored, ['0.0.0.0/0']));
     return level.owner === 'guest' ? { dc, guest: document } : { dc };
   }
 }

@@ -1,6 +1,7 @@
 /** Edits the datacenter's security groups and the rules in all documents that refer to them. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { type ConfigStore, ConflictError, queueUpdate } from '../../../config-store/store.ts';
 import {
   addSection,
@@ -57,8 +58,9 @@ async function tryGroupChange(
   }
 }
 
-/** Returns the paths of all guest and node firewall documents. */
+/** Returns the paths of all VNet, guest and node firewall documents. */
 const documentPaths = (store: ConfigStore): string[] => [
+  ...catalog.vnetFirewall.list(store).map(({ path }) => path),
   ...store
     .list('firewall/')
     .map(({ path }) => path)

@@ -30,6 +30,12 @@ export const nodeOptions: OptionKinds = {
   protection_synflood_burst: 'number',
 };
 
+export const vnetOptions: OptionKinds = {
+  enable: 'switch',
+  policy_forward: 'text',
+  log_level_forward: 'text',
+};
+
 export const clusterOptions: OptionKinds = {
   enable: 'number',
   ebtables: 'switch',

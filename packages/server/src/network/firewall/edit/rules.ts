@@ -24,7 +24,7 @@ export interface RuleList {
   readonly kind: 'rules' | 'group';
   /** Name of the security group. */
   readonly name?: string | undefined;
-  readonly owner: 'guest' | 'node' | 'cluster' | 'group';
+  readonly owner: 'guest' | 'node' | 'cluster' | 'group' | 'vnet';
 }
 
 /** Rule fields as sent by a client. An empty string or `-` clears a field. */
@@ -168,6 +168,7 @@ const types: Readonly<Record<RuleList['owner'], readonly RuleType[]>> = {
   guest: ['in', 'out', 'group'],
   node: ['in', 'out', 'forward', 'group'],
   cluster: ['in', 'out', 'forward', 'group'],
+  vnet: ['forward', 'group'],
   group: ['in', 'out', 'forward'],
 };
 
@@ -186,6 +187,10 @@ function ownerProblems({ type, action, iface }: Rule, owner: RuleList['owner']):
   }
   if (type === 'forward' && action === 'REJECT')
     problems.action = msg('firewall.forwardReject')`Forwarded packets cannot be rejected. Use DROP.`;
+  if (iface !== undefined && owner === 'vnet')
+    problems.iface = msg(
+      'sdnIpam.ruleInterface',
+    )`Rules of a VNet have no interface. Specify a source or destination.`;
   if (iface !== undefined && owner === 'group')
     problems.iface = msg(
       'firewall.groupRuleInterface',

@@ -5,6 +5,7 @@ import { contains, formatIp, parseIp, parseRange } from '@ryokan/api/ip-address.
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { firewallLocalNetwork, firewallSimulate } from '@ryokan/api/methods/firewall/diagnostics.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withAllocatedAddresses, withSdnSets } from '../../sdn/ipam/ip-sets.ts';
 import { isEnabled } from '../compile-chain.ts';
 import { type FirewallNetDevice, netDeviceStatements } from '../compile-guest.ts';
 import { hostChains, isNodeEnabled } from '../compile-host.ts';
@@ -106,7 +107,7 @@ function chainOf(
   direction: 'in' | 'out',
 ): string[] {
   const cluster = withLocalNetwork(readDocument(store, clusterFirewall), facts.localNetworks);
-  const input = { cluster, logGroup: 0 };
+  const input = { cluster: withSdnSets(store, cluster), logGroup: 0 };
   const path = guest ? guestFirewall(guest.vmid) : nodeFirewall(settings.node);
   const document = readDocument(store, path);
   if (name === 'host' && isNodeEnabled(cluster, document))
@@ -116,7 +117,7 @@ function chainOf(
   return netDeviceStatements(
     { ...input, ...features },
     { vmid: guest.vmid, document, netDevices: [guest.device] },
-    guest.device,
+    withAllocatedAddresses(store, guest.vmid, guest.device),
     direction,
   );
 }

@@ -2,6 +2,7 @@
 import { checkValue } from '@ryokan/api/check-value.ts';
 import { msg, type Text, toSingleLine } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
+import { allocationProblems } from '../ipam/rules.ts';
 import type { PendingConfig, SdnConfig, SdnObject } from '../model.ts';
 import { disconnectedGuests, type Host, hostProblems, unknownNodes } from './cluster-rules.ts';
 import { storedOptions } from './documents.ts';
@@ -70,6 +71,7 @@ export function* configProblems(config: PendingConfig): Problems {
 export const sdnProblems = (store: ConfigStore, config: PendingConfig, host?: Host): SdnProblem[] => [
   ...configProblems(config),
   ...disconnectedGuests(store, config),
+  ...allocationProblems(store, config),
   ...(host ? [...hostProblems(config, host), ...unknownNodes(store, config, host.node)] : []),
 ];
 

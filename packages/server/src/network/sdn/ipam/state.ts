@@ -1,0 +1,102 @@
+/**
+ * The allocated addresses, in the file format of Proxmox VE. Those from an external IPAM are stored here too, so that
+ * guests start while it is down. Gateways are not stored, because they follow from the subnets.
+ */
+import { formatIp, parseIp } from '@ryokan/api/ip-address.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
+import type { DhcpReservation } from '../compiler/plan.ts';
+import { readRunningConfig } from '../config/documents.ts';
+import type { Subnet } from '../model.ts';
+
+export interface Allocation {
+  readonly zone: string;
+  readonly cidr: string;
+  readonly ip: string;
+  /** In upper case. */
+  readonly mac?: string | undefined;
+  readonly vmid?: number | undefined;
+  readonly hostname?: string | undefined;
+  /** An administrator has reserved the address, so it outlives the guest that uses it. */
+  readonly reserved?: boolean | undefined;
+}
+
+export const allocationsPath = catalog.sdnAllocations.path();
+
+export function canonicalIp(text: string): string {
+  const address = parseIp(text);
+  return address ? formatIp(address) : text;
+}
+
+export const familyOf = (address: string): 4 | 6 => (address.includes(':') ? 6 : 4);
+export const gatewayOf = ({ gateway }: Subnet): string | undefined => gateway && canonicalIp(gateway);
+export const isInSubnet = (allocation: Allocation, { zone, cidr }: Subnet): boolean =>
+  allocation.zone === zone && allocation.cidr === cidr;
+export const subnetOf = (subnets: readonly Subnet[], allocation: Allocation): Subnet | undefined =>
+  subnets.find((subnet) => isInSubnet(allocation, subnet));
+
+export function parseAllocations(text: string | undefined): Allocation[] {
+  const allocations: Allocation[] = [];
+  for (const [zone, { subnets }] of Object.entries(catalog.sdnAllocations.parse(text)?.zones ?? {}))
+    for (const [cidr, { ips }] of Object.entries(subnets ?? {}))
+      for (const [ip, { gateway, mac, vmid, hostname, reserved }] of Object.entries(ips ?? {}))
+        if (!gateway)
+          allocations.push({
+            zone,
+            cidr,
+            ip: canonicalIp(ip),
+            mac: mac?.toUpperCase(),
+            vmid: Number(vmid) || undefined,
+            hostname: hostname || undefined,
+            reserved: reserved || !vmid || undefined,
+          });
+  return allocations;
+}
+
+let cached: { readonly text: string | undefined; readonly allocations: readonly Allocation[] } | undefined;
+
+/** Throws if the document is damaged. */
+export function readAllocations(store: StoreView): readonly Allocation[] {
+  const text = store.get(allocationsPath)?.text;
+  if (!cached || cached.text !== text) cached = { text, allocations: parseAllocations(text) };
+  return cached.allocations;
+}
+
+/** For callers that must continue if the document is damaged, which a health check reports. */
+export function readableAllocations(store: StoreView): readonly Allocation[] {
+  try {
+    return readAllocations(store);
+  } catch {
+    return [];
+  }
+}
+
+export function formatAllocations(allocations: readonly Allocation[]): string | null {
+  const zones = new Map<string, { subnets: Record<string, { ips: Record<string, object> }> }>();
+  for (const { zone, cidr, ip, vmid, hostname, mac, reserved } of allocations) {
+    const subnets = zones.get(zone)?.subnets ?? {};
+    const ips = subnets[cidr]?.ips ?? {};
+    ips[ip] = { vmid: vmid?.toString(), hostname, mac, reserved };
+    subnets[cidr] = { ips };
+    zones.set(zone, { subnets });
+  }
+  return zones.size > 0 ? `${JSON.stringify({ zones: Object.fromEntries(zones) })}\n` : null;
+}
+
+export function dhcpReservations(store: StoreView, zone: string): DhcpReservation[] {
+  const subnets = readRunningConfig(store).subnets.filter((subnet) => subnet.zone === zone);
+  const devices = new Map<string, DhcpReservation>();
+  for (const allocation of readAllocations(store)) {
+    const { mac, ip, hostname } = allocation;
+    const subnet = subnetOf(subnets, allocation);
+    if (!subnet || !mac) continue;
+    const key = `${subnet.vnet} ${mac}`;
+    devices.set(key, {
+      ...devices.get(key),
+      mac,
+      hostname,
+      ...(familyOf(ip) === 4 ? { ip4: ip } : { ip6: ip }),
+    });
+  }
+  return [...devices.values()];
+}
