@@ -3,6 +3,7 @@ import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { type Neighbor, neighbors } from '../../network/bridge.ts';
 import type { Lease } from '../../network/dhcp-server.ts';
 import { type NatHost, natBridge, natLeases } from '../../network/nat-bridge.ts';
+import { readableAllocations } from '../../network/sdn/ipam/state.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { loadGuest } from '../guest.ts';
 import { type NetDevice, netDevicesOf } from './net-devices.ts';
@@ -39,10 +40,15 @@ export async function findGuestAddresses(
   const guest = loadGuest(services, vmid);
   const devices = netDevicesOf(guest.config.properties);
   const isConnected = devices.length > 0 && guest.isRunning();
-  return addressesIn(
-    isConnected ? await readAddressTables(services) : { leases: new Map(), neighbors: [] },
-    devices,
-  );
+  if (!isConnected) return addressesIn({ leases: new Map(), neighbors: [] }, devices);
+  const tables = await readAddressTables(services);
+  // The DHCP servers of VNets store no leases, because they serve only the allocated addresses.
+  const allocated = readableAllocations(services.store)
+    .filter((allocation) => allocation.vmid === vmid)
+    .map(({ mac = '', ip }): Lease => ({ mac, address: ip, expires: 0 }));
+  const leases = new Map(tables.leases);
+  for (const { bridge } of devices) if (bridge && !leases.has(bridge)) leases.set(bridge, allocated);
+  return addressesIn({ ...tables, leases }, devices);
 }
 
 export const addressesIn = (tables: AddressTables, devices: readonly NetDevice[]): GuestAddress[] =>

@@ -50,13 +50,9 @@ export function freeAddress(subnet: Subnet, isTaken: (ip: string) => boolean): s
     (range) => parseRange(`${range['start-address']}-${range['end-address']}`) ?? [],
   );
   for (const { first, last } of ranges.length > 0 ? ranges : [hosts])
-    for (
-      let value = first > hosts.first ? first : hosts.first;
-      value <= last && value <= hosts.last;
-      value++
-    ) {
+    for (let value = first; value <= last; value++) {
       const ip = formatIp({ family: hosts.family, value });
-      if (!servers.includes(value) && !isTaken(ip)) return ip;
+      if (value >= hosts.first && value <= hosts.last && !servers.includes(value) && !isTaken(ip)) return ip;
     }
   return undefined;
 }
