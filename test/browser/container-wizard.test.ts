@@ -67,6 +67,7 @@ test('shows validation errors at their fields and stays on the step', async () =
   await heading('General');
   await number('VMID').fill('200');
   await field('Host name').fill('web-1');
+  await field('Display name').fill('経理 Wiki');
   await next();
 
   await heading('Template');
@@ -167,6 +168,7 @@ test('completes the remaining steps with the keyboard and starts the container',
   expect((await lab.status(200)).status).toBe('running');
   expect(await lab.config(200)).toMatchObject({
     hostname: 'web-1',
+    'display-name': '経理 Wiki',
     unprivileged: 1,
     features: 'nesting=1',
     memory: 64,

@@ -33,6 +33,7 @@ async function launchAndLogIn(image: string, bootSeconds: number): Promise<strin
   await page.getByRole('button', { name: 'Create VM or container' }).click();
   await page.getByRole('menuitem', { name: /^Launch from image/ }).click();
   await page.locator('#name').fill('web');
+  await page.locator('#display-name').fill('経理');
   await page.locator('#image').selectOption(image);
   await page.getByText(/A NAT bridge with DHCP will be created/).waitFor();
   await screenshot(page, 'e2e/launch-form');
@@ -73,6 +74,9 @@ async function launchAndLogIn(image: string, bootSeconds: number): Promise<strin
     what: 'the login',
   });
   expect.soft(await accessibilityFindings(page)).toEqual([]);
+  expect
+    .soft(await lab.admin.get('/cluster/resources'))
+    .toContainEqual(expect.objectContaining({ name: 'web', 'display-name': '経理' }));
   expect.soft(problems).toEqual([]);
   return output;
 }

@@ -97,9 +97,9 @@ type Below<C extends number, Seen extends number[] = []> = Seen['length'] extend
   : Below<C, [...Seen, Seen['length']]>;
 
 /** Excludes control characters, line separators and the marks that reorder the surrounding text. */
-export const DisplayName = () =>
+export const DisplayName = (maxLength = 64) =>
   Type.String({
-    maxLength: 64,
+    maxLength,
     pattern: '[^\\x00-\\x1f\\x7f-\\x9f\\u2028-\\u202e\\u2066-\\u2069]*',
     description: 'Name to show in lists, in any language, as one line of text (extension).',
   });

@@ -19,6 +19,7 @@ import type { LaunchTask } from './steps.ts';
 export interface NewGuest {
   readonly vmid: number;
   readonly name: string;
+  readonly displayName?: string | undefined;
 }
 
 const methods = {
@@ -38,7 +39,7 @@ const bridgePort = ({ network, request: { tag } }: LaunchPlan): string =>
 export function createFromArchive(
   plan: LaunchPlan,
   ostemplate: string,
-  { vmid, name }: NewGuest,
+  { vmid, name, displayName }: NewGuest,
   task: LaunchTask,
 ): Promise<void> {
   const { pool, cores, memory } = plan;
@@ -49,6 +50,7 @@ export function createFromArchive(
     cores,
     memory,
     hostname: name,
+    'display-name': displayName,
     unprivileged: true,
     rootfs: `${plan.storage}:${plan.disk}`,
     net0: `name=eth0,${bridgePort(plan)},ip=dhcp`,
@@ -61,7 +63,7 @@ export async function createFromTemplate(
   services: GuestServices,
   plan: LaunchPlan,
   template: number,
-  { vmid, name }: NewGuest,
+  { vmid, name, displayName }: NewGuest,
   task: LaunchTask,
 ): Promise<void> {
   const { clone, nameKey, destroy } = methods[plan.offer.type];
@@ -82,7 +84,7 @@ export async function createFromTemplate(
     { publicTemplate: plan.offer.source.kind === 'cloud' ? template : undefined },
   );
   try {
-    await configure(services, plan, loadGuest(services, vmid), task);
+    await configure(services, plan, loadGuest(services, vmid), displayName, task);
   } catch (error) {
     await task.rollBack();
     // This task has just created the clone and has not started it.
@@ -114,11 +116,13 @@ async function configure(
   services: GuestServices,
   plan: LaunchPlan,
   guest: Guest,
+  displayName: string | undefined,
   task: LaunchTask,
 ): Promise<void> {
   const { vmid } = guest;
   const { type } = plan.offer;
   const values = {
+    'display-name': displayName,
     cores: plan.cores,
     memory: plan.memory?.toString(),
     ...(type === 'qemu' ? vmValues(plan, guest) : {}),

@@ -35,11 +35,13 @@ export async function launchGuests(
         'launch.keysNotSet',
       )`Your SSH keys are not added, because the template does not support it or you lack the privilege. Use the login of the template.`,
     );
+  const label = request['display-name']?.trim() || undefined;
   const vmids = new VmidAssigner(services);
   for (const [index, name] of names.entries()) {
     task.progress(index / names.length, name);
+    const displayName = label && names.length > 1 ? `${label} ${index + 1}` : label;
     try {
-      const vmid = await vmids.assign((vmid) => create({ vmid, name }).then(() => vmid));
+      const vmid = await vmids.assign((vmid) => create({ vmid, name, displayName }).then(() => vmid));
       await start(services, plan, { vmid, name }, task);
     } catch (cause) {
       if (index === 0) throw cause;

@@ -2,6 +2,7 @@
 import { defineMethod } from '../../method.ts';
 import {
   Bit,
+  DisplayName,
   Enum,
   Format,
   Node,
@@ -176,6 +177,8 @@ export const launchCreate = defineMethod({
       description: 'Name of an image, volume ID of a container template, or name or VMID of a template.',
     }),
     name: Format('dns-name', { maxLength: 59, description: 'Name and host name of the guest.' }),
+    // Both names leave room for the number of the guest.
+    'display-name': Optional(DisplayName(60)),
     container: Optional(
       Type.Boolean({ description: 'Create a container, if the image also exists for VMs.' }),
     ),

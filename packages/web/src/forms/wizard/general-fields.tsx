@@ -14,8 +14,8 @@ export interface GuestWizard {
 }
 
 /**
- * Fields common to both guest types: node, VMID, tags, pool and start on boot. `children` holds the name
- * field and any related fields.
+ * Fields common to both guest types: node, VMID, display name, tags, pool and start on boot. `children` holds
+ * the name field and any related fields.
  */
 export function GeneralFields({ wizard, children }: { wizard: GuestWizard; children: ReactNode }) {
   const t = useT();
@@ -45,6 +45,14 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
         problem={problemText(problems, 'vmid')}
       />
       {children}
+      <TextField
+        id="display-name"
+        label={t('options.displayName')}
+        help={t('options.displayNameHelp')}
+        value={draft.displayName}
+        onChange={(displayName) => change({ displayName })}
+        problem={problemText(problems, 'display-name')}
+      />
       <TextField
         id="tags"
         label={t('guest.tags')}

@@ -13,6 +13,7 @@ export interface GuestDraft {
   readonly vmid: string;
   /** Whether the user entered the VMID. If false, the VMID is only a suggestion. */
   readonly vmidChosen: boolean;
+  readonly displayName: string;
   readonly tags: string;
   readonly pool: string;
   readonly onboot: boolean;

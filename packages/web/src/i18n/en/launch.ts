@@ -2,6 +2,7 @@
 export const launch = {
   'launch.submit': 'Launch',
   'launch.name': 'Name',
+  'launch.displayName': 'Display name (optional)',
   'launch.count': 'Number of guests',
   'launch.image': 'Image',
   'launch.size': 'Size',

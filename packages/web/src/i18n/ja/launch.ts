@@ -2,6 +2,7 @@
 export const launch = {
   'launch.submit': '作成して起動',
   'launch.name': '名前',
+  'launch.displayName': '表示名 (任意)',
   'launch.count': '台数',
   'launch.image': 'イメージ',
   'launch.size': 'サイズ',

@@ -37,6 +37,7 @@ export function LaunchForm(props: {
   const image = options.images.find((candidate) => keyOf(candidate) === imageKey);
   const isTemplate = image?.kind === 'template';
   const [name, setName] = useState('');
+  const [displayName, setDisplayName] = useState('');
   const [count, setCount] = useState('1');
   const sizes = [
     ...(isTemplate ? [{ value: '', label: t('launch.sizeOfTemplate') }] : []),
@@ -74,6 +75,7 @@ export function LaunchForm(props: {
       container: image?.type === 'lxc',
       count: Number(count),
       ...(size ? { size } : {}),
+      ...(displayName ? { 'display-name': displayName } : {}),
       ...login.params,
       ...place.params,
     });
@@ -143,6 +145,12 @@ export function LaunchForm(props: {
           />
         ) : null}
         {place.fields}
+        <TextField
+          id="display-name"
+          label={t('launch.displayName')}
+          value={displayName}
+          onChange={setDisplayName}
+        />
         {login.passwordField}
       </div>
       {login.keysField}

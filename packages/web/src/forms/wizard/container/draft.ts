@@ -107,6 +107,7 @@ export const emptyContainer: ContainerDraft = {
   node: '',
   vmid: '',
   vmidChosen: false,
+  displayName: '',
   tags: '',
   pool: '',
   onboot: false,
@@ -217,6 +218,7 @@ export function createParams(draft: ContainerDraft): Record<string, string> {
     ['vmid', draft.vmid.trim()],
     ['ostemplate', draft.template],
     ['hostname', draft.hostname.trim()],
+    ['display-name', draft.displayName.trim()],
     ['tags', draft.tags.trim()],
     ['unprivileged', draft.unprivileged ? '1' : '0'],
     // Without an explicit 0, the node would enable nesting for an unprivileged container with systemd.

@@ -90,6 +90,7 @@ export const emptyDraft: Draft = {
   name: '',
   start: true,
   onboot: false,
+  displayName: '',
   tags: '',
   pool: '',
   media: 'iso',
@@ -221,6 +222,7 @@ export function createParams(draft: Draft): Record<string, string> {
   };
   const keys = diskKeys(draft.disks, hasCdrom(draft));
   set('name', draft.name.trim());
+  set('display-name', draft.displayName.trim());
   set('tags', draft.tags.trim());
   set('ostype', draft.ostype);
   set('machine', draft.machine);
