@@ -65,3 +65,10 @@ test('the wizard proposes another VMID when a guest that the user may not see ta
   await admin.run('POST', `${node.path}/qemu`, { vmid: 101 });
   await vmid().toBe('102');
 });
+
+test('guests that NoAccess hides below a wider permission are not reported as absent', async () => {
+  await grant('/', 'PVEAuditor');
+  for (const path of ['/pool/class', '/vms/100', '/vms/101']) await grant(path, 'NoAccess');
+  await page.goto(`${node.url}/datacenter/search?kind=guest`);
+  await pageText().toContain('No guests that you may see');
+});

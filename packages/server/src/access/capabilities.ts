@@ -63,15 +63,32 @@ export function effectivePermissions(
   config: UserConfigView,
   user: string,
 ): Record<string, ReadonlyMap<Privilege, boolean>> {
+  const result: Record<string, ReadonlyMap<Privilege, boolean>> = {};
+  for (const path of knownPaths(config)) {
+    const { propagate } = privilegesOnPath(config, user, path);
+    if (propagate.size > 0) result[path] = propagate;
+  }
+  return result;
+}
+
+/**
+ * Returns `PARENT/?` for each parent whose propagating privileges do not reach one of its objects, as with
+ * NoAccess. The user may not see the object, so its name is not revealed.
+ */
+export function deniedPaths(config: UserConfigView, user: string): string[] {
+  const held = (path: string) => [...privilegesOnPath(config, user, path).propagate.values()];
+  return knownPaths(config).flatMap((path) => {
+    const parent = path.slice(0, path.lastIndexOf('/'));
+    if (!held(parent || '/').includes(true) || held(path).length > 0) return [];
+    return `${basePaths.includes(path) ? path : parent}/?`;
+  });
+}
+
+function knownPaths(config: UserConfigView): string[] {
   const pooled = [...config.pools.values()].flatMap((pool) => [
     ...[...pool.vms].map((vmid) => `/vms/${vmid}`),
     ...[...pool.storages].map((storage) => `/storage/${storage}`),
     ...networkPathsOf(pool),
   ]);
-  const result: Record<string, ReadonlyMap<Privilege, boolean>> = {};
-  for (const path of [...new Set([...basePaths, ...config.acl.keys(), ...pooled])].sort()) {
-    const { propagate } = privilegesOnPath(config, user, path);
-    if (propagate.size > 0) result[path] = propagate;
-  }
-  return result;
+  return [...new Set([...basePaths, ...config.acl.keys(), ...pooled])].sort();
 }

@@ -1,10 +1,17 @@
 import { expect, it } from 'vitest';
-import { isGranted } from './privileges.ts';
+import { isGranted, isGrantedOnAll } from './privileges.ts';
 
 const table = {
   '/vms': { 'VM.Audit': 1, 'VM.Console': 0 },
   '/vms/100': { 'VM.PowerMgmt': 0 },
 } as const;
+
+it('notices objects that NoAccess or a narrower role excludes from a wider permission', () => {
+  const wide = { '/': { 'VM.Audit': 1 }, '/storage/?': {} } as const;
+  expect(isGrantedOnAll(wide, '/vms', ['VM.Audit'])).toBe(true);
+  expect(isGrantedOnAll({ ...wide, '/vms/?': {} }, '/vms', ['VM.Audit'])).toBe(false);
+  expect(isGrantedOnAll(table, '/vms', ['VM.Audit'])).toBe(false);
+});
 
 it('uses the nearest ancestor path with an entry and inherits only propagating privileges', () => {
   expect(isGranted(table, '/vms/100', 'VM.PowerMgmt')).toBe(true);

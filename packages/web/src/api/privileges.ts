@@ -26,10 +26,25 @@ export function isGranted(table: PermissionTable, path: string, privilege: strin
   return false;
 }
 
+/** Checks that each object below `parent` has one of the privileges. A name `?` represents a hidden object. */
+export function isGrantedOnAll(
+  table: PermissionTable,
+  parent: string,
+  privileges: readonly string[],
+): boolean {
+  const exceptions = Object.keys(table).filter(
+    (path) => path.startsWith(`${parent}/`) || (path.endsWith('/?') && parent.startsWith(path.slice(0, -1))),
+  );
+  // No object is named `*`, so only a privilege that propagates applies to it.
+  return [`${parent}/*`, ...exceptions].every((path) =>
+    privileges.some((privilege) => isGranted(table, path, privilege)),
+  );
+}
+
 /** Returns undefined while the permissions are loading, and for root@pam, who needs none. */
-function usePermissionTable(): PermissionTable | undefined {
+export function usePermissionTable(): PermissionTable | undefined {
   const isRoot = session()?.username === 'root@pam';
-  const { data } = useCall(accessPermissions, {}, { enabled: !isRoot, staleTime: 60_000 });
+  const { data } = useCall(accessPermissions, { denied: true }, { enabled: !isRoot, staleTime: 60_000 });
   return isRoot ? undefined : data;
 }
 

@@ -1,6 +1,6 @@
 /** The server omits from these lists what the user may not see, so an empty list does not mean that nothing exists. */
 import { type PlainKey, useT } from '../i18n/index.ts';
-import { useCan } from './privileges.ts';
+import { isGranted, isGrantedOnAll, usePermissionTable } from './privileges.ts';
 
 /** For each list: its name, the ACL path of its objects, and the privileges of which each reveals an object. */
 const filteredLists = {
@@ -33,13 +33,16 @@ export function useUnseen(
   id?: string | number,
 ): { title: string; advice: string; text: string } | undefined {
   const t = useT();
-  const can = useCan();
-  if (list === undefined) return undefined;
+  const table = usePermissionTable();
+  if (list === undefined || table === undefined) return undefined;
   const [name, parent, ...privileges] = filteredLists[list];
-  // No object is named `*`, so only a privilege that propagates to all objects applies to it.
-  const path = `${parent}/${id ?? '*'}`;
-  if (privileges.some((privilege) => can(path, privilege))) return undefined;
+  const path = id === undefined ? parent : `${parent}/${id}`;
+  const seesAll =
+    id === undefined
+      ? isGrantedOnAll(table, path, privileges)
+      : privileges.some((privilege) => isGranted(table, path, privilege));
+  if (seesAll) return undefined;
   const title = t('unseen.title', { objects: t(name) });
-  const advice = t('unseen.advice', { privilege: privileges[0], path: id === undefined ? parent : path });
+  const advice = t('unseen.advice', { privilege: privileges[0], path });
   return { title, advice, text: t('unseen.text', { title, advice }) };
 }

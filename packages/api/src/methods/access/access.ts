@@ -160,6 +160,12 @@ export const accessPermissions = defineMethod({
       }),
     ),
     path: Optional(Type.String({ description: 'Only this path.' })),
+    denied: Optional(
+      Type.Boolean({
+        description:
+          'Add an empty entry PATH/? where an object below PATH is excluded from a wider permission (extension).',
+      }),
+    ),
   }),
   returns: Type.Record(Type.String(), Type.Record(Type.String(), Bit())),
   permission: { user: 'all' },

@@ -6,7 +6,7 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { requireAclPath } from '../../../access/acl-path.ts';
 import { loginBlockingReason } from '../../../access/auth/account-status.ts';
-import { effectivePermissions } from '../../../access/capabilities.ts';
+import { deniedPaths, effectivePermissions } from '../../../access/capabilities.ts';
 import { type ConsideredRule, considerRules, explain, subjectsOf } from '../../../access/explain.ts';
 import { privilegesOnPath } from '../../../access/permissions.ts';
 import { isPrivilege, splitTokenId, type UserConfigView } from '../../../access/user-config.ts';
@@ -22,6 +22,7 @@ export function accessPermissionHandlers(table: HandlerTable, { store }: Service
     assertSubjectExists(config, user);
     if (params.path === undefined) {
       const all = Object.entries(effectivePermissions(config, user));
+      if (params.denied) for (const path of deniedPaths(config, user)) all.push([path, new Map()]);
       return Object.fromEntries(all.map(([path, held]) => [path, bits(held)]));
     }
     const path = requireAclPath(params.path);

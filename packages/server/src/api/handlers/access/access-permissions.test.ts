@@ -93,6 +93,17 @@ describe('/access/permissions', () => {
     expect(await ann(methods.accessPermissions, { path: '/' })).toEqual({ '/': {} });
   });
 
+  it('reports on request that objects are excluded from a wider permission, without naming them', async () => {
+    await grant('/vms', 'PVETemplateUser');
+    const inherited = await ann(methods.accessPermissions, { denied: 1 });
+    await grant('/vms/100', 'NoAccess');
+    expect(await ann(methods.accessPermissions)).toEqual(inherited);
+    expect(await ann(methods.accessPermissions, { denied: 1 })).toEqual({
+      '/vms': { 'VM.Audit': 1, 'VM.Clone': 1 },
+      '/vms/?': {},
+    });
+  });
+
   it("requires Sys.Audit to query other users, but not the caller's own tokens", async () => {
     await ann(methods.tokenCreate, { userid: 'ann@pve', tokenid: 'ci', privsep: 0 });
     await grant('/vms', 'PVETemplateUser');
