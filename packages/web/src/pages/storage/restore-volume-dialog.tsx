@@ -15,6 +15,6 @@ export default function RestoreVolumeDialog(props: { node: string; volume: Volum
   if (guest && nodesThatCanRead(rows, node, volume.volid).includes(guest.node))
     return <RestoreDialog guest={guest} state={guestState(guest)} volume={volume} onClose={onClose} />;
   const type = isVmBackup(volume.volid) ? 'qemu' : 'lxc';
-  const owner = { type, vmid, node, name: guest?.name } as const;
+  const owner = { type, vmid, node, name: guest?.name, 'display-name': guest?.['display-name'] } as const;
   return <RestoreDialog guest={owner} volume={volume} onClose={onClose} />;
 }

@@ -2,9 +2,10 @@ import { Button, TextInput } from '@patternfly/react-core';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
-import { isGuest } from '../../../api/rows.ts';
+import { isGuest, searchTextsOf } from '../../../api/rows.ts';
 import { Field } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { matchesWords, searchWords } from '../../../util/search-text.ts';
 import './backup.css';
 
 /** A filterable list of guests with checkboxes. It also lists the selected VMIDs that no longer exist. */
@@ -22,21 +23,19 @@ export function GuestPicker(props: {
   const [initial] = useState(() => new Set(value));
   const guests = useResources().rows.filter(isGuest);
   const known = new Set(guests.map(({ vmid }) => String(vmid)));
-  const words = filter.toLowerCase().split(/\s+/);
+  const words = searchWords(filter);
   const shown = [
     ...[...initial]
       .filter((vmid) => !known.has(vmid))
-      .map((vmid) => ({ vmid, name: vmid, place: t('backupJob.noGuest'), tags: '' })),
+      .map((vmid) => ({ vmid, name: vmid, place: t('backupJob.noGuest'), texts: [vmid] })),
     ...guests.map((guest) => ({
       vmid: String(guest.vmid),
       name: guestDisplayName(guest),
       place: guest.node,
-      tags: guest.tags ?? '',
+      texts: searchTextsOf(guest),
     })),
   ]
-    .filter(({ name, place, tags }) =>
-      words.every((word) => `${name} ${place} ${tags}`.toLowerCase().includes(word)),
-    )
+    .filter(({ place, texts }) => matchesWords([...texts, place], words))
     .sort(
       (a, b) => Number(initial.has(b.vmid)) - Number(initial.has(a.vmid)) || Number(a.vmid) - Number(b.vmid),
     );

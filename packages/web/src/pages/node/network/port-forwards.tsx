@@ -8,7 +8,7 @@ import { useState } from 'react';
 import { useResources } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { isGuest } from '../../../api/rows.ts';
+import { guestDisplayName, isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -39,7 +39,7 @@ export function PortForwards({ node }: { node: string }) {
   const guests = useResources()
     .rows.filter(isGuest)
     .filter((guest) => guest.node === node && !guest.template)
-    .map(({ vmid, name }) => ({ value: String(vmid), label: name ? `${vmid} (${name})` : String(vmid) }));
+    .map((guest) => ({ value: String(guest.vmid), label: guestDisplayName(guest) }));
   const [isAdding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<{ port: number; proto: 'tcp' | 'udp' }>();
   const add = (
