@@ -22,6 +22,9 @@ int apply_dhcp_lease(const char *event);
 /* crypt.c */
 int print_crypt_hash(void);
 
+/* frames.c */
+int exchange_frames(const char *source_mac);
+
 /* host.c */
 int print_clock_error(void);
 int send_magic_packet(const char *mac, const char *address, const char *interface);

@@ -8,6 +8,7 @@
  * ryokan-helper crypt
  * ryokan-helper clock-error
  * ryokan-helper wake MAC ADDRESS INTERFACE
+ * ryokan-helper frames SOURCE-MAC
  * dhcp-lease EVENT: udhcpc passes only the event to its script, so the program name selects this command
  *
  * The program enters file systems that a guest controls. It must not call anything that loads a library or a data file at
@@ -46,6 +47,8 @@ int main(int argc, char **argv) {
     return print_clock_error();
   if (argc == 5 && strcmp(argv[1], "wake") == 0)
     return send_magic_packet(argv[2], argv[3], argv[4]);
+  if (argc == 3 && strcmp(argv[1], "frames") == 0)
+    return exchange_frames(argv[2]);
   fputs("ryokan-helper: started by the Ryokan daemon; see packages/native-helper/main.c\n", stderr);
   return 2;
 }

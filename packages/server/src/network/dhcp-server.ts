@@ -1,5 +1,5 @@
 /**
- * Runs dnsmasq(8) on one bridge to provide DHCP and DNS for guests. It ignores the host's dnsmasq config and
+ * Runs dnsmasq(8) on the NAT bridge or in an SDN zone to provide DHCP and DNS for guests. It ignores the host's dnsmasq config and
  * drops privileges after startup. As a separate daemon, it keeps running when the Ryokan daemon stops.
  */
 import { existsSync } from 'node:fs';
@@ -24,10 +24,17 @@ export interface DhcpServerSpec {
   readonly prefix: number;
 }
 
-export interface DhcpServer extends DhcpServerSpec {
+export interface DhcpProcess {
+  /** The bridge or zone, for messages. */
+  readonly name: string;
   readonly pidFile: string;
-  readonly leaseFile: string;
   readonly logFile: string;
+  /** The arguments that select the configuration file, the interfaces and the addresses. */
+  readonly options: readonly string[];
+}
+
+export interface DhcpServer extends DhcpProcess {
+  readonly leaseFile: string;
 }
 
 /** A guest's DHCP lease. */
@@ -41,16 +48,24 @@ export interface Lease {
 }
 
 export function dhcpServer(spec: DhcpServerSpec): DhcpServer {
+  const leaseFile = join(spec.folder, `dnsmasq-${spec.bridge}.leases`);
   return {
-    ...spec,
+    name: spec.bridge,
+    options: [
+      '--conf-file=/dev/null',
+      `--interface=${spec.bridge}`,
+      '--bind-interfaces',
+      `--dhcp-range=${spec.start},${spec.end},${netmaskOf(4, spec.prefix)},12h`,
+      `--dhcp-leasefile=${leaseFile}`,
+    ],
     pidFile: join(spec.folder, `dnsmasq-${spec.bridge}.pid`),
-    leaseFile: join(spec.folder, `dnsmasq-${spec.bridge}.leases`),
+    leaseFile,
     logFile: join(spec.logFolder, `dnsmasq-${spec.bridge}.log`),
   };
 }
 
 /** Starts the server if it is not running. Resolves once it accepts requests. */
-export async function startDhcp(server: DhcpServer): Promise<void> {
+export async function startDhcp(server: DhcpProcess): Promise<void> {
   if (dhcpServerPid(server) !== undefined) return;
   try {
     // dnsmasq daemonizes after opening its sockets, so startup errors show up in its exit code.
@@ -60,24 +75,20 @@ export async function startDhcp(server: DhcpServer): Promise<void> {
     const reason = text.includes('in use')
       ? msg(
           'network.dhcpPortInUse',
-        )`The DHCP server of ${server.bridge} could not be started because another DNS or DHCP server listens on all addresses: ${text}`
-      : msg('network.dhcpFailed')`The DHCP server of ${server.bridge} could not be started: ${text}`;
+        )`The DHCP server of ${server.name} could not be started because another DNS or DHCP server listens on all addresses: ${text}`
+      : msg('network.dhcpFailed')`The DHCP server of ${server.name} could not be started: ${text}`;
     throw new RyokanError('failed', reason, { cause });
   }
 }
 
-function dnsmasqArguments(server: DhcpServer): string[] {
+function dnsmasqArguments(server: DhcpProcess): string[] {
   return [
-    '--conf-file=/dev/null',
+    ...server.options,
     `--user=${findUser('dnsmasq') ? 'dnsmasq' : 'nobody'}`,
     `--pid-file=${server.pidFile}`,
     `--log-facility=${server.logFile}`,
-    // Listen only on this bridge. dnsmasq would add the loopback interface by default.
-    `--interface=${server.bridge}`,
+    // dnsmasq would add the loopback interface by default.
     '--except-interface=lo',
-    '--bind-interfaces',
-    `--dhcp-range=${server.start},${server.end},${netmaskOf(4, server.prefix)},12h`,
-    `--dhcp-leasefile=${server.leaseFile}`,
     '--dhcp-authoritative',
     // The address conflict check would delay a guest's first boot by 3 s.
     '--no-ping',
@@ -89,7 +100,7 @@ function dnsmasqArguments(server: DhcpServer): string[] {
 }
 
 /** Stops the server and waits for it to exit. */
-export async function stopDhcp(server: DhcpServer): Promise<void> {
+export async function stopDhcp(server: DhcpProcess): Promise<void> {
   const pid = dhcpServerPid(server);
   if (pid === undefined) return;
   process.kill(pid, 'SIGTERM');
@@ -98,7 +109,7 @@ export async function stopDhcp(server: DhcpServer): Promise<void> {
 }
 
 /** Returns the PID from the PID file if that process is really this server, otherwise undefined. */
-export function dhcpServerPid(server: DhcpServer): number | undefined {
+export function dhcpServerPid(server: DhcpProcess): number | undefined {
   const pid = Number.parseInt(readTextIfPresent(server.pidFile) ?? '', 10);
   if (!(pid > 0) || !isAlive(pid)) return undefined;
   return commandLine(pid).includes(`--pid-file=${server.pidFile}`) ? pid : undefined;

@@ -275,7 +275,7 @@ const rulesOf = (bridge: NatBridge): nat.NatRules => ({
 });
 
 /** Returns the interfaces that have a default route. */
-const uplinks = async (): Promise<string[]> =>
+export const uplinks = async (): Promise<string[]> =>
   (await routes()).flatMap(({ destination, device }) =>
     destination === 'default' && device ? [device] : [],
   );

@@ -93,6 +93,8 @@ export function vlanBridgeCommands(
   ];
 }
 
+export const vlanBridgeAlias = (bridge: string, tag: number): string => `ryokan vlan ${tag} of ${bridge}`;
+
 /** Returns the name of a VLAN device, such as `eno1.5`, truncating the uplink's name if necessary. */
 export function vlanDevice(uplink: string, tag: number): string {
   return `${uplink.slice(0, 14 - String(tag).length)}.${tag}`;

@@ -3,6 +3,7 @@
  * open them without privileges.
  */
 import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { isolatesPorts, isolationCommand, isVnet } from './sdn/runtime/vnet-group.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
@@ -87,7 +88,8 @@ export async function createBridgePort(name: string, options: PortOptions): Prom
   assertBridgeExists(bridge);
   assertDeviceNotForeign(name, dataDir);
   const port = await portOf(options);
-  const simple = !port.vlanAware && !options.rate;
+  const isolation = isolationCommands(name, bridge);
+  const simple = !port.vlanAware && !options.rate && isolation.length === 0;
   const up = options.down ? '' : ' up';
   const lines = [
     ...[name, shaperName(name)].filter(interfaceExists).map((device) => `link delete dev ${device}`),
@@ -95,6 +97,7 @@ export async function createBridgePort(name: string, options: PortOptions): Prom
     `link set dev ${name} alias ${JSON.stringify(ownerAlias(dataDir))}`,
     `link set dev ${name} address ${portMac(dataDir)}`,
     `link set dev ${name} mtu ${mtu} master ${port.bridge}${simple ? up : ''}`,
+    ...isolation,
   ];
   try {
     await batch('ip', lines);
@@ -152,10 +155,13 @@ export async function connectPort(
   const port = await portOf(settings);
   // Keep the device down during the change. A new bridge port starts in VLAN 1, so packets could otherwise
   // leak into the wrong VLAN.
-  await batch('ip', [`link set dev ${name} down`, `link set dev ${name} master ${port.bridge}`]);
+  await batch('ip', [`link set dev ${name} down`, `link set dev ${name} master ${port.bridge}`, ...isolationCommands(name, settings.bridge)]);
   if (port.vlanAware) await batch('bridge', portVlanCommands(name, settings));
   if (up) await setTapLink(name, true);
 }
+
+const isolationCommands = (port: string, bridge: string): string[] =>
+  isolatesPorts(bridge) ? [isolationCommand(port, true)] : [];
 
 /** Sets the host side up or down. The guest's packets are dropped while it is down. */
 export async function setTapLink(name: string, up: boolean): Promise<void> {
@@ -192,6 +198,12 @@ export function assertBridgeExists(bridge: string): void {
 async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAware: boolean }> {
   const { bridge, tag, trunks } = settings;
   if (isVlanAware(bridge)) return { bridge, vlanAware: true };
+  if ((tag || trunks) && isVnet(bridge))
+    throw new RyokanError(
+      'unsupported',
+      msg('sdnNode.notVlanAware')`VNet '${bridge}' is not VLAN-aware. Remove the VLAN tag and trunks from the network device.`,
+      { context: { bridge } },
+    );
   const onSwitch = isOvsBridge(bridge);
   if (trunks && onSwitch)
     throw new RyokanError(

@@ -10,9 +10,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
 import { bridgePorts, deviceAttribute, deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 import { connectToSwitch, isOvsBridge, leaveSwitch, switchPort } from './open-vswitch.ts';
-import { vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';
-
-const aliasOf = (bridge: string, tag: number) => `ryokan vlan ${tag} of ${bridge}`;
+import { vlanBridgeAlias, vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';
 
 /**
  * Returns the name of the bridge for a VLAN, creating the bridge if it does not exist. Rejects with
@@ -40,7 +38,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
       { context: { bridge, tag } },
     );
   }
-  const options = { uplinks, mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
+  const options = { uplinks, mtu: deviceMtu(bridge), alias: vlanBridgeAlias(bridge, tag) };
   try {
     await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, options).join('\n')}\n` });
   } catch (cause) {
@@ -54,7 +52,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
 
 async function createOnSwitch(name: string, vlan: VlanOfBridge): Promise<string> {
   const { bridge, tag } = vlan;
-  const options = { uplinks: [], mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
+  const options = { uplinks: [], mtu: deviceMtu(bridge), alias: vlanBridgeAlias(bridge, tag) };
   try {
     await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, options).join('\n')}\n` });
     await connectToSwitch(bridge, tag, name);
@@ -159,7 +157,7 @@ function vlanError(bridge: string, tag: number, cause: unknown): RyokanError {
       );
 }
 
-/** Returns true if the port connects to the outside network rather than to a guest. */
+/** Returns true if the port connects to the outside network rather than to a guest or a VNet. */
 export function isUplink(port: string): boolean {
-  return !/^(tap|veth|fwpr|fwln|ifb)\d/.test(port);
+  return !/^(tap|veth|fwpr|fwln|ifb)\d|^pr_/.test(port);
 }

@@ -6,6 +6,8 @@
  */
 
 import { type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
+import type { NodePlan } from '../sdn/compiler/plan.ts';
+import { allowedMark, clearAllowedMark, firewallOpenings } from '../sdn/compiler/ruleset.ts';
 import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { pingPort } from '../../cluster/fencing/keys.ts';
@@ -46,6 +48,8 @@ export interface FirewallNode {
   readonly bridges: readonly string[];
   /** The bridge on which the node serves DHCP and DNS. */
   readonly natBridge?: string | undefined;
+  /** The SDN plans that are in effect or on trial. */
+  readonly sdn?: NodePlan | undefined;
   /** The other cluster members and their API ports. */
   readonly peers?: readonly Peer[];
   /** The datacenter's migration network, such as `192.0.2.0/24`. */
@@ -139,13 +143,14 @@ function inbound(input: ChainInput, node: FirewallNode): string[] {
     ...neighborDiscovery(options),
     ...clusterTraffic(node, 'in'),
     ...cephTraffic(node, 'in'),
+    ...(node.sdn ? firewallOpenings(node.sdn, 'in') : []),
     ...blacklistStatements(input),
     ...smurfs(input, chain, options),
     ...tcpFlags(input, chain, options),
     ...synFlood(options),
     'meta l4proto 2 accept',
     ...natServers(node, 'in'),
-    ...rules(input, node, chain),
+    ...markingAccepted(node, rules(input, node, chain)),
     ...([4, 6] as const).flatMap((family) => {
       const match = addressMatch('saddr', managementRanges(input.cluster, node, family, input.report));
       return match === undefined
@@ -166,6 +171,7 @@ function outbound(input: ChainInput, node: FirewallNode): string[] {
     ...neighborDiscovery(options),
     ...clusterTraffic(node, 'out'),
     ...cephTraffic(node, 'out'),
+    ...(node.sdn ? firewallOpenings(node.sdn, 'out') : []),
     'meta l4proto 2 accept',
     ...natServers(node, 'out'),
     ...rules(input, node, chain),
@@ -189,10 +195,16 @@ function routed(input: ChainInput, node: FirewallNode): string[] {
     // chains.
     ...node.bridges.map((bridge) => `iifname "${bridge}" oifname "${bridge}" accept`),
     establishedConnections(options),
-    ...rules(input, node, chain),
+    ...markingAccepted(node, rules(input, node, chain)),
     ...policy(input, chain, options, 'ACCEPT'),
   ];
 }
+
+/** A packet keeps the mark only if one of the rules accepts it. A policy does not lift the separation of SDN zones. */
+const markingAccepted = ({ sdn }: FirewallNode, statements: string[]): string[] =>
+  sdn?.vnets.length && statements.length > 0
+    ? [`meta mark set meta mark | ${allowedMark}`, ...statements, clearAllowedMark]
+    : statements;
 
 const chainContext = (direction: Direction): ChainContext => ({
   direction,

@@ -1,6 +1,10 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 
 import { readdirSync } from 'node:fs';
+import { isTrialFinished, readTrial, trialFolder } from '../host/trial/state.ts';
+import { mergeParts, type NodePlan } from '../sdn/compiler/plan.ts';
+import { appliedFile } from '../sdn/runtime/applied.ts';
+import { isVnet } from '../sdn/runtime/vnet-group.ts';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
@@ -13,7 +17,7 @@ import type { FirewallHost } from './guard.ts';
 
 export type NodeFacts = Pick<
   FirewallNode,
-  'apiPort' | 'localNetworks' | 'bridges' | 'natBridge' | 'peers' | 'migrationNetwork' | 'cephPeers'
+  'apiPort' | 'localNetworks' | 'bridges' | 'natBridge' | 'peers' | 'migrationNetwork' | 'cephPeers' | 'sdn'
 >;
 
 export async function nodeFacts(host: FirewallHost): Promise<NodeFacts> {
@@ -23,10 +27,20 @@ export async function nodeFacts(host: FirewallHost): Promise<NodeFacts> {
     localNetworks: await localNetworks(nat),
     bridges: readdirSync('/sys/class/net').filter(isBridge),
     natBridge: nat,
+    sdn: sdnPlan(host),
     peers: peersOf(host),
     cephPeers: cephPeers(host.store),
     migrationNetwork: /(?:^|,)network=([^,]+)/.exec(datacenterOption(host.store, 'migration') ?? '')?.[1],
   };
+}
+
+function sdnPlan(host: FirewallHost): NodePlan | undefined {
+  const trial = trialFolder(host);
+  const tried = appliedFile.read(trial);
+  const state = tried && readTrial(trial);
+  const states = [appliedFile.read(host.paths.root), state && !isTrialFinished(state) ? tried : undefined];
+  const plans = states.flatMap((applied) => applied?.plan ?? []);
+  return plans.length > 0 ? mergeParts(plans) : undefined;
 }
 
 function peersOf({ store, settings, paths }: FirewallHost): Peer[] {
@@ -41,14 +55,14 @@ function peersOf({ store, settings, paths }: FirewallHost): Peer[] {
 
 /**
  * Returns the networks of the interfaces that have a default route. If there is none, uses all interfaces
- * except loopback and the NAT bridge.
+ * except loopback, the NAT bridge and VNets.
  */
 async function localNetworks(nat: string | undefined): Promise<string[]> {
   const uplinks = (await routes())
     .filter((route) => route.destination === 'default')
     .map((route) => route.device);
   const counts = (device: string) =>
-    device !== 'lo' && (uplinks.length > 0 ? uplinks.includes(device) : device !== nat);
+    device !== 'lo' && (uplinks.length > 0 ? uplinks.includes(device) : device !== nat && !isVnet(device));
   const known = (await interfaceAddresses()).flatMap(({ device, address, prefix }) => {
     const range = counts(device) && !isLinkLocal(address) ? parseRange(`${address}/${prefix}`) : undefined;
     return range ? [formatRange(range)] : [];

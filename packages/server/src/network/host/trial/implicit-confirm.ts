@@ -32,7 +32,7 @@ export class ImplicitConfirmation {
    */
   async recordPoll({ user, remote, connectedAt }: PollingClient): Promise<boolean> {
     const trial = activeTrial(this.host);
-    if (trial?.phase !== 'waiting' || trial.code !== undefined) return false;
+    if (trial?.phase !== 'waiting' || trial.code !== undefined || trial.sdn) return false;
     const peer = parsePeerIp(remote);
     if (user !== trial.user || remote === 'local' || (peer && isLoopback(peer))) return false;
     if (!(await isNewConnection(this.host, connectedAt, trial.loadedAt))) return true;

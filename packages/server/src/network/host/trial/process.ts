@@ -5,6 +5,7 @@
  * comes back with the old config.
  */
 import { rmSync } from 'node:fs';
+import { SdnTrial } from '../../sdn/runtime/trial.ts';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -38,8 +39,10 @@ import {
 } from './state.ts';
 
 /** Polling interval for the user's decision, and delay between attempts to restore the old config. */
-const pollIntervalMs = 200;
+const pollIntervalMs = 50;
 const retryDelayMs = 1500;
+/** Delay before ifupdown2 is called again while another instance is running. */
+const busyDelayMs = 200;
 const revertAttempts = 5;
 /** Interval between connectivity checks. */
 const checkIntervalSeconds = 5;
@@ -65,7 +68,7 @@ export async function runTrial(folder: string): Promise<void> {
   }
   // Pin the interface names that the confirmed config refers to. The trial has already succeeded, so an error
   // only ends this process and is written to its log.
-  if (readTrial(folder)?.phase === 'kept') await pinNames();
+  if (readTrial(folder)?.phase === 'kept' && !found?.sdn) await pinNames();
 }
 
 class Trial {
@@ -73,12 +76,14 @@ class Trial {
   /** True while a file is bind-mounted over the interfaces file. */
   private mounted = false;
   private readonly routed = new Set<string>();
+  private readonly sdn: SdnTrial | undefined;
 
   constructor(
     private readonly folder: string,
     private state: TrialState,
   ) {
     this.files = trialFiles(folder);
+    this.sdn = state.sdn ? new SdnTrial(folder) : undefined;
   }
 
   async run(): Promise<void> {
@@ -99,22 +104,24 @@ class Trial {
     const before = await probeConnectivity(this.state.targets);
     await this.store({ ports, deadline: uptime() + this.state.seconds });
     await this.appendLog(msg('network.trialLoads')`loading the new configuration`);
-    await this.switchManagers('ifupdown2', () =>
-      this.load(this.files.next, () => (this.state.deadline - uptime()) * 1000),
-    );
+    const load = () => this.load(this.files.next, () => (this.state.deadline - uptime()) * 1000);
+    await (this.sdn ? this.sdn.load(load) : this.switchManagers('ifupdown2', load));
     for (const line of await restoreGuestPorts(ports)) await this.appendLog(line);
     await this.store({ phase: 'waiting', loadedAt: uptime() });
-    await this.appendLog(
-      msg('network.trialWaits')`waiting for the confirmation in the Web UI or by 'ryokan network keep'`,
-    );
+    if (!this.sdn)
+      await this.appendLog(
+        msg('network.trialWaits')`waiting for the confirmation in the Web UI or by 'ryokan network keep'`,
+      );
     let checked = 0;
     while (uptime() < this.state.deadline) {
       const decision = takeTrialDecision(this.folder);
       if (decision === 'revert') return this.revert(msg('network.revertRequested')`on request`);
+      // The cluster has evaluated the checks of all nodes and committed the configuration.
+      if (decision === 'keep' && this.sdn) return this.keep();
       if (decision === 'keep' || uptime() - checked > checkIntervalSeconds) {
         const checks = compareConnectivity(before, await probeConnectivity(this.state.targets));
         checked = uptime();
-        await this.store({ checks });
+        await this.store({ checks, checkedAt: checked });
         const missing = lostTargets(checks).map(({ target }) => target);
         if (decision === 'keep' && missing.length === 0) return this.keep();
         if (decision === 'keep')
@@ -131,8 +138,9 @@ class Trial {
     await this.store({ phase: 'keeping' });
     await this.unmountConfig();
     const before = readTextIfPresent(interfacesPath());
-    await writeSystemFile(interfacesPath(), text);
+    if (text !== before) await writeSystemFile(interfacesPath(), text);
     try {
+      await this.sdn?.keep();
       if (this.state.managers) await persistManagerChange(this.state.managers);
     } catch (error) {
       // The trial is about to be reverted, so restore the old file for the next boot.
@@ -148,8 +156,10 @@ class Trial {
     await this.store({ phase: 'reverting', reason });
     await this.appendLog(msg('network.trialReverts')`reverting: ${reason}`);
     let failure = '';
+    // The duration of an SDN trial grows with the number of interfaces.
+    const load = () => this.load(this.files.old, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
     for (let attempt = 1; attempt <= revertAttempts; attempt++) {
-      failure = await this.switchManagers('manager', () => this.load(this.files.old, () => revertTimeoutMs));
+      failure = await (this.sdn ? this.sdn.revert(load) : this.switchManagers('manager', load));
       for (const line of await restoreGuestPorts(this.state.ports)) await this.appendLog(line);
       if (failure === '') break;
       await sleep(retryDelayMs);
@@ -217,7 +227,7 @@ class Trial {
         return '';
       } catch (error) {
         if (!(error instanceof ExecError)) throw error;
-        if (error.code === ifupdownBusyExitCode) await sleep(pollIntervalMs);
+        if (error.code === ifupdownBusyExitCode) await sleep(busyDelayMs);
         else {
           const lines = error.stderr.split('\n').filter((line) => line !== '');
           for (const line of lines.slice(0, 20)) await this.appendLog(line);

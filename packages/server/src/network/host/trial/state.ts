@@ -4,7 +4,7 @@
  * so that clock adjustments cannot shorten or extend the trial.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AnyText, reviveTexts } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../../host/files.ts';
@@ -35,8 +35,12 @@ export interface TrialState {
   readonly code?: string | undefined;
   /** Set if the trial migrates the host from another network manager to ifupdown2, or back. */
   readonly managers?: ManagerChange | undefined;
+  /** Set if the trial loads an SDN plan. Identifies the apply, which alone may confirm the trial. */
+  readonly sdn?: string | undefined;
   readonly targets: readonly ReachTarget[];
   readonly checks: readonly ReachCheck[];
+  /** Time of `checks`, in seconds since boot. */
+  readonly checkedAt?: number;
   readonly ports: readonly GuestPort[];
   readonly log: readonly AnyText[];
   /** Reason for the revert. */
@@ -94,8 +98,12 @@ export function emptyTrialFolder(folder: string): void {
 
 export type TrialDecision = 'keep' | 'revert';
 
-export const writeTrialDecision = (folder: string, answer: TrialDecision): void =>
-  writeFileSync(trialFiles(folder).answer, answer);
+export const writeTrialDecision = (folder: string, answer: TrialDecision): void => {
+  // The trial process would take a file that is still empty for a revert.
+  const path = trialFiles(folder).answer;
+  writeFileSync(`${path}.${process.pid}`, answer);
+  renameSync(`${path}.${process.pid}`, path);
+};
 
 /** Reads the pending decision and deletes it, so that it is handled only once. */
 export function takeTrialDecision(folder: string): TrialDecision | undefined {

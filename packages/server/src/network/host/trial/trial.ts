@@ -1,4 +1,5 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { type AppliedSdn, appliedFile, readApplied, withSdnSource } from '../../sdn/runtime/applied.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import { installedPath } from '../../../host/install-layout.ts';
@@ -64,6 +65,8 @@ export interface TrialRequest {
   readonly members: readonly ReachTarget[];
   /** Trial duration, from the first change to the start of the revert. */
   readonly seconds: number;
+  /** Tries this SDN state with the active config. The draft stays pending. */
+  readonly sdn?: { readonly id: string; readonly next: AppliedSdn };
 }
 
 /**
@@ -72,7 +75,7 @@ export interface TrialRequest {
  */
 export async function startTrial(
   host: TrialHost,
-  { user, code, members, seconds }: TrialRequest,
+  { user, code, members, seconds, sdn }: TrialRequest,
 ): Promise<void> {
   assertDraftApplicable(host, { mayReload: true });
   const { current = '', draft: pending } = readNetworkFiles();
@@ -82,10 +85,8 @@ export async function startTrial(
   const old = InterfacesFile.parse(current);
   convertFromIfupdown(old);
   keepGuestPorts(old);
-  const draft = pending ?? old.toString();
-  // A draft that was written by hand is not converted yet. The return to another manager restores its file as it was.
-  const next = pendingManagerChange()?.to === 'manager' ? draft : convertedText(draft);
-  if (next !== draft) await writeSystemFile(draftPath(), next);
+  const next = sdn ? withSdnSource(old.toString()) : await completeDraft(host, pending ?? old.toString());
+  if (sdn) await appliedFile.write(folder, sdn.next);
   await writeFileAtomic(files.next, next);
   await writeFileAtomic(files.old, old.toString());
   await writeTrial(folder, {
@@ -95,13 +96,24 @@ export async function startTrial(
     deadline: 0,
     user,
     code: code === undefined ? undefined : codeHash(code),
-    managers: pendingManagerChange(),
+    managers: sdn ? undefined : pendingManagerChange(),
+    sdn: sdn?.id,
     targets: [...members, ...mountedServers()],
     checks: [],
     ports: [],
     log: [],
   });
   launchTrial(folder);
+}
+
+/** A draft that was written by hand is not converted yet, and an old one may not include the VNets. */
+async function completeDraft(host: TrialHost, draft: string): Promise<string> {
+  // The return to another manager restores its file as it was.
+  if (pendingManagerChange()?.to === 'manager') return draft;
+  const hasSdn = readApplied(host.paths.root).plan.interfaces.length > 0;
+  const next = hasSdn ? withSdnSource(convertedText(draft)) : convertedText(draft);
+  if (next !== draft) await writeSystemFile(draftPath(), next);
+  return next;
 }
 
 /** Spawns the trial process in its own session, so that it survives when the daemon or a worker is killed. */
@@ -138,6 +150,11 @@ export async function confirmNetworkTrial(
   connectedAt: number | undefined,
 ): Promise<void> {
   const trial = activeTrial(host);
+  if (trial?.sdn)
+    throw new RyokanError(
+      'state',
+      msg('sdnNode.confirmsItself')`An SDN change is on trial. It is confirmed automatically once all nodes have loaded it.`,
+    );
   if (trial?.phase === 'applying')
     throw new RyokanError(
       'state',
@@ -181,7 +198,7 @@ export async function decideNetworkTrial(host: TrialHost, decision: TrialDecisio
     }
     return false;
   };
-  if (await waitUntil(isCarriedOut, { intervalMs: 100, timeoutMs: decisionTimeoutMs })) return;
+  if (await waitUntil(isCarriedOut, { intervalMs: 20, maxIntervalMs: 100, timeoutMs: decisionTimeoutMs })) return;
   throw new RyokanError('failed', msg('network.noAnswer')`The trial of the network change did not respond.`);
 }
 

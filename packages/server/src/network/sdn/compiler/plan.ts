@@ -72,6 +72,8 @@ export interface PeerTraffic {
 export interface PlanProblem {
   readonly zone: string;
   readonly text: AnyText;
+  /** With `warning`, the zone is set up nevertheless. */
+  readonly kind?: 'warning';
 }
 
 export interface NodePlan {

@@ -1,0 +1,76 @@
+/** The pure compiler from the SDN configuration and the facts about a node to the plan of that node. */
+import { overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { isOnNode, type SdnConfig } from '../model.ts';
+import { type HostFacts, mergeParts, type NodePlan, type PlanPart } from './plan.ts';
+import { compileSimpleZone } from './simple.ts';
+import { ownInterfaces, portsOf } from './stanzas.ts';
+import { compileVlanZone } from './vlan.ts';
+import { compileVxlanZone } from './vxlan.ts';
+import { skippedZone, type ZoneInput } from './zone.ts';
+
+const maxNameLength = 15;
+
+export function compileNode(config: SdnConfig, facts: HostFacts): NodePlan {
+  const zones = config.zones.flatMap((zone) => {
+    const vnets = config.vnets.filter((vnet) => vnet.zone === zone.id);
+    return isOnNode(zone, facts.node) && vnets.length > 0 ? [{ zone, vnets, config, facts }] : [];
+  });
+  return mergeParts(zones.map(compileZone));
+}
+
+function compileZone(input: ZoneInput): PlanPart {
+  const { zone } = input;
+  switch (zone.type) {
+    case 'simple':
+      return compileSimpleZone(input);
+    case 'vlan':
+    case 'qinq':
+      return compileVlanZone(input);
+    case 'vxlan':
+      return compileVxlanZone(input);
+    default:
+      return skippedZone(
+        zone,
+        msg('sdnNode.zoneType')`Zone '${zone.id}' has the type '${zone.type}', which this node cannot set up.`,
+      );
+  }
+}
+
+/** Returns the reasons why loading the plan would damage the node's own network. */
+export function hostConflicts(plan: NodePlan, facts: HostFacts): Text[] {
+  const links = new Map(facts.links.map((link) => [link.name, link]));
+  const stanzas = ownInterfaces(plan);
+  const names = [...new Set(stanzas.map(({ name }) => name))];
+  const isUsed = (port: string) =>
+    Boolean(links.get(port)?.addresses.length) || facts.links.some(({ uplinks }) => uplinks.includes(port));
+  return [
+    ...names
+      .filter((name) => links.has(name))
+      .map((name) => msg('sdnNode.nameTaken')`The node already has an interface named '${name}'. Choose another name or tag for the VNet.`),
+    ...names
+      .filter((name) => name.length > maxNameLength)
+      .map((name) => msg('sdnNode.nameTooLong')`The interface name '${name}' has more than 15 characters. Make the zone's bridge VLAN-aware.`),
+    ...stanzas
+      .flatMap(portsOf)
+      .filter(isUsed)
+      .map((port) => msg('sdnNode.vlanInUse')`The node itself uses '${port}', and a VNet in that VLAN would disconnect it. Choose another tag.`),
+    ...subnetConflicts(plan, facts),
+  ];
+}
+
+/** A VRF has its own routes, and a single address may be routed out of the node's network. */
+function subnetConflicts(plan: NodePlan, { links }: HostFacts): Text[] {
+  const subnets = plan.vnets.flatMap(({ vrf, subnets }) => (vrf ? [] : subnets));
+  return subnets.flatMap(({ cidr, gateway }) => {
+    const subnet = parseNetwork(cidr);
+    if (!subnet || !gateway || subnet.first === subnet.last) return [];
+    const isInTheWay = (address: string) => {
+      const network = parseNetwork(address);
+      return network !== undefined && network.first !== network.last && overlaps(network, subnet);
+    };
+    return links
+      .filter(({ addresses }) => addresses.some(isInTheWay))
+      .map(({ name }) => msg('sdnNode.subnetOverlaps')`The subnet ${cidr} overlaps with the network of the interface '${name}'. Choose another subnet.`);
+  });
+}

@@ -1,0 +1,55 @@
+/** Compiles the dnsmasq configuration of a zone. The server answers only the devices that have a reservation. */
+import { netmaskOf } from '@ryokan/api/ip-address.ts';
+import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
+import type { DhcpReservation, PlannedSubnet, PlannedVnet } from './plan.ts';
+
+/** Finite, so that a changed address or option reaches a running guest. */
+const leaseTime = '12h';
+
+export function compileDnsmasq(vnets: readonly PlannedVnet[], reservations: readonly DhcpReservation[]): string {
+  return [
+    // The reservations are the only state. A stored lease would block an address that another guest has taken over.
+    'leasefile-ro',
+    `dhcp-lease-max=${1000 + 2 * reservations.length}`,
+    'dhcp-ignore=tag:!known',
+    'dhcp-ignore-names',
+    // An IPv6 address cannot be bound before the first guest gives the bridge a carrier.
+    'bind-dynamic',
+    'enable-ra',
+    'quiet-ra',
+    'quiet-dhcp6',
+    ...vnets.flatMap((vnet) => [
+      `interface=${vnet.name}`,
+      ...vnet.subnets.flatMap((subnet, index) => subnetLines(subnet, `${vnet.name}-${index}`, vnet.mtu)),
+    ]),
+    ...reservations.flatMap(reservationLines),
+    '',
+  ].join('\n');
+}
+
+function subnetLines({ cidr, gateway, dnsServer }: PlannedSubnet, tag: string, mtu: number): string[] {
+  const [network = '', prefix] = cidr.split('/');
+  if (!gateway) return [];
+  const isV6 = isIpv6(network);
+  const options = isV6 ? [] : [`option:router,${gateway}`, `option:mtu,${mtu}`];
+  if (dnsServer && isIpv6(dnsServer) === isV6)
+    options.push(isV6 ? `option6:dns-server,[${dnsServer}]` : `option:dns-server,${dnsServer}`);
+  // dnsmasq refuses to start with an IPv6 prefix that is shorter than 64 bits.
+  const size = isV6 ? Math.max(64, Number(prefix)) : netmaskOf(4, Number(prefix));
+  return [
+    `dhcp-range=set:${tag},${network},static,${size},${leaseTime}`,
+    ...options.map((option) => `dhcp-option-force=tag:${tag},${option}`),
+  ];
+}
+
+function reservationLines({ mac, ip4, ip6, hostname = '' }: DhcpReservation): string[] {
+  const addresses = [ip4, ip6].flatMap((address) => address ?? []);
+  // One malformed line would keep the server from starting for all guests.
+  if (addresses.length === 0 || ![mac, ...addresses].every((text) => /^[\da-f:.]+$/i.test(text))) return [];
+  const isName = /^[a-z][a-z\d-]{0,62}$/i.test(hostname);
+  return [
+    `dhcp-host=${mac},${addresses.map((address) => (isIpv6(address) ? `[${address}]` : address)).join(',')}`,
+    // A name with dots is left out, because the owner of a guest could redirect a public domain for the whole zone.
+    ...(isName ? [`host-record=${hostname},${addresses.join(',')}`] : []),
+  ];
+}

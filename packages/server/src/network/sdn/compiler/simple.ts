@@ -1,0 +1,47 @@
+/** Compiles simple zones: bridges without ports, whose subnets each node routes by itself. */
+import { createHash } from 'node:crypto';
+import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
+import type { Subnet } from '../model.ts';
+import { mergeParts, type PlanPart } from './plan.ts';
+import { vnetOptions } from './stanzas.ts';
+import { switchedVnet, type ZoneInput } from './zone.ts';
+
+export function compileSimpleZone({ zone, vnets, config }: ZoneInput): PlanPart {
+  return mergeParts(
+    vnets.map((vnet) => {
+      const subnets = config.subnets.filter((subnet) => subnet.vnet === vnet.id);
+      const gateways = subnets.flatMap(({ gateway }) => gateway ?? []);
+      const options = [
+        ...subnets.flatMap(addressOptions),
+        `hwaddress ${gatewayMac(vnet.id)}`,
+        ...vnetOptions(vnet, [], zone.mtu),
+        ...(gateways.some((gateway) => !isIpv6(gateway)) ? ['ip-forward on'] : []),
+        ...(gateways.some((gateway) => isIpv6(gateway)) ? ['ip6-forward on'] : []),
+      ];
+      const planned = {
+        ...switchedVnet(vnet, 'none', zone.mtu),
+        dhcp: zone.dhcp !== undefined,
+        subnets: subnets.map(({ cidr, gateway, snat, 'dhcp-dns-server': dnsServer }) => ({
+          cidr,
+          gateway,
+          snat: Boolean(snat),
+          dnsServer,
+        })),
+      };
+      return { interfaces: [{ name: vnet.id, options }], vnets: [planned] };
+    }),
+  );
+}
+
+function addressOptions({ cidr, gateway, vnet }: Subnet): string[] {
+  const [network = '', prefix] = cidr.split('/');
+  return [
+    ...(gateway ? [`address ${gateway}/${prefix}`] : []),
+    // Each reload runs the command again, so `add` would fail.
+    ...(prefix === '32' && !isIpv6(network) ? [`up ip route replace ${cidr} dev ${vnet}`] : []),
+  ];
+}
+
+/** Guests cache the MAC address of their gateway, so it must survive a migration and the arrival of other guests. */
+const gatewayMac = (vnet: string): string =>
+  `02${createHash('sha256').update(vnet).digest('hex').slice(0, 10).replace(/../g, ':$&')}`;

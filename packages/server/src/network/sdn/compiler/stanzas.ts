@@ -1,0 +1,70 @@
+/** Builds and formats the stanzas of /etc/network/interfaces.d/sdn, with the spelling of Proxmox VE. */
+import { guestPortPattern } from '../../host/edit.ts';
+import type { Vnet } from '../model.ts';
+import type { NodePlan, PlannedInterface } from './plan.ts';
+
+/** Returns no line if the value is not set. */
+export const option = (key: string, value: string | number | undefined): string[] =>
+  value === undefined || value === '' ? [] : [`${key} ${value}`];
+
+export const bridgeOptions = (ports: readonly string[]): string[] => [
+  `bridge_ports ${ports.join(' ') || 'none'}`,
+  'bridge_stp off',
+  'bridge_fd 0',
+];
+
+export const vlanAwareOptions = ['bridge-vlan-aware yes', 'bridge-vids 2-4094'] as const;
+
+export const vnetOptions = (vnet: Vnet, ports: readonly string[], mtu: number | undefined): string[] => [
+  ...bridgeOptions(ports),
+  ...(vnet.vlanaware ? vlanAwareOptions : []),
+  ...option('mtu', mtu),
+  ...option('alias', vnet.alias),
+];
+
+/** Returns the pair `ln_ID` and `pr_ID`, which connects two bridges. */
+export const vethPair = (id: string, mtu: number | undefined): PlannedInterface[] =>
+  [
+    { name: `ln_${id}`, peer: `pr_${id}` },
+    { name: `pr_${id}`, peer: `ln_${id}` },
+  ].map(({ name, peer }) => ({
+    name,
+    options: ['link-type veth', `veth-peer-name ${peer}`, ...option('mtu', mtu)],
+  }));
+
+/** Returns the words of an option. ifupdown2 accepts both `-` and `_` in its name. */
+export const optionValues = ({ options }: PlannedInterface, key: string): string[] =>
+  options.flatMap((line) => {
+    const [name = '', ...values] = line.split(/\s+/);
+    return name.replaceAll('_', '-') === key ? values : [];
+  });
+
+export const portsOf = (stanza: PlannedInterface): string[] =>
+  optionValues(stanza, 'bridge-ports').filter((port) => port !== 'none');
+
+/** Returns the stanzas of the devices that exist only because of the plan. */
+export const ownInterfaces = (plan: NodePlan): PlannedInterface[] =>
+  plan.interfaces.filter(({ extendsHost }) => !extendsHost);
+
+/** ifupdown2 runs the file through a template engine as root, and an alias is free text. */
+const withoutTemplateSyntax = (line: string): string =>
+  line.startsWith('alias ') ? line.replace(/[^\w ().,:/-]/g, ' ').trimEnd() : line;
+
+export function formatStanzas(interfaces: readonly PlannedInterface[]): string {
+  const merged = new Map<string, string[]>();
+  for (const stanza of interfaces) {
+    const { name, method, options } = stanza;
+    const header = `auto ${name}\niface ${[name, ...(method ? [method] : [])].join(' ')}`;
+    const isBridge = optionValues(stanza, 'bridge-ports').length > 0;
+    merged.set(header, [
+      ...(merged.get(header) ?? []),
+      ...options.map(withoutTemplateSyntax).filter((line) => line !== 'alias'),
+      // Debian's ifupdown2 would otherwise disconnect the guests at each reload.
+      ...(isBridge ? [`bridge-ports-condone-regex ${guestPortPattern}`] : []),
+    ]);
+  }
+  return [...merged]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([header, lines]) => `\n${[header, ...new Set(lines)].join('\n\t')}\n`)
+    .join('');
+}

@@ -1,0 +1,113 @@
+/** Compiles VLAN and QinQ zones, whose devices depend on the kind of the zone's bridge. */
+import { msg } from '@ryokan/api/text.ts';
+import { vlanBridgeAlias, vlanDevice } from '../../tap-plan.ts';
+import type { Vnet, Zone } from '../model.ts';
+import { type HostLink, mergeParts, type PlannedInterface, type PlanPart } from './plan.ts';
+import { bridgeOptions, option, vethPair, vlanAwareOptions, vnetOptions } from './stanzas.ts';
+import { skippedZone, switchedVnet, type ZoneInput } from './zone.ts';
+
+/** The device that carries a VLAN untagged, and the stanzas that create it. */
+interface Uplink {
+  readonly port: string;
+  readonly interfaces: readonly PlannedInterface[];
+}
+
+export function compileVlanZone({ zone, vnets, facts }: ZoneInput): PlanPart {
+  const bridge = facts.links.find(({ name, kind }) => name === zone.bridge && kind !== 'other');
+  if (!bridge)
+    return skippedZone(
+      zone,
+      msg('sdnNode.noBridge')`Zone '${zone.id}' needs the bridge '${zone.bridge ?? ''}'. Create the bridge, or limit the zone to other nodes.`,
+    );
+  if (bridge.kind === 'bridge' && bridge.uplinks.length === 0)
+    return skippedZone(
+      zone,
+      msg('sdnNode.noUplink')`The bridge '${bridge.name}' of zone '${zone.id}' has no physical port. Add one, or make the bridge VLAN-aware.`,
+    );
+  const isQinq = zone.type === 'qinq';
+  const parts = vnets.map((vnet) => {
+    const { port, interfaces } = isQinq ? innerUplink(zone, vnet) : vlanUplink(zone, vnet, bridge);
+    return {
+      interfaces: [...interfaces, { name: vnet.id, options: vnetOptions(vnet, [port], zone.mtu) }],
+      vnets: [switchedVnet(vnet, 'vlan', zone.mtu)],
+    };
+  });
+  return mergeParts([{ interfaces: isQinq ? qinqBridge(zone, bridge) : [] }, ...parts]);
+}
+
+function vlanUplink({ mtu }: Zone, { id, tag = 0, vlanaware }: Vnet, bridge: HostLink): Uplink {
+  if (bridge.kind === 'vlan-aware-bridge') return taggedDevice(bridge.name, tag);
+  if (bridge.kind === 'ovs-bridge') {
+    const tunnel = vlanaware ? 'vlan_mode=dot1q-tunnel other_config:qinq-ethtype=802.1q ' : '';
+    return switchPort(`ln_${id}`, bridge, mtu, `${tunnel}tag=${tag}`);
+  }
+  const devices = bridge.uplinks.map((uplink) => taggedDevice(uplink, tag));
+  // Guests with this tag on the zone's bridge share the VLAN bridge, and recognize it by its alias.
+  const options = [
+    ...bridgeOptions([...devices.map(({ port }) => port), `pr_${id}`]),
+    ...option('mtu', mtu),
+    `alias ${vlanBridgeAlias(bridge.name, tag)}`,
+  ];
+  return {
+    port: `ln_${id}`,
+    interfaces: [
+      ...devices.flatMap(({ interfaces }) => interfaces),
+      ...vethPair(id, mtu),
+      { name: `${bridge.name}v${tag}`, options },
+    ],
+  };
+}
+
+/** ifupdown2 derives a VLAN device from its name, unless the name had to be shortened. */
+function taggedDevice(parent: string, tag: number): Uplink {
+  const port = vlanDevice(parent, tag);
+  const options = [`vlan-raw-device ${parent}`, `vlan-id ${tag}`];
+  return { port, interfaces: port === `${parent}.${tag}` ? [] : [{ name: port, options }] };
+}
+
+function switchPort(port: string, bridge: HostLink, mtu: number | undefined, settings: string): Uplink {
+  const options = [
+    'ovs_type OVSIntPort',
+    `ovs_bridge ${bridge.name}`,
+    ...option('ovs_mtu', mtu),
+    `ovs_options ${settings}`,
+  ];
+  return {
+    port,
+    interfaces: [
+      { name: port, options },
+      { name: bridge.name, options: [`ovs_ports ${port}`], extendsHost: true },
+    ],
+  };
+}
+
+const innerUplink = ({ id }: Zone, { tag }: Vnet): Uplink =>
+  tag ? taggedDevice(`z_${id}`, tag) : { port: `pr_${id}`, interfaces: [] };
+
+function qinqBridge(zone: Zone, bridge: HostLink): PlannedInterface[] {
+  const { port, interfaces } = serviceUplink(zone, bridge);
+  const options = [...option('mtu', zone.mtu), ...bridgeOptions([port, `ln_${zone.id}`]), ...vlanAwareOptions];
+  return [...interfaces, ...vethPair(zone.id, zone.mtu), { name: `z_${zone.id}`, options }];
+}
+
+function serviceUplink({ id, tag = 0, mtu, 'vlan-protocol': protocol }: Zone, bridge: HostLink): Uplink {
+  const name = `sv_${id}`;
+  if (bridge.kind === 'ovs-bridge') {
+    const settings = `vlan_mode=dot1q-tunnel tag=${tag} other_config:qinq-ethtype=${protocol ?? '802.1q'}`;
+    return switchPort(name, bridge, mtu, settings);
+  }
+  if (bridge.kind === 'bridge') {
+    const options = [`vlan-raw-device ${bridge.uplinks[0]}`, `vlan-id ${tag}`, ...option('vlan-protocol', protocol)];
+    return { port: name, interfaces: [{ name, options }] };
+  }
+  const { port, interfaces } = taggedDevice(bridge.name, tag);
+  if (!protocol) return { port, interfaces };
+  return {
+    port,
+    interfaces: [
+      ...interfaces,
+      { name: port, options: [`vlan-protocol ${protocol}`] },
+      { name: bridge.name, options: [`bridge-vlan-protocol ${protocol}`], extendsHost: true },
+    ],
+  };
+}

@@ -1,0 +1,32 @@
+/** What the compilers of the zone types have in common. */
+import type { AnyText } from '@ryokan/api/text.ts';
+import type { SdnConfig, Vnet, Zone } from '../model.ts';
+import type { HostFacts, PlannedVnet, PlanPart } from './plan.ts';
+
+export interface ZoneInput {
+  readonly zone: Zone;
+  readonly vnets: readonly Vnet[];
+  readonly config: SdnConfig;
+  readonly facts: HostFacts;
+}
+
+/** ifupdown2 gives this MTU to a device without an `mtu` option. */
+export const defaultMtu = 1500;
+
+/** Returns a VNet whose packets the node does not route. */
+export const switchedVnet = (
+  vnet: Vnet,
+  transport: PlannedVnet['transport'],
+  mtu = defaultMtu,
+): PlannedVnet => ({
+  name: vnet.id,
+  zone: vnet.zone,
+  transport,
+  tag: vnet.tag,
+  mtu,
+  isolatePorts: Boolean(vnet['isolate-ports']),
+  subnets: [],
+  dhcp: false,
+});
+
+export const skippedZone = ({ id }: Zone, text: AnyText): PlanPart => ({ problems: [{ zone: id, text }] });

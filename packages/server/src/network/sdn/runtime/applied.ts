@@ -1,0 +1,38 @@
+/** The SDN state that this node has applied. It is local, so that the node restores its networks without a quorum. */
+import { join } from 'node:path';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { reviveTexts } from '@ryokan/api/text.ts';
+import { defineStateFile } from '../../../host/records/state-file.ts';
+import { systemFile } from '../../../host/system-files.ts';
+import { includedFiles } from '../../host/included-files.ts';
+import { InterfacesFile } from '../../interfaces-file.ts';
+import { mergeParts, type NodePlan } from '../compiler/plan.ts';
+
+export interface AppliedSdn {
+  readonly version: number;
+  /** Identifies the configuration and the node addresses from which the plan was compiled. */
+  readonly digest: string;
+  readonly nodeAddresses: readonly string[];
+  readonly plan: NodePlan;
+}
+
+export const nothingApplied: AppliedSdn = { version: 0, digest: '', nodeAddresses: [], plan: mergeParts([]) };
+
+/** Located by a folder: the data folder, or that of the trial for a state that is not confirmed yet. */
+export const appliedFile = defineStateFile<AppliedSdn, string>({
+  path: (folder) => join(folder, 'sdn-applied.json'),
+  schema: Type.Object({ version: Type.Integer(), plan: Type.Object({}) }),
+  onDamage: 'refuse',
+  mode: 0o600,
+});
+
+export const readApplied = (folder: string): AppliedSdn =>
+  reviveTexts(appliedFile.read(folder) ?? nothingApplied) as AppliedSdn;
+
+export const sdnInterfacesPath = (): string => systemFile('network/interfaces.d/sdn');
+
+/** Adds a `source` line for the SDN file to the text of /etc/network/interfaces, unless it is included already. */
+export function withSdnSource(text: string): string {
+  if (includedFiles(InterfacesFile.parse(text)).has(sdnInterfacesPath())) return text;
+  return `${text.trimEnd()}\n\nsource /etc/network/interfaces.d/sdn\n`;
+}

@@ -1,0 +1,72 @@
+/** Compares the devices of a plan with the kernel, and makes the changes that ifupdown2 does not make. */
+import { run } from '../../../host/process/exec.ts';
+import { bridgePorts, deviceAttribute, interfaceExists } from '../../bridge.ts';
+import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
+import { optionValues, ownInterfaces, portsOf } from '../compiler/stanzas.ts';
+import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
+
+const isUp = (device: string) => (Number(deviceAttribute(device, 'flags')) & 1) === 1;
+
+/** Returns the devices that are missing or down, and the bridges that lack one of their ports. */
+export const brokenDevices = (plan: NodePlan): string[] =>
+  ownInterfaces(plan)
+    .filter((stanza) => {
+      const isAttached = (port: string) => isUp(port) && bridgePorts(stanza.name).includes(port);
+      return !isUp(stanza.name) || !portsOf(stanza).every(isAttached);
+    })
+    .map(({ name }) => name);
+
+/** The kernel cannot change these settings of an existing device. */
+const fixedOptions = ['vxlan-id', 'vxlan-port', 'vlan-id', 'vlan-raw-device', 'vlan-protocol', 'vxlan-local-tunnelip'];
+
+const fixedSettings = (stanzas: readonly PlannedInterface[], device: string): string => {
+  const own = stanzas.filter(({ name }) => name === device);
+  return fixedOptions.map((key) => own.flatMap((stanza) => optionValues(stanza, key))).join(';');
+};
+
+/** Runs before the reload. Removes the devices that must be recreated, and the routes and peers that ifupdown2 would keep. */
+export async function removeOutdated(from: NodePlan, to: NodePlan): Promise<void> {
+  const [old, next] = [ownInterfaces(from), ownInterfaces(to)];
+  const hasPeers = (stanza: PlannedInterface) => optionValues(stanza, 'vxlan-remoteip').length > 0;
+  const lines = old.flatMap((stanza) => {
+    const { name, options } = stanza;
+    const successor = next.find((other) => other.name === name);
+    if (!successor || !interfaceExists(name)) return [];
+    if (fixedSettings(old, name) !== fixedSettings(next, name) || (hasPeers(stanza) && !hasPeers(successor)))
+      return [`link delete dev ${name}`];
+    return options
+      .filter((line) => line.startsWith('up ip route replace ') && !successor.options.includes(line))
+      .map((line) => line.replace('up ip route replace', 'route delete'));
+  });
+  await runEach(lines);
+}
+
+/** Runs after the reload. ifupdown2 does not remember the devices of a reload that was interrupted. */
+export async function removeLeftovers(from: NodePlan, to: NodePlan): Promise<void> {
+  const kept = new Set(to.interfaces.flatMap((stanza) => [stanza.name, ...portsOf(stanza)]));
+  const names = ownInterfaces(from).map(({ name }) => name);
+  await runEach(names.filter((name) => !kept.has(name) && interfaceExists(name)).map((name) => `link delete dev ${name}`));
+}
+
+/** Labels the VNets, and applies `isolate-ports` to the guests that are already connected. */
+export async function labelVnets({ vnets }: NodePlan): Promise<void> {
+  const lines = vnets
+    .filter(({ name }) => interfaceExists(name))
+    .flatMap(({ name, isolatePorts }) => {
+      const group = isolatePorts ? vnetGroups.isolating : vnetGroups.open;
+      const outdated = bridgePorts(name)
+        .filter((port) => /^(?:tap|veth)\d+i\d+$/.test(port))
+        .filter((port) => (deviceAttribute(port, 'brport/isolated') === '1') !== isolatePorts);
+      return [
+        ...(groupOf(name) === group ? [] : [`link set dev ${name} group ${group}`]),
+        ...outdated.map((port) => isolationCommand(port, isolatePorts)),
+      ];
+    });
+  await runEach(lines);
+}
+
+/** Continues after a failure, because a device can vanish at any time together with its guest or its veth peer. */
+async function runEach(lines: readonly string[]): Promise<void> {
+  if (lines.length > 0)
+    await run('ip', ['-force', '-batch', '-'], { input: `${lines.join('\n')}\n`, okCodes: [0, 1] });
+}

@@ -1,0 +1,67 @@
+/** Collects what the SDN compiler needs to know about this node. */
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
+import { interfaces, type NetworkInterface } from '../../bridge.ts';
+import { definitionsIn } from '../../host/definition.ts';
+import { interfacesPath } from '../../host/draft.ts';
+import { includedFiles } from '../../host/included-files.ts';
+import { InterfacesFile } from '../../interfaces-file.ts';
+import { isVlanAware } from '../../tap.ts';
+import { isUplink, vlanBridgeOf } from '../../vlan-bridge.ts';
+import type { HostFacts, HostLink, NodePlan } from '../compiler/plan.ts';
+import { ownInterfaces, portsOf } from '../compiler/stanzas.ts';
+import type { SdnConfig } from '../model.ts';
+import { sdnInterfacesPath } from './applied.ts';
+
+export async function readHostFacts(node: string, config: SdnConfig, applied: NodePlan): Promise<HostFacts> {
+  const peers = [...config.zones, ...config.controllers].flatMap((entry) => splitList(entry.peers ?? ''));
+  const [all, routes] = await Promise.all([interfaces(), Promise.all([...new Set(peers)].map(routeTo))]);
+  const planned = ownInterfaces(applied).flatMap((stanza) => [stanza.name, ...portsOf(stanza)]);
+  const generated = new Set([...planned, ...namesOnlyInSdnFile(all, applied)]);
+  const links = all
+    .filter(({ name, master = '' }) => !generated.has(name) && !vlanBridgeOf(name) && !vlanBridgeOf(master))
+    .map((link) => ({
+      name: link.name,
+      kind: kindOf(link),
+      mtu: link.mtu,
+      addresses: link.addresses
+        .filter(({ scope }) => scope === 'global')
+        .map(({ address, prefix }) => `${address}/${prefix}`),
+      uplinks: all
+        .filter(({ name, master }) => master === link.name && isUplink(name) && !generated.has(name))
+        .map(({ name }) => name)
+        .sort(),
+    }));
+  return { node, links, routes: Object.fromEntries(routes.flat()) };
+}
+
+function kindOf({ name, kind }: NetworkInterface): HostLink['kind'] {
+  if (kind === 'bridge') return isVlanAware(name) ? 'vlan-aware-bridge' : 'bridge';
+  return kind === 'openvswitch' ? 'ovs-bridge' : 'other';
+}
+
+const parseFile = (path: string) => InterfacesFile.parse(readTextIfPresent(path) ?? '');
+const namesIn = (file: InterfacesFile) => definitionsIn(file).map(({ iface }) => iface);
+
+/** Returns the interfaces that the administrator has configured outside SDN. */
+export function hostInterfaceNames(): string[] {
+  const main = parseFile(interfacesPath());
+  const included = includedFiles(main);
+  included.delete(sdnInterfacesPath());
+  return [main, ...included.values()].flatMap(namesIn);
+}
+
+/** The file is ahead of the applied state if Proxmox VE wrote it, or if the power failed between the two writes. */
+function namesOnlyInSdnFile(links: readonly NetworkInterface[], applied: NodePlan): string[] {
+  const physical = links.filter(({ kind }) => kind === undefined);
+  const known = [...hostInterfaceNames(), ...[...physical, ...applied.interfaces].map(({ name }) => name)];
+  return namesIn(parseFile(sdnInterfacesPath())).filter((name) => !known.includes(name));
+}
+
+async function routeTo(peer: string): Promise<[string, { device: string; source: string }][]> {
+  // ip exits with 2 if there is no route.
+  const { stdout } = await run('ip', ['-json', 'route', 'get', peer], { okCodes: [0, 2] });
+  const [route] = JSON.parse(stdout.trim() || '[]') as { dev?: string; prefsrc?: string }[];
+  return route?.dev && route.prefsrc ? [[peer, { device: route.dev, source: route.prefsrc }]] : [];
+}
