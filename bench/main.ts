@@ -35,6 +35,7 @@ import { mirror } from './mirror.ts';
 import { network } from './network.ts';
 import { scale } from './scale.ts';
 import { scrape } from './scrape.ts';
+import { sdn } from './sdn.ts';
 import { snapshot } from './snapshot.ts';
 import { startUp } from './start-up.ts';
 import { storage } from './storage.ts';
@@ -54,6 +55,7 @@ const benches: Readonly<Record<string, Bench>> = {
   s3,
   's3-prune': s3Prune,
   network,
+  sdn,
   storage,
   http,
   access,

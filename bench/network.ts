@@ -100,7 +100,7 @@ interface Pair {
  * Starts the traffic generator with the given command prefix. Each call to `ask` resolves with the next line
  * of its output.
  */
-function start(prefix: readonly string[], ...args: string[]) {
+export function startTraffic(prefix: readonly string[], ...args: string[]) {
   // The scheduler's choice of cores, and whether glibc happens to return the receive buffers to the kernel, would
   // change the rate more than any firewall does. On one core, the rate is the inverse of the CPU cost.
   const env = { ...process.env, MALLOC_TRIM_THRESHOLD_: String(2 ** 30) };
@@ -138,13 +138,13 @@ export async function network({ note }: BenchContext): Promise<Measured[]> {
     const namespaces = [await createNamespace(), await createNamespace()] as const;
     ends.push(...namespaces.map((namespace) => () => namespace.remove()));
     const raw = await createManualBridge(node.namespace, namespaces);
-    const clients: ReturnType<typeof start>[] = [];
+    const clients: ReturnType<typeof startTraffic>[] = [];
     for (const pair of [raw, few, many]) {
       for (const [place, ...args] of [
         [pair.to, 'server'] as const,
         [pair.from, 'client', pair.address] as const,
       ]) {
-        const program = start(place, ...args);
+        const program = startTraffic(place, ...args);
         ends.push(program.end);
         await program.ask();
         if (args[0] === 'client') clients.push(program);

@@ -134,9 +134,11 @@ export const references: Readonly<Record<string, Reference>> = {
   'backup.prune:vmid': { own: '200', foreign: ['100'], extraParams: { storage: 'theirs' } },
   'backup.restoreConfig:vmid': { foreign: ['100'] },
   'backup.restoreDisk:vmid': { foreign: ['100'] },
-  // Only root@pam may call these two methods.
+  // Only root@pam may call these methods.
   'snapshotJob.runOnNode:vmid': notOwned,
   'snapshotJob.expire:vmid': notOwned,
+  'nodes.sdn.trial:run': notOwned,
+  'nodes.sdn.trial:running-config': notOwned,
   // Tested with a limited user in test/integration/vm/launch.test.ts.
   'launch:image': notOwned,
   'launch:bridge': notOwned,

@@ -20,6 +20,7 @@ export const Resource = Type.Object({
     Type.Integer({ description: 'When the guest got its uid, in milliseconds since the epoch.' }),
   ),
   pool: Optional(Type.String()),
+  sdn: Optional(Type.String({ description: 'Name of the SDN zone.' })),
   ip: Optional(
     Type.String({
       description:

@@ -45,6 +45,7 @@ import { backupDiskHandlers } from '../api/handlers/qemu/backup-disks.ts';
 import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
 import { qemuMigrationHandlers } from '../api/handlers/qemu/qemu-migration.ts';
 import { qemuTaskHandlers } from '../api/handlers/qemu/qemu-tasks.ts';
+import { sdnTaskHandlers } from '../api/handlers/sdn/apply-task.ts';
 import { diskHandlers } from '../api/handlers/storage/disks.ts';
 import { storageHandlers } from '../api/handlers/storage/storage.ts';
 import { storageStreamHandlers } from '../api/handlers/storage/storage-streams.ts';
@@ -248,6 +249,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   remoteMigrationTaskHandlers(table, services);
   lxcVolumeHandlers(table, services);
   nodeTaskHandlers(table, services);
+  sdnTaskHandlers(table, services);
   packageTaskHandlers(table, services);
   clusterUpdateHandlers(table, services);
   selftestHandlers(table, services);

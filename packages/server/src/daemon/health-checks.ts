@@ -19,6 +19,7 @@ import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import { certificateCheck } from '../node/certificates/health.ts';
 import { sdnAddressCheck } from '../node/sdn/address-service.ts';
+import { sdnChecks } from '../node/sdn/service.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
 import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
@@ -51,6 +52,7 @@ export function healthChecksOf(
     initialPasswordCheck(store, paths),
     acceleratorCheck(accelerator),
     bridgeCheck,
+    ...sdnChecks(services),
     certificateCheck(services),
     timeSyncCheck(paths),
     sdnAddressCheck(store),

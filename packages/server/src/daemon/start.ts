@@ -48,6 +48,7 @@ import { reviseRestoredDocuments } from '../node/restore/documents.ts';
 import { keepReplacedKeys } from '../node/restore/keys.ts';
 import { correctRestoredOwners } from '../node/restore/owners.ts';
 import { watchAddresses } from '../node/sdn/address-service.ts';
+import { watchSdn } from '../node/sdn/service.ts';
 import { superviseSelftests } from '../node/selftest/supervisor.ts';
 import { startKsmControl } from '../node/system/ksm-service.ts';
 import { startDailyRefresh } from '../node/updates/refresh.ts';
@@ -161,6 +162,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'the network change on trial could not be looked after',
     ),
     fromStarter('NAT bridge', () => watchNatBridge(services)),
+    fromStarter('SDN', () => watchSdn(services, daemon.live.resources)),
     // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a
     // guest starts.
     fromComponent('firewall', daemon.firewall),

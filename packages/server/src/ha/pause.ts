@@ -15,6 +15,7 @@ import { every } from '../host/every.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { activeTrial } from '../network/host/trial/trial.ts';
+import type { Locks } from '../tasks/locks.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import { haPaths } from './configuration.ts';
 import { type CrmCommand, formatCrmCommand, parseCrmCommand } from './manager/crm-commands.ts';
@@ -24,7 +25,11 @@ interface PauseHost {
   readonly paths: DataPaths;
   readonly settings: { readonly node: string };
   readonly store: ConfigStore;
+  readonly locks?: Locks;
 }
+
+/** Held during an SDN apply, whose trials may all run on other nodes. */
+export const sdnApplyLock = 'sdn-apply';
 
 /**
  * Time in seconds that the HA manager has to disarm. It first waits for guests that are being migrated or
@@ -157,7 +162,7 @@ export function keepHaArmed(host: PauseHost, log: Logger): () => Promise<void> {
   // Wait before rearming, because a worker that has just disarmed HA may not have started its trial yet.
   let idle = 0;
   const check = async () => {
-    if (!existsSync(marker(host)) || activeTrial(host)) idle = 0;
+    if (!existsSync(marker(host)) || activeTrial(host) || host.locks?.holder(sdnApplyLock)) idle = 0;
     else if (++idle * checkIntervalMs > disarmTimeoutSeconds * 1000) await armHa(host);
   };
   return every('the rearming of high availability', checkIntervalMs, check, { log }).stop;

@@ -9,6 +9,7 @@
  *     metrics.db              metrics history of the node, its guests and its storages
  *     node.json               node name, listen address and port
  *     nat-bridge.json         NAT bridge to restore at the next start
+ *     sdn-*.json              SDN state that this node has applied
  *     renumbering.json        new addresses of the cluster members, until the cluster has recorded them
  *     paths-converted         exists once storage.cfg has relative paths; see storage/relative-paths.ts
  *     initial-admin-password  mode 0600

@@ -3,12 +3,12 @@
  * open them without privileges.
  */
 import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
-import { isolatesPorts, isolationCommand, isVnet } from './sdn/runtime/vnet-group.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
 import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
 import { isOvsBridge } from './open-vswitch.ts';
+import { isolatesPorts, isolationCommand, isVnet } from './sdn/runtime/vnet-group.ts';
 import { assertDeviceNotForeign, isOwnDevice, ownerAlias, portMac } from './tap-owner.ts';
 import {
   portVlanCommands,
@@ -155,7 +155,11 @@ export async function connectPort(
   const port = await portOf(settings);
   // Keep the device down during the change. A new bridge port starts in VLAN 1, so packets could otherwise
   // leak into the wrong VLAN.
-  await batch('ip', [`link set dev ${name} down`, `link set dev ${name} master ${port.bridge}`, ...isolationCommands(name, settings.bridge)]);
+  await batch('ip', [
+    `link set dev ${name} down`,
+    `link set dev ${name} master ${port.bridge}`,
+    ...isolationCommands(name, settings.bridge),
+  ]);
   if (port.vlanAware) await batch('bridge', portVlanCommands(name, settings));
   if (up) await setTapLink(name, true);
 }
@@ -201,7 +205,9 @@ async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAwar
   if ((tag || trunks) && isVnet(bridge))
     throw new RyokanError(
       'unsupported',
-      msg('sdnNode.notVlanAware')`VNet '${bridge}' is not VLAN-aware. Remove the VLAN tag and trunks from the network device.`,
+      msg(
+        'sdnNode.notVlanAware',
+      )`VNet '${bridge}' is not VLAN-aware. Remove the VLAN tag and trunks from the network device.`,
       { context: { bridge } },
     );
   const onSwitch = isOvsBridge(bridge);

@@ -37,16 +37,18 @@ export async function assertNetworkApplicable(
     );
 }
 
+export const otherMembers = ({ membership, settings }: Services, node = settings.node) =>
+  Object.entries(membership.members?.nodes ?? {})
+    .filter(([name]) => name !== node)
+    .map(([, { address, port }]) => ({ kind: 'member' as const, host: address, port }));
+
 /** Resolves once the change has been confirmed. Rejects if it was reverted. */
 export async function applyNetworkOnTrial(
   services: Services,
   { node, code, seconds }: NetworkTrialRequest,
   task: TaskContext,
 ): Promise<void> {
-  const nodes = Object.entries(services.membership.members?.nodes ?? {});
-  const members = nodes
-    .filter(([name]) => name !== node)
-    .map(([, { address, port }]) => ({ kind: 'member' as const, host: address, port }));
+  const members = otherMembers(services, node);
   const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
   const report = (line: AnyText) => {
     task.log(line);

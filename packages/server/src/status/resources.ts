@@ -262,6 +262,14 @@ export class ResourceTable {
     }
   }
 
+  setZones(zones: readonly { readonly zone: string; readonly status: string }[]): void {
+    const { node } = this.sources;
+    for (const row of this.list('sdn'))
+      if (row.node === node && !zones.some(({ zone }) => zone === row.sdn)) this.remove(row.id);
+    for (const { zone, status } of zones)
+      this.put({ id: `sdn/${node}/${zone}`, type: 'sdn', sdn: zone, node, status });
+  }
+
   private storageId(storage: string): string {
     return `storage/${this.sources.node}/${storage}`;
   }
@@ -312,6 +320,7 @@ function maySee(caller: Caller, row: ResourceRow): boolean {
   if (row.type === 'storage') {
     return caller.can(`/storage/${row.storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   }
+  if (row.type === 'sdn') return caller.can(`/sdn/zones/${row.sdn}`, ['SDN.Audit']);
   if (row.type === 'pool') return caller.can(`/pool/${row.pool}`, ['Pool.Audit']);
   return row.type === 'node' || caller.can('/', ['Sys.Audit']);
 }
@@ -329,7 +338,7 @@ function withoutMetrics({ id, type, node, status, reason }: ResourceRow): Resour
  */
 function seesAll(caller: Caller): boolean {
   return (
-    caller.canEverywhere(['VM.Audit', 'Sys.Audit', 'Pool.Audit']) &&
+    caller.canEverywhere(['VM.Audit', 'Sys.Audit', 'Pool.Audit', 'SDN.Audit']) &&
     caller.canEverywhere(['Datastore.Audit', 'Datastore.AllocateSpace'], true)
   );
 }

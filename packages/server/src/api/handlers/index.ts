@@ -63,6 +63,7 @@ import type { QemuDaemonServices } from './qemu/services.ts';
 import { spiceHandlers } from './qemu/spice.ts';
 import { sdnAddressHandlers } from './sdn/addresses.ts';
 import { sdnConfigHandlers } from './sdn/config.ts';
+import { sdnNodeHandlers } from './sdn/node-state.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
@@ -87,6 +88,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   monitoringHandlers(table, services);
   packageHandlers(table, services);
   guestNetworkHandlers(table, services);
+  sdnNodeHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);
   nodeOptionHandlers(table, services);

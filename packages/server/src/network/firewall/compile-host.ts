@@ -6,12 +6,12 @@
  */
 
 import { type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
-import type { NodePlan } from '../sdn/compiler/plan.ts';
-import { allowedMark, clearAllowedMark, firewallOpenings } from '../sdn/compiler/ruleset.ts';
 import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { pingPort } from '../../cluster/fencing/keys.ts';
 import { clientPort, peerPort } from '../../cluster/members-document.ts';
+import type { NodePlan } from '../sdn/compiler/plan.ts';
+import { allowedMark, clearAllowedMark, firewallOpenings } from '../sdn/compiler/ruleset.ts';
 import { effectiveRanges } from './address.ts';
 import { cephPorts } from './ceph-peers.ts';
 import {

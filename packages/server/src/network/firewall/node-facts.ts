@@ -1,16 +1,16 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 
 import { readdirSync } from 'node:fs';
-import { isTrialFinished, readTrial, trialFolder } from '../host/trial/state.ts';
-import { mergeParts, type NodePlan } from '../sdn/compiler/plan.ts';
-import { appliedFile } from '../sdn/runtime/applied.ts';
-import { isVnet } from '../sdn/runtime/vnet-group.ts';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { interfaceAddresses, isBridge, routes } from '../bridge.ts';
+import { isTrialFinished, readTrial, trialFolder } from '../host/trial/state.ts';
 import { natBridge } from '../nat-bridge.ts';
+import { mergeParts, type NodePlan } from '../sdn/compiler/plan.ts';
+import { appliedFile } from '../sdn/runtime/applied.ts';
+import { isVnet } from '../sdn/runtime/vnet-group.ts';
 import { cephPeers } from './ceph-peers.ts';
 import type { FirewallNode, Peer } from './compile-host.ts';
 import type { FirewallHost } from './guard.ts';

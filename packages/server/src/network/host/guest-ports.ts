@@ -58,7 +58,7 @@ export async function readGuestPorts(): Promise<GuestPort[]> {
 }
 
 /** Returns the tag and trunks of each port on VLAN-aware bridges, in guest config format. */
-async function portVlans(): Promise<Map<string, Pick<TapSettings, 'tag' | 'trunks'>>> {
+export async function portVlans(): Promise<Map<string, Pick<TapSettings, 'tag' | 'trunks'>>> {
   const { stdout } = await run('bridge', ['-json', 'vlan', 'show']);
   const ports = stdout.trim() === '' ? [] : (JSON.parse(stdout) as PortVlans[]);
   return new Map(ports.map(({ ifname, vlans }) => [ifname, vlanSettings(vlans)]));

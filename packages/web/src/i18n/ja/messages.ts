@@ -46,6 +46,7 @@ import { remote } from './messages/remote.ts';
 import { replication } from './messages/replication.ts';
 import { sdnConfig } from './messages/sdn-config.ts';
 import { sdnIpam } from './messages/sdn-ipam.ts';
+import { sdnNode } from './messages/sdn-node.ts';
 import { selftest } from './messages/selftest.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
@@ -84,6 +85,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...logs,
   ...lxc,
   ...network,
+  ...sdnNode,
   ...node,
   ...notice,
   ...notification,

@@ -5,7 +5,6 @@
  * comes back with the old config.
  */
 import { rmSync } from 'node:fs';
-import { SdnTrial } from '../../sdn/runtime/trial.ts';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -16,6 +15,7 @@ import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { uptime } from '../../../host/process/procfs.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
+import { SdnTrial } from '../../sdn/runtime/trial.ts';
 import { definitionsIn } from '../definition.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
 import { readGuestPorts, restoreGuestPorts } from '../guest-ports.ts';
@@ -157,7 +157,8 @@ class Trial {
     await this.appendLog(msg('network.trialReverts')`reverting: ${reason}`);
     let failure = '';
     // The duration of an SDN trial grows with the number of interfaces.
-    const load = () => this.load(this.files.old, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
+    const load = () =>
+      this.load(this.files.old, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
     for (let attempt = 1; attempt <= revertAttempts; attempt++) {
       failure = await (this.sdn ? this.sdn.revert(load) : this.switchManagers('manager', load));
       for (const line of await restoreGuestPorts(this.state.ports)) await this.appendLog(line);

@@ -1,5 +1,4 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type AppliedSdn, appliedFile, readApplied, withSdnSource } from '../../sdn/runtime/applied.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import { installedPath } from '../../../host/install-layout.ts';
@@ -9,6 +8,7 @@ import { waitUntil } from '../../../util/wait-until.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { assertNewConnection } from '../../new-connection.ts';
+import { type AppliedSdn, appliedFile, readApplied, withSdnSource } from '../../sdn/runtime/applied.ts';
 import { convertedText, convertFromIfupdown } from '../conversion.ts';
 import { draftPath, readNetworkFiles } from '../draft.ts';
 import { keepGuestPorts } from '../edit.ts';
@@ -153,7 +153,9 @@ export async function confirmNetworkTrial(
   if (trial?.sdn)
     throw new RyokanError(
       'state',
-      msg('sdnNode.confirmsItself')`An SDN change is on trial. It is confirmed automatically once all nodes have loaded it.`,
+      msg(
+        'sdnNode.confirmsItself',
+      )`An SDN change is on trial. It is confirmed automatically once all nodes have loaded it.`,
     );
   if (trial?.phase === 'applying')
     throw new RyokanError(
@@ -198,7 +200,8 @@ export async function decideNetworkTrial(host: TrialHost, decision: TrialDecisio
     }
     return false;
   };
-  if (await waitUntil(isCarriedOut, { intervalMs: 20, maxIntervalMs: 100, timeoutMs: decisionTimeoutMs })) return;
+  if (await waitUntil(isCarriedOut, { intervalMs: 20, maxIntervalMs: 100, timeoutMs: decisionTimeoutMs }))
+    return;
   throw new RyokanError('failed', msg('network.noAnswer')`The trial of the network change did not respond.`);
 }
 

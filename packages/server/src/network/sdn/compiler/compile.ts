@@ -32,7 +32,9 @@ function compileZone(input: ZoneInput): PlanPart {
     default:
       return skippedZone(
         zone,
-        msg('sdnNode.zoneType')`Zone '${zone.id}' has the type '${zone.type}', which this node cannot set up.`,
+        msg(
+          'sdnNode.zoneType',
+        )`Zone '${zone.id}' has the type '${zone.type}', which this node cannot set up.`,
       );
   }
 }
@@ -47,14 +49,29 @@ export function hostConflicts(plan: NodePlan, facts: HostFacts): Text[] {
   return [
     ...names
       .filter((name) => links.has(name))
-      .map((name) => msg('sdnNode.nameTaken')`The node already has an interface named '${name}'. Choose another name or tag for the VNet.`),
+      .map(
+        (name) =>
+          msg(
+            'sdnNode.nameTaken',
+          )`The node already has an interface named '${name}'. Choose another name or tag for the VNet.`,
+      ),
     ...names
       .filter((name) => name.length > maxNameLength)
-      .map((name) => msg('sdnNode.nameTooLong')`The interface name '${name}' has more than 15 characters. Make the zone's bridge VLAN-aware.`),
+      .map(
+        (name) =>
+          msg(
+            'sdnNode.nameTooLong',
+          )`The interface name '${name}' has more than 15 characters. Make the zone's bridge VLAN-aware.`,
+      ),
     ...stanzas
       .flatMap(portsOf)
       .filter(isUsed)
-      .map((port) => msg('sdnNode.vlanInUse')`The node itself uses '${port}', and a VNet in that VLAN would disconnect it. Choose another tag.`),
+      .map(
+        (port) =>
+          msg(
+            'sdnNode.vlanInUse',
+          )`The node itself uses '${port}', and a VNet in that VLAN would disconnect it. Choose another tag.`,
+      ),
     ...subnetConflicts(plan, facts),
   ];
 }
@@ -71,6 +88,11 @@ function subnetConflicts(plan: NodePlan, { links }: HostFacts): Text[] {
     };
     return links
       .filter(({ addresses }) => addresses.some(isInTheWay))
-      .map(({ name }) => msg('sdnNode.subnetOverlaps')`The subnet ${cidr} overlaps with the network of the interface '${name}'. Choose another subnet.`);
+      .map(
+        ({ name }) =>
+          msg(
+            'sdnNode.subnetOverlaps',
+          )`The subnet ${cidr} overlaps with the network of the interface '${name}'. Choose another subnet.`,
+      );
   });
 }

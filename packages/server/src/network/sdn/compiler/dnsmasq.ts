@@ -6,7 +6,10 @@ import type { DhcpReservation, PlannedSubnet, PlannedVnet } from './plan.ts';
 /** Finite, so that a changed address or option reaches a running guest. */
 const leaseTime = '12h';
 
-export function compileDnsmasq(vnets: readonly PlannedVnet[], reservations: readonly DhcpReservation[]): string {
+export function compileDnsmasq(
+  vnets: readonly PlannedVnet[],
+  reservations: readonly DhcpReservation[],
+): string {
   return [
     // The reservations are the only state. A stored lease would block an address that another guest has taken over.
     'leasefile-ro',

@@ -57,7 +57,10 @@ export function compileRuleset(input: RulesetInput): string {
   ] as const;
   return chains
     .filter(([, , rules]) => rules.length > 0)
-    .map(([name, hook, rules]) => `chain ${name} {\n${[`type ${hook}; policy accept;`, ...rules].join('\n')}\n}\n`)
+    .map(
+      ([name, hook, rules]) =>
+        `chain ${name} {\n${[`type ${hook}; policy accept;`, ...rules].join('\n')}\n}\n`,
+    )
     .join('');
 }
 
@@ -100,12 +103,17 @@ function routedZones(plan: NodePlan) {
   const routed = plan.vnets.filter(isRouted);
   return [...new Set(routed.map(({ zone }) => zone))].map((id) => {
     const vnets = routed.filter(({ zone }) => zone === id);
-    const translated = vnets.flatMap(({ subnets }) => subnets.filter(({ snat }) => snat).map(({ cidr }) => cidr));
+    const translated = vnets.flatMap(({ subnets }) =>
+      subnets.filter(({ snat }) => snat).map(({ cidr }) => cidr),
+    );
     return { vnets, devices: namesOf(devicesOf(vnets)), translated };
   });
 }
 
-function forwardRules({ plan, nodeAddresses, guarded }: RulesetInput, separated: readonly string[]): string[] {
+function forwardRules(
+  { plan, nodeAddresses, guarded }: RulesetInput,
+  separated: readonly string[],
+): string[] {
   const zones = routedZones(plan);
   const routed = devicesOf(plan.vnets.filter(isRouted));
   const tunnels = plan.peerTraffic.filter(({ vnis }) => vnis?.length);
@@ -164,5 +172,7 @@ function peerMatches({ protocol, port, peers, interfaces }: PeerTraffic, isInbou
     ? addressMatches(isInbound ? 'saddr' : 'daddr', peers).map((match) => `${match} ${service}`)
     : [service];
   if (!interfaces) return matches;
-  return forDevices(interfaces, (set) => matches.map((match) => `${isInbound ? 'iifname' : 'oifname'} ${set} ${match}`));
+  return forDevices(interfaces, (set) =>
+    matches.map((match) => `${isInbound ? 'iifname' : 'oifname'} ${set} ${match}`),
+  );
 }

@@ -17,12 +17,16 @@ export function compileVlanZone({ zone, vnets, facts }: ZoneInput): PlanPart {
   if (!bridge)
     return skippedZone(
       zone,
-      msg('sdnNode.noBridge')`Zone '${zone.id}' needs the bridge '${zone.bridge ?? ''}'. Create the bridge, or limit the zone to other nodes.`,
+      msg(
+        'sdnNode.noBridge',
+      )`Zone '${zone.id}' needs the bridge '${zone.bridge ?? ''}'. Create the bridge, or limit the zone to other nodes.`,
     );
   if (bridge.kind === 'bridge' && bridge.uplinks.length === 0)
     return skippedZone(
       zone,
-      msg('sdnNode.noUplink')`The bridge '${bridge.name}' of zone '${zone.id}' has no physical port. Add one, or make the bridge VLAN-aware.`,
+      msg(
+        'sdnNode.noUplink',
+      )`The bridge '${bridge.name}' of zone '${zone.id}' has no physical port. Add one, or make the bridge VLAN-aware.`,
     );
   const isQinq = zone.type === 'qinq';
   const parts = vnets.map((vnet) => {
@@ -86,7 +90,11 @@ const innerUplink = ({ id }: Zone, { tag }: Vnet): Uplink =>
 
 function qinqBridge(zone: Zone, bridge: HostLink): PlannedInterface[] {
   const { port, interfaces } = serviceUplink(zone, bridge);
-  const options = [...option('mtu', zone.mtu), ...bridgeOptions([port, `ln_${zone.id}`]), ...vlanAwareOptions];
+  const options = [
+    ...option('mtu', zone.mtu),
+    ...bridgeOptions([port, `ln_${zone.id}`]),
+    ...vlanAwareOptions,
+  ];
   return [...interfaces, ...vethPair(zone.id, zone.mtu), { name: `z_${zone.id}`, options }];
 }
 
@@ -97,7 +105,11 @@ function serviceUplink({ id, tag = 0, mtu, 'vlan-protocol': protocol }: Zone, br
     return switchPort(name, bridge, mtu, settings);
   }
   if (bridge.kind === 'bridge') {
-    const options = [`vlan-raw-device ${bridge.uplinks[0]}`, `vlan-id ${tag}`, ...option('vlan-protocol', protocol)];
+    const options = [
+      `vlan-raw-device ${bridge.uplinks[0]}`,
+      `vlan-id ${tag}`,
+      ...option('vlan-protocol', protocol),
+    ];
     return { port: name, interfaces: [{ name, options }] };
   }
   const { port, interfaces } = taggedDevice(bridge.name, tag);

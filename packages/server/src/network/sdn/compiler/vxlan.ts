@@ -25,18 +25,24 @@ export function compileVxlanZone(input: ZoneInput): PlanPart {
   if (!underlay)
     return skippedZone(
       zone,
-      msg('sdnNode.notInFabric')`Zone '${zone.id}' needs an IPv4 address of this node in the fabric '${zone.fabric ?? ''}'. Add one, or limit the zone to other nodes.`,
+      msg(
+        'sdnNode.notInFabric',
+      )`Zone '${zone.id}' needs an IPv4 address of this node in the fabric '${zone.fabric ?? ''}'. Add one, or limit the zone to other nodes.`,
     );
   const { remotes, source } = underlay;
   if (remotes.some((peer) => isIpv6(peer)))
     return skippedZone(
       zone,
-      msg('sdnNode.ipv6Peers')`Zone '${zone.id}' has IPv6 peers, which Debian's ifupdown2 does not support. Use IPv4 addresses.`,
+      msg(
+        'sdnNode.ipv6Peers',
+      )`Zone '${zone.id}' has IPv6 peers, which Debian's ifupdown2 does not support. Use IPv4 addresses.`,
     );
   const limit = (underlay.mtu ?? defaultMtu) - overheadBytes;
   // Jumbo frames are never assumed, because all nodes and the switches between them must agree on the MTU.
   const mtu = zone.mtu ?? Math.min(limit, defaultMtu - overheadBytes);
-  const tooLarge = msg('sdnNode.mtuTooLarge')`The MTU ${mtu} of zone '${zone.id}' does not fit into the network between the nodes. Set it to ${limit} or less.`;
+  const tooLarge = msg(
+    'sdnNode.mtuTooLarge',
+  )`The MTU ${mtu} of zone '${zone.id}' does not fit into the network between the nodes. Set it to ${limit} or less.`;
   const tunnel = [
     ...remotes.map((peer) => `vxlan_remoteip ${peer}`),
     ...option('vxlan-local-tunnelip', source),

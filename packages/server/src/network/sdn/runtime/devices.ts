@@ -17,7 +17,14 @@ export const brokenDevices = (plan: NodePlan): string[] =>
     .map(({ name }) => name);
 
 /** The kernel cannot change these settings of an existing device. */
-const fixedOptions = ['vxlan-id', 'vxlan-port', 'vlan-id', 'vlan-raw-device', 'vlan-protocol', 'vxlan-local-tunnelip'];
+const fixedOptions = [
+  'vxlan-id',
+  'vxlan-port',
+  'vlan-id',
+  'vlan-raw-device',
+  'vlan-protocol',
+  'vxlan-local-tunnelip',
+];
 
 const fixedSettings = (stanzas: readonly PlannedInterface[], device: string): string => {
   const own = stanzas.filter(({ name }) => name === device);
@@ -45,7 +52,9 @@ export async function removeOutdated(from: NodePlan, to: NodePlan): Promise<void
 export async function removeLeftovers(from: NodePlan, to: NodePlan): Promise<void> {
   const kept = new Set(to.interfaces.flatMap((stanza) => [stanza.name, ...portsOf(stanza)]));
   const names = ownInterfaces(from).map(({ name }) => name);
-  await runEach(names.filter((name) => !kept.has(name) && interfaceExists(name)).map((name) => `link delete dev ${name}`));
+  await runEach(
+    names.filter((name) => !kept.has(name) && interfaceExists(name)).map((name) => `link delete dev ${name}`),
+  );
 }
 
 /** Labels the VNets, and applies `isolate-ports` to the guests that are already connected. */

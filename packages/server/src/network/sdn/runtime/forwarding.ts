@@ -23,7 +23,8 @@ const stateFile = defineStateFile<Forwarding, DataPaths>({
 
 const none: Forwarding = { ipv4: [], ipv6: false };
 const ipv6Folder = '/proc/sys/net/ipv6/conf';
-const ipv6Setting = (device: string, name: string) => readTextIfPresent(join(ipv6Folder, device, name))?.trim();
+const ipv6Setting = (device: string, name: string) =>
+  readTextIfPresent(join(ipv6Folder, device, name))?.trim();
 
 /** `guard` loads the rules that keep the node from routing anything else. It runs before forwarding is enabled. */
 export async function syncForwarding(
@@ -40,7 +41,8 @@ export async function syncForwarding(
     ipv6: gateways.some((gateway) => gateway.includes(':')) && (before.ipv6 || isIpv6Off),
   };
   const isRouter = isForwarding('all');
-  for (const device of before.ipv4) if (!isRouter && !next.ipv4.includes(device)) setForwarding(device, false);
+  for (const device of before.ipv4)
+    if (!isRouter && !next.ipv4.includes(device)) setForwarding(device, false);
   if (before.ipv6 && !next.ipv6) writeFileSync(join(ipv6Folder, 'all/forwarding'), '0');
   if (JSON.stringify(next) === JSON.stringify(none)) rmSync(stateFile.path(paths), { force: true });
   else if (JSON.stringify(next) !== JSON.stringify(before)) await stateFile.write(paths, next);
@@ -51,7 +53,9 @@ export async function syncForwarding(
 
 /** A router ignores router advertisements unless `accept_ra` is 2, so the node would lose its default route. */
 function enableIpv6Forwarding(): void {
-  for (const device of readDirOrEmpty(ipv6Folder).filter((name) => !/^(all|default)$|^(tap|veth)\d/.test(name)))
+  for (const device of readDirOrEmpty(ipv6Folder).filter(
+    (name) => !/^(all|default)$|^(tap|veth)\d/.test(name),
+  ))
     if (ipv6Setting(device, 'accept_ra') === '1' && ipv6Setting(device, 'forwarding') === '0')
       writeFileSync(join(ipv6Folder, device, 'accept_ra'), '2');
   writeFileSync(join(ipv6Folder, 'all/forwarding'), '1');

@@ -34,20 +34,26 @@ export class FrameProbe {
     for (const { name } of vnets) this.received.set(name, new Map());
     // The bridges of an EVPN zone have the same address on all nodes, so the frames need another one.
     const mac = `06${createHash('sha256').update(node).digest('hex').slice(0, 10)}`;
-    this.child = spawn(installedPath('ryokan-helper'), ['frames', mac], { stdio: ['pipe', 'pipe', 'ignore'] });
+    this.child = spawn(installedPath('ryokan-helper'), ['frames', mac], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+    });
     const end = guarded('the end of a VNet probe', () => {
       this.hasEnded = true;
       onEnd();
     });
     this.child.on('error', end).on('close', end);
     this.child.stdin.on('error', end);
-    createInterface({ input: this.child.stdout }).on('line', guarded('a VNet probe', (line: string) => this.onLine(line)));
+    createInterface({ input: this.child.stdout }).on(
+      'line',
+      guarded('a VNet probe', (line: string) => this.onLine(line)),
+    );
   }
 
   /** Sends a small and a full-size frame into each VNet. */
   send(): Promise<void> {
     for (const { name, mtu } of this.vnets)
-      for (const size of [smallFrameBytes, mtu]) this.child.stdin.write(`${name} ${size} ${this.id}/${this.node}\n`);
+      for (const size of [smallFrameBytes, mtu])
+        this.child.stdin.write(`${name} ${size} ${this.id}/${this.node}\n`);
     return this.flush();
   }
 
@@ -55,7 +61,10 @@ export class FrameProbe {
   async flush(): Promise<void> {
     const before = this.acknowledged;
     this.child.stdin.write('\n');
-    await waitUntil(() => this.hasEnded || this.acknowledged > before, { intervalMs: 5, timeoutMs: responseTimeoutMs });
+    await waitUntil(() => this.hasEnded || this.acknowledged > before, {
+      intervalMs: 5,
+      timeoutMs: responseTimeoutMs,
+    });
     if (this.acknowledged === before) throw probeFailed();
   }
 

@@ -8,7 +8,8 @@ export const vnetGroups = { open: '23808', isolating: '23809' } as const;
 
 export const groupOf = (bridge: string): string => deviceAttribute(bridge, 'netdev_group') ?? '';
 
-export const isVnet = (bridge: string): boolean => Object.values<string>(vnetGroups).includes(groupOf(bridge));
+export const isVnet = (bridge: string): boolean =>
+  Object.values<string>(vnetGroups).includes(groupOf(bridge));
 
 export const isolationCommand = (port: string, isIsolated: boolean): string =>
   `link set dev ${port} type bridge_slave isolated ${isIsolated ? 'on' : 'off'}`;

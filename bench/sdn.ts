@@ -1,0 +1,106 @@
+/** Benchmarks a VXLAN VNet against the same network built by hand, and an SDN apply against `ifreload` alone. */
+import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
+import { SdnLab } from '../test/support/network/sdn-lab.ts';
+import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { startTraffic } from './network.ts';
+
+const trafficRounds = 120;
+const applyRounds = 5;
+const minThroughputRatio = 0.95;
+const maxApplyRatio = 1.5;
+
+export async function sdn({ note }: BenchContext): Promise<Measured[]> {
+  const labs: SdnLab[] = [];
+  try {
+    const lab = await SdnLab.start(2);
+    labs.push(lab);
+    await lab.create('zones', { zone: 'bench', type: 'vxlan', peers: lab.peers });
+    const figures: Measured[] = [];
+    let created = 0;
+    for (const count of [20, 200]) {
+      note(`applying ${count} VNets`);
+      for (; created < count; created++)
+        await lab.create('vnets', { vnet: `net${created}`, zone: 'bench', tag: 100 + created });
+      figures.push(await measureApply(lab, count));
+    }
+    note('measuring the throughput');
+    // The baseline needs nodes of its own, where the packets do not pass the rules of SDN.
+    const manual = await SdnLab.start(2);
+    labs.push(manual);
+    await buildByHand(manual);
+    return [...figures, await measureThroughput(labs)];
+  } finally {
+    for (const lab of labs) await lab.remove();
+  }
+}
+
+async function durationMs(work: () => Promise<unknown>): Promise<number> {
+  const begin = performance.now();
+  await work();
+  return performance.now() - begin;
+}
+
+async function measureApply(lab: SdnLab, count: number): Promise<Measured> {
+  const apply = () => lab.admin.run('PUT', '/cluster/sdn', {}, 400);
+  const reload = () =>
+    Promise.all(lab.cluster.nodes.map((node) => node.ownNetwork.run('ifreload', ['-a'], 400_000)));
+  await apply();
+  const ours: number[] = [];
+  const raw: number[] = [];
+  for (let round = 0; round < applyRounds; round++) {
+    // Without a change, the apply would skip the reload.
+    await lab.admin.call('PUT', '/cluster/sdn/vnets/net0', { alias: `round ${round}` });
+    ours.push(await durationMs(apply));
+    raw.push(await durationMs(reload));
+  }
+  const ratio = pairwise(ours, raw, (a, b) => a / b);
+  return {
+    name: `apply with ${count} VNets / ifreload`,
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asRatio(ratio),
+    target: { text: `at most ×${maxApplyRatio}`, met: ratio <= maxApplyRatio },
+  };
+}
+
+async function buildByHand(lab: SdnLab): Promise<void> {
+  for (const [node, peer] of [
+    ['pve1', 'pve2'],
+    ['pve2', 'pve1'],
+  ] as const)
+    await lab.host(node).shell(`ip link add net0 up mtu 1450 type bridge
+      ip link add tunnel up mtu 1450 master net0 type vxlan id 100 dstport 4789 remote ${addressOf(peer)}`);
+}
+
+async function measureThroughput(labs: readonly SdnLab[]): Promise<Measured> {
+  const programs: ReturnType<typeof startTraffic>[] = [];
+  const start = async (prefix: readonly string[], ...args: string[]) => {
+    const program = startTraffic(prefix, ...args);
+    programs.push(program);
+    await program.ask();
+    return program;
+  };
+  try {
+    const clients: { client: ReturnType<typeof startTraffic>; rates: number[] }[] = [];
+    for (const lab of labs) {
+      await start((await lab.plug('pve2', 'net0', '192.0.2.2/24')).prefix, 'server');
+      const { prefix } = await lab.plug('pve1', 'net0', '192.0.2.1/24');
+      clients.push({ client: await start(prefix, 'client', '192.0.2.2'), rates: [] });
+    }
+    for (let round = 0; round < trafficRounds; round++)
+      for (const { client, rates } of clients) rates.push(Number(await client.ask('bytes')) / 1e6);
+    const [ours = [], raw = []] = clients.map(({ rates }) => rates);
+    const ratio = pairwise(ours, raw, (a, b) => a / b);
+    return {
+      name: 'throughput in a VXLAN VNet / VXLAN by hand',
+      unit: 'MB/s',
+      ours: spread(ours),
+      raw: spread(raw),
+      comparison: asRatio(ratio),
+      target: { text: `at least ×${minThroughputRatio}`, met: ratio >= minThroughputRatio },
+    };
+  } finally {
+    for (const program of programs) program.end();
+  }
+}

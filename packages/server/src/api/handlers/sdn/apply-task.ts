@@ -1,0 +1,16 @@
+/** The task that applies the SDN configuration. */
+import { sdnApply } from '@ryokan/api/methods/sdn/apply.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import type { Services } from '../../../node/services.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+const load = () => import('../../../node/sdn/apply.ts');
+
+export function sdnTaskHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(sdnApply, {
+    check: async (params) => void (await load()).assertSdnApplicable(services, params['lock-token']),
+    plan: () => void skipInDryRun('applies the pending SDN configuration on all nodes'),
+    run: async ({ 'lock-token': lockToken, 'release-lock': releaseLock = true }, task) =>
+      (await load()).applySdn(services, { lockToken, releaseLock }, task),
+  });
+}

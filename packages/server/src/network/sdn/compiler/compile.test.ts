@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest';
+import { emptySdnConfig, type Subnet, type Zone } from '../model.ts';
+import { compileNode, hostConflicts } from './compile.ts';
+import { compileDnsmasq } from './dnsmasq.ts';
+import type { HostLink } from './plan.ts';
+import { compileRuleset } from './ruleset.ts';
+import { formatStanzas, portsOf } from './stanzas.ts';
+
+const vmbr0: HostLink = {
+  name: 'vmbr0',
+  kind: 'bridge',
+  mtu: 1500,
+  addresses: ['192.0.2.1/24'],
+  uplinks: ['eno1'],
+};
+const aware: HostLink = { ...vmbr0, kind: 'vlan-aware-bridge' };
+const vxlan: Zone = { id: 'zone', type: 'vxlan', peers: '192.0.2.1,192.0.2.2' };
+const vlan: Zone = { id: 'zone', type: 'vlan', bridge: 'vmbr0' };
+const qinq: Zone = { ...vlan, type: 'qinq', tag: 5 };
+
+function compile(zone: Zone, links = [vmbr0], subnets: Subnet[] = []) {
+  const facts = { node: 'pve1', links, routes: { '192.0.2.2': { device: 'vmbr0', source: '192.0.2.1' } } };
+  const vnets = [{ id: 'net', type: 'vnet' as const, zone: 'zone', tag: 10 }];
+  const plan = compileNode({ ...emptySdnConfig, zones: [zone], vnets, subnets }, facts);
+  return { plan, conflicts: hostConflicts(plan, facts).join(' ') };
+}
+
+test.each<[string, Zone, HostLink, string[]]>([
+  ['VLAN on a plain bridge', vlan, vmbr0, ['vmbr0v10: eno1.10', 'vmbr0v10: pr_net', 'net: ln_net']],
+  ['VLAN on a VLAN-aware bridge', vlan, aware, ['net: vmbr0.10']],
+  ['VLAN on Open vSwitch', vlan, { ...vmbr0, kind: 'ovs-bridge' }, ['net: ln_net']],
+  ['QinQ', qinq, vmbr0, ['z_zone: sv_zone', 'z_zone: ln_zone', 'net: z_zone.10']],
+  ['VXLAN', vxlan, vmbr0, ['net: vxlan_net']],
+  ['a zone of other nodes', { ...vxlan, nodes: 'pve2' }, vmbr0, []],
+])('connects the bridges for %s', (_name, zone, link, ports) => {
+  const { plan, conflicts } = compile(zone, [link]);
+  expect(
+    plan.interfaces.flatMap((stanza) => portsOf(stanza).map((port) => `${stanza.name}: ${port}`)),
+  ).toEqual(ports);
+  expect(conflicts).toBe('');
+});
+
+test('derives the MTU from the underlay, and warns about one that does not fit', () => {
+  expect(compile(vxlan, [{ ...vmbr0, mtu: 1400 }]).plan.vnets).toMatchObject([{ mtu: 1350 }]);
+  expect(compile({ ...vxlan, mtu: 1500 }).plan.problems).toMatchObject([{ kind: 'warning' }]);
+});
+
+test('skips a zone whose bridge is missing', () => {
+  expect(compile(vlan, []).plan).toMatchObject({ interfaces: [], problems: [{ zone: 'zone' }] });
+});
+
+test("refuses the node's own names, VLANs and subnets", () => {
+  expect(compile(vxlan, [{ ...vmbr0, name: 'net' }]).conflicts).toContain("named 'net'");
+  expect(compile(vlan, [aware, { ...vmbr0, name: 'vmbr0.10' }]).conflicts).toContain("uses 'vmbr0.10'");
+  const subnet: Subnet = {
+    id: '',
+    type: 'subnet',
+    vnet: 'net',
+    zone: 'zone',
+    cidr: '192.0.2.128/25',
+    gateway: '192.0.2.129',
+  };
+  expect(compile({ id: 'zone', type: 'simple' }, [vmbr0], [subnet]).conflicts).toContain('overlaps');
+});
+
+test('tracks no connections for zones without a gateway', () => {
+  const { plan } = compile(vxlan);
+  expect(
+    compileRuleset({ plan, nodeAddresses: [], joined: [], guarded: { ipv4: [], ipv6: [] } }),
+  ).not.toMatch(/\bct |nat/);
+});
+
+test('keeps aliases and guest names from adding to the generated files', () => {
+  expect(formatStanzas([{ name: 'net', options: ['alias <% a\nup b'] }])).not.toMatch(/<%|\nup/);
+  const reservation = { mac: '02:00:00:00:00:01', ip4: '10.0.0.2', hostname: 'www.example.com' };
+  expect(compileDnsmasq([], [reservation])).not.toContain('example');
+});

@@ -1,0 +1,168 @@
+/** Keeps the node in its applied SDN state, carries out the steps of an apply, and catches up with one that it missed. */
+import { randomBytes } from 'node:crypto';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
+import { quorumLoss } from '../../cluster/quorum.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import { armHa, disarmHa } from '../../ha/pause.ts';
+import { applyFirewall } from '../../network/firewall/guard.ts';
+import { trialFolder, writeTrialDecision } from '../../network/host/trial/state.ts';
+import { activeTrial, decideNetworkTrial, followTrial } from '../../network/host/trial/trial.ts';
+import { forwardingWarnings } from '../../network/nat-rules.ts';
+import { isRouted } from '../../network/sdn/compiler/ruleset.ts';
+import { parseRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
+import type { RunningConfig } from '../../network/sdn/model.ts';
+import { activatePlan } from '../../network/sdn/runtime/activate.ts';
+import { appliedFile, readApplied } from '../../network/sdn/runtime/applied.ts';
+import { syncDhcpServers } from '../../network/sdn/runtime/dhcp.ts';
+import { KeyedQueue } from '../../util/keyed-queue.ts';
+import { waitUntil } from '../../util/wait-until.ts';
+import type { Services } from '../services.ts';
+import {
+  assertChangeApplicable,
+  configDigest,
+  type NodeChange,
+  planNodeChange,
+  sdnTrialProgress,
+  sdnTrialSeconds,
+  startSdnTrial,
+} from './node-change.ts';
+
+/** A failed trial may have cut the node off for a minute, so it is not repeated soon. */
+const retryAfterMs = 30 * 60_000;
+/** An older version is usually a replica that lags behind. If it persists, the configuration was restored. */
+const olderVersionDelayMs = 60_000;
+
+export const newRunId = (): string => randomBytes(8).toString('hex');
+
+export class SdnAgent {
+  /** Why the rules, DHCP or routing could not be restored. */
+  serviceFailure: AnyText | undefined;
+  catchUpFailure: AnyText | undefined;
+  private readonly queue = new KeyedQueue();
+  private lastTrial: { digest: string; at: number } | undefined;
+  private olderSince: number | undefined;
+
+  constructor(private readonly services: Services) {}
+
+  /** Restores everything but the devices, which ifupdown2 creates at boot. Records a failure instead of rejecting. */
+  restore(): Promise<void> {
+    const { services } = this;
+    return this.queue.run(['state'], async () => {
+      try {
+        const applied = readApplied(services.paths.root);
+        const results = await Promise.allSettled([
+          activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
+          syncDhcpServers(services.paths, applied.plan, () => []),
+        ]);
+        for (const result of results) if (result.status === 'rejected') throw result.reason;
+        this.serviceFailure = undefined;
+      } catch (error) {
+        this.serviceFailure = textOf(error);
+      }
+    });
+  }
+
+  async step(
+    step: 'check' | 'start' | 'keep' | 'revert',
+    id: string,
+    configText: string,
+  ): Promise<{ isChanged: boolean; warnings: AnyText[] }> {
+    const { services } = this;
+    const isOnTrial = activeTrial(services)?.sdn === id;
+    if (step === 'revert') {
+      if (isOnTrial) writeTrialDecision(trialFolder(services), 'revert');
+      return { isChanged: isOnTrial, warnings: [] };
+    }
+    if (step === 'keep' && isOnTrial) return { isChanged: false, warnings: await this.keep() };
+    const config = parseRunningConfig(configText);
+    const change = await planNodeChange(services, config);
+    if (step === 'keep') {
+      if (!change.needsTrial) await this.record(change);
+      return { isChanged: change.needsTrial, warnings: [] };
+    }
+    if (step === 'start') await this.start(id, change, config);
+    else if (change.needsTrial || activeTrial(services)?.sdn) assertChangeApplicable(services, change);
+    return { isChanged: change.needsTrial, warnings: change.next.plan.problems.map(({ text }) => text) };
+  }
+
+  /** Applies the running configuration if the node does not have it yet. Records a failure instead of rejecting. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { services } = this;
+    // A missing document does not prove that the networks were removed.
+    if (!services.store.get(catalog.sdnRunning.path()) || quorumLoss(services.paths) || activeTrial(services))
+      return;
+    try {
+      const config = readRunningConfig(services.store);
+      if (!this.isDue(config)) return;
+      const change = await planNodeChange(services, config);
+      if (change.needsTrial) await this.applyAlone(change, config, signal);
+      else await this.record(change);
+      this.catchUpFailure = undefined;
+    } catch (error) {
+      this.catchUpFailure = textOf(error);
+    }
+  }
+
+  private isDue(config: RunningConfig): boolean {
+    const applied = readApplied(this.services.paths.root);
+    const digest = configDigest(this.services, config);
+    const now = performance.now();
+    this.olderSince = config.version < applied.version ? (this.olderSince ?? now) : undefined;
+    if (digest === applied.digest) {
+      this.catchUpFailure = undefined;
+      return false;
+    }
+    if (this.olderSince !== undefined && now - this.olderSince < olderVersionDelayMs) return false;
+    return this.lastTrial?.digest !== digest || now - this.lastTrial.at > retryAfterMs;
+  }
+
+  private async applyAlone(change: NodeChange, config: RunningConfig, signal: AbortSignal): Promise<void> {
+    const { services } = this;
+    assertChangeApplicable(services, change);
+    await disarmHa(services, signal);
+    try {
+      // Another apply may have ended while HA was being disarmed.
+      if (readApplied(services.paths.root).digest !== change.old.digest) return;
+      const id = newRunId();
+      await this.start(id, change, config);
+      this.lastTrial = { digest: change.next.digest, at: performance.now() };
+      const progress = () => sdnTrialProgress(services, id);
+      await waitUntil(() => ['ready', 'ended'].includes(progress().state), { intervalMs: 200, signal });
+      if (progress().state === 'ended') throw new RyokanError('failed', progress().reason ?? '');
+      await this.keep();
+      services.log.info({ version: config.version }, 'caught up with the SDN configuration');
+    } finally {
+      // The daemon rearms HA later if the trial is still running or there is no quorum.
+      if (!activeTrial(services)) await armHa(services).catch(() => {});
+    }
+  }
+
+  private async start(id: string, change: NodeChange, config: RunningConfig): Promise<void> {
+    const { services } = this;
+    await this.queue.run(['state'], () => startSdnTrial(services, id, change, sdnTrialSeconds(config)));
+    // Following the trial replaces its process if that is killed.
+    void followTrial(services, () => {}, new AbortController().signal)
+      .then(() => applyFirewall(services))
+      .catch((error: unknown) => services.log.warn({ err: error }, 'the cleanup after an SDN trial failed'));
+  }
+
+  private async keep(): Promise<AnyText[]> {
+    await decideNetworkTrial(this.services, 'keep');
+    await this.restore();
+    const routed = readApplied(this.services.paths.root).plan.vnets.find(isRouted);
+    return [
+      ...(this.serviceFailure ? [this.serviceFailure] : []),
+      ...(routed ? await forwardingWarnings(routed.name) : []),
+    ];
+  }
+
+  /** Stores a new version that leaves the node's network as it is. */
+  private record({ old, next }: NodeChange): Promise<void> {
+    const { root } = this.services.paths;
+    return this.queue.run(['state'], async () => {
+      if (!activeTrial(this.services)?.sdn && readApplied(root).digest === old.digest)
+        await appliedFile.write(root, next);
+    });
+  }
+}

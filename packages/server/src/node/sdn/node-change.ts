@@ -1,0 +1,147 @@
+/** Works out what an SDN configuration changes on this node, and tries that change. */
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { addressesOf } from '../../cluster/members-document.ts';
+import { readTextIfPresent } from '../../host/files.ts';
+import { listOf } from '../../host/health-check.ts';
+import { systemFile, writeSystemFile } from '../../host/system-files.ts';
+import { applyFirewall } from '../../network/firewall/guard.ts';
+import { connectedGuests } from '../../network/host/guest-ports.ts';
+import { ifupdown2Setting, otherManager } from '../../network/host/manager.ts';
+import { lostTargets } from '../../network/host/trial/reach.ts';
+import { isTrialFinished, readTrial, trialFolder, trialSeconds } from '../../network/host/trial/state.ts';
+import { assertDraftApplicable, startTrial } from '../../network/host/trial/trial.ts';
+import { compileNode, hostConflicts } from '../../network/sdn/compiler/compile.ts';
+import type { NodePlan } from '../../network/sdn/compiler/plan.ts';
+import { formatStanzas, optionValues } from '../../network/sdn/compiler/stanzas.ts';
+import { formatRunningConfig } from '../../network/sdn/config/documents.ts';
+import type { RunningConfig } from '../../network/sdn/model.ts';
+import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
+import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
+import { readHostFacts } from '../../network/sdn/runtime/host-facts.ts';
+import { otherMembers } from '../network-change.ts';
+import type { Services } from '../services.ts';
+
+export interface NodeChange {
+  readonly old: AppliedSdn;
+  readonly next: AppliedSdn;
+  readonly conflicts: readonly AnyText[];
+  /** False if the node is already in the wanted state. */
+  readonly needsTrial: boolean;
+}
+
+const nodeAddresses = ({ membership }: Services): string[] =>
+  Object.values(membership.members?.nodes ?? {})
+    .flatMap(addressesOf)
+    .sort();
+
+export const configDigest = (services: Services, config: RunningConfig): string =>
+  createHash('sha256')
+    .update(formatRunningConfig(config))
+    .update(nodeAddresses(services).join())
+    .digest('hex');
+
+/** Returns the SDN interfaces file without its version line. */
+export const storedStanzas = (): string =>
+  (readTextIfPresent(sdnInterfacesPath()) ?? '').replace(/^#version:.*\n/, '');
+
+export async function planNodeChange(services: Services, config: RunningConfig): Promise<NodeChange> {
+  const old = readApplied(services.paths.root);
+  const facts = await readHostFacts(services.settings.node, config, old.plan);
+  const plan = compileNode(config, facts);
+  const effect = (of: NodePlan) => JSON.stringify({ ...of, problems: [] });
+  const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
+  return {
+    old,
+    next: {
+      version: config.version,
+      digest: configDigest(services, config),
+      nodeAddresses: nodeAddresses(services),
+      plan,
+    },
+    conflicts: [...hostConflicts(plan, facts), ...removalsInUse(old.plan, plan)],
+    needsTrial: effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0,
+  };
+}
+
+const removalsInUse = (old: NodePlan, next: NodePlan): AnyText[] =>
+  old.vnets.flatMap(({ name, zone }) => {
+    const guests = next.vnets.some((vnet) => vnet.name === name) ? [] : connectedGuests(name);
+    if (guests.length === 0) return [];
+    return [
+      ...next.problems.filter((problem) => problem.zone === zone).map(({ text }) => text),
+      msg(
+        'sdnNode.vnetInUse',
+      )`VNet '${name}' would be removed while these guests are connected to it: ${listOf(guests)}. Stop them, or connect them to another network.`,
+    ];
+  });
+
+/** Throws RyokanError 'locked' while another change is on trial. */
+export function assertChangeApplicable(services: Services, { conflicts }: NodeChange): void {
+  assertDraftApplicable(services, { mayReload: true });
+  if (otherManager())
+    throw new RyokanError(
+      'state',
+      msg('sdnNode.migrationPending')`Apply the pending migration to ifupdown2 first.`,
+    );
+  if (conflicts.length > 0) throw new RyokanError('state', joinTexts(conflicts, ' '));
+}
+
+/** The same on all nodes, because each one waits for the slowest. */
+export const sdnTrialSeconds = ({ vnets }: RunningConfig): number => trialSeconds + 15 + vnets.length;
+
+export async function startSdnTrial(
+  services: Services,
+  id: string,
+  change: NodeChange,
+  seconds: number,
+): Promise<void> {
+  assertChangeApplicable(services, change);
+  const { next } = change;
+  // The trial mounts its own file over this one.
+  if (!existsSync(sdnInterfacesPath())) await writeSystemFile(sdnInterfacesPath(), '#version:0\n');
+  if (next.plan.interfaces.some((stanza) => optionValues(stanza, 'bridge-vlan-aware').length > 0))
+    await allowVlanAwareBridges();
+  await startTrial(services, {
+    user: 'root@pam',
+    members: otherMembers(services),
+    seconds,
+    sdn: { id, next },
+  });
+  // The firewall reports its own failures.
+  await applyFirewall(services).catch(() => {});
+}
+
+/** By default, Debian's ifupdown2 accepts only one VLAN-aware bridge. */
+async function allowVlanAwareBridges(): Promise<void> {
+  const key = 'multiple_vlan_aware_bridge_support';
+  if (ifupdown2Setting(key) !== '0') return;
+  const path = systemFile('network/ifupdown2/ifupdown2.conf');
+  await writeSystemFile(
+    path,
+    (readTextIfPresent(path) ?? '').replace(new RegExp(`^${key}\\s*=.*`, 'gm'), `${key}=1`),
+  );
+}
+
+export interface TrialProgress {
+  readonly state: 'loading' | 'ready' | 'reverting' | 'ended';
+  readonly reason?: AnyText | undefined;
+}
+
+/** A trial is ready once the node reaches everything that it reached before. */
+export function sdnTrialProgress(services: Services, id: string): TrialProgress {
+  const trial = readTrial(trialFolder(services));
+  if (trial?.sdn !== id) return { state: 'ended' };
+  if (isTrialFinished(trial))
+    return { state: 'ended', reason: trial.phase === 'failed' ? trial.log.at(-1) : trial.reason };
+  if (trial.phase === 'reverting') return { state: 'reverting', reason: trial.reason };
+  const lost = lostTargets(trial.checks).map(({ target }) => target);
+  if (lost.length > 0)
+    return {
+      state: 'loading',
+      reason: msg('sdnNode.lostTargets')`These addresses no longer respond: ${lost.join(', ')}`,
+    };
+  return { state: trial.checkedAt === undefined ? 'loading' : 'ready' };
+}

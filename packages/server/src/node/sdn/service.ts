@@ -1,0 +1,66 @@
+/** The daemon's entry points to SDN. They load the rest only on a node whose cluster has applied a configuration. */
+import { existsSync } from 'node:fs';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import { every } from '../../host/every.ts';
+import type { HealthCheck } from '../../host/health-check.ts';
+import { readRunningConfig } from '../../network/sdn/config/documents.ts';
+import { appliedFile } from '../../network/sdn/runtime/applied.ts';
+import { zoneStatuses } from '../../network/sdn/runtime/zone-status.ts';
+import type { ResourceTable } from '../../status/resources.ts';
+import type { Services } from '../services.ts';
+import type { SdnAgent } from './agent.ts';
+
+const checkIntervalMs = 15_000;
+const probeIntervalMs = 5 * 60_000;
+
+const agents = new WeakMap<Services['store'], Promise<SdnAgent>>();
+
+export function sdnAgent(services: Services): Promise<SdnAgent> {
+  const agent =
+    agents.get(services.store) ?? import('./agent.ts').then((module) => new module.SdnAgent(services));
+  agents.set(services.store, agent);
+  return agent;
+}
+
+const runningRevision = ({ store }: Services) => store.get(catalog.sdnRunning.path())?.revision;
+const hasApplied = ({ paths }: Services) => existsSync(appliedFile.path(paths.root));
+const usesSdn = (services: Services) => runningRevision(services) !== undefined || hasApplied(services);
+
+/** Resolves once the applied state is restored, so that guests start with their rules and DHCP servers in place. */
+export async function watchSdn(services: Services, resources: ResourceTable): Promise<() => Promise<void>> {
+  const restore = async () => hasApplied(services) && (await sdnAgent(services)).restore();
+  const catchUp = async (signal: AbortSignal) =>
+    usesSdn(services) && (await sdnAgent(services)).catchUp(signal);
+  const { store, settings, paths, log } = services;
+  const publish = () =>
+    usesSdn(services) &&
+    resources.setZones(zoneStatuses(readRunningConfig(store), settings.node, paths.root));
+  await restore();
+  const rounds = [
+    every('the restoring of the SDN state', checkIntervalMs, restore),
+    every('the catch-up with the SDN configuration', checkIntervalMs, catchUp),
+    every('the status of the SDN zones', checkIntervalMs, publish, { log, immediately: true }),
+  ];
+  const unwatch = services.store.watch('sdn/', () => {
+    for (const round of rounds) round.trigger();
+  });
+  return async () => {
+    unwatch();
+    await Promise.all(rounds.map((round) => round.stop()));
+  };
+}
+
+export const sdnChecks = (services: Services): HealthCheck[] => [
+  {
+    id: 'sdn',
+    run: async () =>
+      usesSdn(services) ? (await import('./status.ts')).nodeFindings(services, await sdnAgent(services)) : [],
+  },
+  {
+    id: 'sdn-probe',
+    scope: 'cluster',
+    intervalMs: probeIntervalMs,
+    inputs: () => String(runningRevision(services)),
+    run: async () => (usesSdn(services) ? (await import('./probe.ts')).probeFindings(services) : []),
+  },
+];

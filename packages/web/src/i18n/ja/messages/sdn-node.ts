@@ -1,0 +1,60 @@
+/** Japanese messages about applying and probing software-defined networks. */
+export const sdnNode = {
+  'sdnNode.noBridge':
+    'ゾーン「{0}」にはブリッジ「{1}」が必要です。ブリッジを作成するか、ゾーンの対象をほかのノードに限定してください。',
+  'sdnNode.noUplink':
+    'ゾーン「{1}」のブリッジ「{0}」に物理ポートがありません。ポートを追加するか、ブリッジを VLAN 対応にしてください。',
+  'sdnNode.notInFabric':
+    'ゾーン「{0}」には、ファブリック「{1}」でのこのノードの IPv4 アドレスが必要です。アドレスを追加するか、ゾーンの対象をほかのノードに限定してください。',
+  'sdnNode.ipv6Peers':
+    'ゾーン「{0}」に IPv6 のピアがありますが、Debian の ifupdown2 は対応していません。IPv4 アドレスを使用してください。',
+  'sdnNode.mtuTooLarge':
+    'ゾーン「{1}」の MTU {0} は、ノード間のネットワークには大きすぎます。{2} 以下に設定してください。',
+  'sdnNode.zoneType': 'ゾーン「{0}」の種類「{1}」は、このノードでは構成できません。',
+  'sdnNode.nameTaken':
+    'ノードにはすでに「{0}」という名前のインターフェースがあります。VNet の名前またはタグを変更してください。',
+  'sdnNode.nameTooLong':
+    'インターフェース名「{0}」が 15 文字を超えています。ゾーンのブリッジを VLAN 対応にしてください。',
+  'sdnNode.vlanInUse':
+    'ノード自身が「{0}」を使用しているため、この VLAN に VNet を作成すると通信できなくなります。別のタグを選択してください。',
+  'sdnNode.subnetOverlaps':
+    'サブネット {0} は、インターフェース「{1}」のネットワークと重複しています。別のサブネットを選択してください。',
+  'sdnNode.notCreated': '次のインターフェースを起動できませんでした: {0}。{1}',
+  'sdnNode.probeFailed': 'このノードでは VNet の疎通確認が実行されていません。',
+  'sdnNode.notVlanAware':
+    'VNet「{0}」は VLAN 対応ではありません。ネットワークデバイスから VLAN タグとトランクを削除してください。',
+  'sdnNode.confirmsItself':
+    'SDN の変更を試行中です。すべてのノードで読み込みが終わると、自動的に確定されます。',
+  'sdnNode.vnetInUse':
+    'VNet「{0}」は削除の対象ですが、次のゲストが接続しています: {1}。ゲストを停止するか、別のネットワークに接続してください。',
+  'sdnNode.migrationPending': '先に、保留中の ifupdown2 への移行を適用してください。',
+  'sdnNode.lostTargets': '次のアドレスが応答しなくなりました: {0}',
+  'sdnNode.checking': 'すべてのノードで設定を確認しています',
+  'sdnNode.loading': '設定を読み込んで試行しています',
+  'sdnNode.probing': '最大サイズのフレームで VNet の疎通を確認しています',
+  'sdnNode.probed': '確認したノード間で最大サイズのフレームが届きました',
+  'sdnNode.reverted': 'SDN の変更を元に戻しました。変更は保留中のままです。{0}',
+  'sdnNode.slow': 'ノードでの設定の読み込みが時間内に終わりませんでした。',
+  'sdnNode.loaded': '試行する設定を読み込みました',
+  'sdnNode.applied': '適用しました',
+  'sdnNode.unchanged': '変更はありません',
+  'sdnNode.revertUnknown':
+    'ノードから試行の終了が報告されていません。ノードのネットワークを確認してください。',
+  'sdnNode.catchesUp':
+    'ノード「{0}」には新しい設定がまだ適用されていません。可能になり次第、自動的に適用されます: {1}',
+  'sdnNode.notProbed': 'ノード「{0}」の VNet の疎通を確認できませんでした: {1}',
+  'sdnNode.largeFramesLost':
+    '{0} と {1} の間で、小さいフレームは届きますが {2} バイトのフレームは届きません。該当する VNet: {3}。',
+  'sdnNode.mtuRemedy':
+    'ゾーン「{0}」の MTU を小さくするか、ノード間のインターフェースとスイッチの MTU を大きくしてください。',
+  'sdnNode.framesLost': '{0} と {1} の間でフレームが届きません。該当する VNet: {2}。',
+  'sdnNode.vlanRemedy':
+    'スイッチがゾーン「{0}」の VLAN を転送していない可能性があります。両方のノードのポートで、タグ付き VLAN として許可してください。',
+  'sdnNode.vxlanRemedy':
+    '両方のノードがゾーン「{0}」のピアであること、およびノード間のファイアウォールが VXLAN (既定では UDP ポート 4789) を遮断していないことを確認してください。',
+  'sdnNode.applyRemedy': '原因を取り除いてから、SDN の設定をもう一度適用してください。',
+  'sdnNode.devicesDown': '存在しない、停止している、または切断されている SDN のインターフェースがあります。',
+  'sdnNode.servicesFailed': 'VNet のパケットルール、DHCP、またはルーティングを構成できませんでした。',
+  'sdnNode.outdated': 'ノードに現在の SDN の設定を適用できませんでした。',
+  'sdnNode.noZone': 'ゾーン「{0}」はこのノードに存在しません',
+};
