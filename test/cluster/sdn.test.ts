@@ -104,6 +104,13 @@ describe('traffic', slow, () => {
     );
   });
 
+  test("keeps the VNets through a change of the node's own network", async () => {
+    await lab.admin.call('POST', '/nodes/pve1/network', { iface: 'vmbr5', type: 'bridge', autostart: 1 });
+    expect(await lab.admin.get('/nodes/pve1/network/pending-change')).toMatchObject({ problems: [] });
+    await lab.admin.run('PUT', '/nodes/pve1/network', {}, 120);
+    expect(await first.pings('10.0.0.3')).toBe(true);
+  });
+
   test('refuses a name that another node uses, before anything changes', async () => {
     await lab.host('pve2').shell('ip link add taken type bridge');
     await lab.create('vnets', { vnet: 'taken', zone: 'overlay', tag: 300 });

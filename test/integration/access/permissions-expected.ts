@@ -40,6 +40,9 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'storage.content.create': { size: '1M', filename: 'vm-100-disk-9.raw' },
   'launch.create': { image: 'missing', name: 'web' },
   'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },
+  'nodes.sdn.probe': { run: '0123456789abcdef' },
+  'nodes.sdn.trial.status': { run: '0123456789abcdef' },
+  'nodes.sdn.trial.step': { run: '0123456789abcdef' },
   'cluster.sdn.ipams.status': { ipam: 'pve' },
   'qemu.unlink': { idlist: 'scsi0' },
 };

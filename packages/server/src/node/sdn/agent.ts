@@ -82,7 +82,8 @@ export class SdnAgent {
       return { isChanged: change.needsTrial, warnings: [] };
     }
     if (step === 'start') await this.start(id, change, config);
-    else if (change.needsTrial || activeTrial(services)?.sdn) assertChangeApplicable(services, change);
+    else if (change.needsTrial || change.conflicts.length > 0 || activeTrial(services)?.sdn)
+      assertChangeApplicable(services, change);
     return { isChanged: change.needsTrial, warnings: change.next.plan.problems.map(({ text }) => text) };
   }
 

@@ -97,7 +97,9 @@ class ClusterApply {
 
   async run(request: ApplyRequest): Promise<void> {
     const { services, task } = this;
-    for (const text of [...sdnWarnings(this.config), ...this.warnings]) task.warn(text);
+    // These were reported when the setting was made, and Terraform takes a task with warnings for a failure.
+    for (const text of sdnWarnings(this.config)) task.log(text);
+    for (const text of this.warnings) task.warn(text);
     if (this.changed.length === 0) return this.commitAfterTrial(request);
     task.progress(0.1, msg('sdnNode.loading')`loading the configuration on trial`);
     await disarmHa(services, task.signal);

@@ -16,7 +16,9 @@ import { assertDraftApplicable, startTrial } from '../../network/host/trial/tria
 import { compileNode, hostConflicts } from '../../network/sdn/compiler/compile.ts';
 import type { NodePlan } from '../../network/sdn/compiler/plan.ts';
 import { formatStanzas, optionValues } from '../../network/sdn/compiler/stanzas.ts';
+import { hostProblems } from '../../network/sdn/config/cluster-rules.ts';
 import { formatRunningConfig } from '../../network/sdn/config/documents.ts';
+import { describeProblem } from '../../network/sdn/config/problem.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
@@ -51,6 +53,7 @@ export async function planNodeChange(services: Services, config: RunningConfig):
   const old = readApplied(services.paths.root);
   const facts = await readHostFacts(services.settings.node, config, old.plan);
   const plan = compileNode(config, facts);
+  const problems = [...hostProblems(config, facts)].map(describeProblem);
   const effect = (of: NodePlan) => JSON.stringify({ ...of, problems: [] });
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
   return {
@@ -61,7 +64,10 @@ export async function planNodeChange(services: Services, config: RunningConfig):
       nodeAddresses: nodeAddresses(services),
       plan,
     },
-    conflicts: [...hostConflicts(plan, facts), ...removalsInUse(old.plan, plan)],
+    conflicts: [
+      ...(problems.length > 0 ? problems : hostConflicts(plan, facts)),
+      ...removalsInUse(old.plan, plan),
+    ],
     needsTrial: effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0,
   };
 }

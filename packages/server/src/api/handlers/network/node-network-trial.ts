@@ -68,7 +68,8 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
         text: text.text,
         message: text.toJSON(),
       })),
-      ...(trial
+      // An SDN trial needs no confirmation, and its task reports it.
+      ...(trial && !trial.sdn
         ? {
             trial: {
               phase: trial.phase,

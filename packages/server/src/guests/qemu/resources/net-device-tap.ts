@@ -5,6 +5,7 @@
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { deviceMtu } from '../../../network/bridge.ts';
+import { assertVnetOnNode } from '../../../network/sdn/runtime/guest-port.ts';
 import { configureTap, createTap, removeTap, type TapSettings, tapName } from '../../../network/tap.ts';
 import { canUseVhost } from '../../../network/vhost.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -32,6 +33,7 @@ export async function createVmTap(
 ): Promise<ResolvedTap | undefined> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge === undefined) return undefined;
+  assertVnetOnNode(services, netDevice.bridge);
   const ifname = tapNameOf(vmid, key);
   await createTap(ifname, {
     ...settingsOf(netDevice, netDevice.bridge),
@@ -44,10 +46,15 @@ export async function createVmTap(
 }
 
 /** Applies the bridge, tag, trunks and rate of a new config value to the tap of a running VM. */
-export async function changeTap({ vmid }: Pick<TapGuest, 'vmid'>, key: string, text: string): Promise<void> {
+export async function changeTap(
+  { services, vmid }: Pick<TapGuest, 'services' | 'vmid'>,
+  key: string,
+  text: string,
+): Promise<void> {
   const netDevice = parsePropertyString(qemuNetFields, text);
-  if (netDevice.bridge !== undefined)
-    await configureTap(tapNameOf(vmid, key), settingsOf(netDevice, netDevice.bridge));
+  if (netDevice.bridge === undefined) return;
+  assertVnetOnNode(services, netDevice.bridge);
+  await configureTap(tapNameOf(vmid, key), settingsOf(netDevice, netDevice.bridge));
 }
 
 /** Removes the tap of an unplugged network device. Does nothing if the tap does not exist. */

@@ -49,9 +49,12 @@ test('skips a zone whose bridge is missing', () => {
   expect(compile(vlan, []).plan).toMatchObject({ interfaces: [], problems: [{ zone: 'zone' }] });
 });
 
-test("refuses the node's own names, VLANs and subnets", () => {
+test("refuses the node's own names and VLANs", () => {
   expect(compile(vxlan, [{ ...vmbr0, name: 'net' }]).conflicts).toContain("named 'net'");
   expect(compile(vlan, [aware, { ...vmbr0, name: 'vmbr0.10' }]).conflicts).toContain("uses 'vmbr0.10'");
+});
+
+test("serves guest names in the zone's domain", () => {
   const subnet: Subnet = {
     id: '',
     type: 'subnet',
@@ -60,7 +63,9 @@ test("refuses the node's own names, VLANs and subnets", () => {
     cidr: '192.0.2.128/25',
     gateway: '192.0.2.129',
   };
-  expect(compile({ id: 'zone', type: 'simple' }, [vmbr0], [subnet]).conflicts).toContain('overlaps');
+  const { plan } = compile({ id: 'zone', type: 'simple', dnszone: 'lab.test' }, [], [subnet]);
+  const reservation = { mac: '02:00:00:00:00:01', ip4: '192.0.2.130', hostname: 'web' };
+  expect(compileDnsmasq(plan.vnets, [reservation])).toContain('host-record=web.lab.test,web,192.0.2.130');
 });
 
 test('tracks no connections for zones without a gateway', () => {

@@ -1,5 +1,4 @@
 /** The pure compiler from the SDN configuration and the facts about a node to the plan of that node. */
-import { overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { isOnNode, type SdnConfig } from '../model.ts';
 import { type HostFacts, mergeParts, type NodePlan, type PlanPart } from './plan.ts';
@@ -72,27 +71,5 @@ export function hostConflicts(plan: NodePlan, facts: HostFacts): Text[] {
             'sdnNode.vlanInUse',
           )`The node itself uses '${port}', and a VNet in that VLAN would disconnect it. Choose another tag.`,
       ),
-    ...subnetConflicts(plan, facts),
   ];
-}
-
-/** A VRF has its own routes, and a single address may be routed out of the node's network. */
-function subnetConflicts(plan: NodePlan, { links }: HostFacts): Text[] {
-  const subnets = plan.vnets.flatMap(({ vrf, subnets }) => (vrf ? [] : subnets));
-  return subnets.flatMap(({ cidr, gateway }) => {
-    const subnet = parseNetwork(cidr);
-    if (!subnet || !gateway || subnet.first === subnet.last) return [];
-    const isInTheWay = (address: string) => {
-      const network = parseNetwork(address);
-      return network !== undefined && network.first !== network.last && overlaps(network, subnet);
-    };
-    return links
-      .filter(({ addresses }) => addresses.some(isInTheWay))
-      .map(
-        ({ name }) =>
-          msg(
-            'sdnNode.subnetOverlaps',
-          )`The subnet ${cidr} overlaps with the network of the interface '${name}'. Choose another subnet.`,
-      );
-  });
 }

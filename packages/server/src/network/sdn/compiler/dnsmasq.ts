@@ -1,5 +1,5 @@
 /** Compiles the dnsmasq configuration of a zone. The server answers only the devices that have a reservation. */
-import { netmaskOf } from '@ryokan/api/ip-address.ts';
+import { contains, netmaskOf, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { DhcpReservation, PlannedSubnet, PlannedVnet } from './plan.ts';
 
@@ -10,6 +10,7 @@ export function compileDnsmasq(
   vnets: readonly PlannedVnet[],
   reservations: readonly DhcpReservation[],
 ): string {
+  const named = vnets.flatMap(({ subnets }) => subnets.filter(({ domain }) => domain));
   return [
     // The reservations are the only state. A stored lease would block an address that another guest has taken over.
     'leasefile-ro',
@@ -25,16 +26,21 @@ export function compileDnsmasq(
       `interface=${vnet.name}`,
       ...vnet.subnets.flatMap((subnet, index) => subnetLines(subnet, `${vnet.name}-${index}`, vnet.mtu)),
     ]),
-    ...reservations.flatMap(reservationLines),
+    ...reservations.flatMap((reservation) => reservationLines(reservation, named)),
     '',
   ].join('\n');
 }
 
-function subnetLines({ cidr, gateway, dnsServer }: PlannedSubnet, tag: string, mtu: number): string[] {
+function subnetLines(
+  { cidr, gateway, dnsServer, domain }: PlannedSubnet,
+  tag: string,
+  mtu: number,
+): string[] {
   const [network = '', prefix] = cidr.split('/');
   if (!gateway) return [];
   const isV6 = isIpv6(network);
   const options = isV6 ? [] : [`option:router,${gateway}`, `option:mtu,${mtu}`];
+  if (domain && !isV6) options.push(`option:domain-name,${domain}`);
   if (dnsServer && isIpv6(dnsServer) === isV6)
     options.push(isV6 ? `option6:dns-server,[${dnsServer}]` : `option:dns-server,${dnsServer}`);
   // dnsmasq refuses to start with an IPv6 prefix that is shorter than 64 bits.
@@ -45,14 +51,23 @@ function subnetLines({ cidr, gateway, dnsServer }: PlannedSubnet, tag: string, m
   ];
 }
 
-function reservationLines({ mac, ip4, ip6, hostname = '' }: DhcpReservation): string[] {
+function reservationLines(
+  { mac, ip4, ip6, hostname = '' }: DhcpReservation,
+  subnets: readonly PlannedSubnet[],
+): string[] {
   const addresses = [ip4, ip6].flatMap((address) => address ?? []);
   // One malformed line would keep the server from starting for all guests.
   if (addresses.length === 0 || ![mac, ...addresses].every((text) => /^[\da-f:.]+$/i.test(text))) return [];
+  const ip = parseIp(addresses[0] ?? '');
+  const domain = subnets.find(({ cidr }) => {
+    const range = parseRange(cidr);
+    return range && ip && contains(range, ip);
+  })?.domain;
+  const names = domain ? `${hostname}.${domain},${hostname}` : hostname;
   const isName = /^[a-z][a-z\d-]{0,62}$/i.test(hostname);
   return [
     `dhcp-host=${mac},${addresses.map((address) => (isIpv6(address) ? `[${address}]` : address)).join(',')}`,
     // A name with dots is left out, because the owner of a guest could redirect a public domain for the whole zone.
-    ...(isName ? [`host-record=${hostname},${addresses.join(',')}`] : []),
+    ...(isName ? [`host-record=${names},${addresses.join(',')}`] : []),
   ];
 }

@@ -39,6 +39,8 @@ export interface PlannedSubnet {
   readonly gateway?: string | undefined;
   /** Whether this node translates the source address of packets that leave the zone. */
   readonly snat: boolean;
+  /** The DNS domain of the guests. */
+  readonly domain?: string | undefined;
   readonly dnsServer?: string | undefined;
 }
 

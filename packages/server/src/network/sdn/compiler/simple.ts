@@ -21,11 +21,12 @@ export function compileSimpleZone({ zone, vnets, config }: ZoneInput): PlanPart 
       const planned = {
         ...switchedVnet(vnet, 'none', zone.mtu),
         dhcp: zone.dhcp !== undefined,
-        subnets: subnets.map(({ cidr, gateway, snat, 'dhcp-dns-server': dnsServer }) => ({
+        subnets: subnets.map(({ cidr, gateway, snat, dnszoneprefix, 'dhcp-dns-server': dnsServer }) => ({
           cidr,
           gateway,
           snat: Boolean(snat),
           dnsServer,
+          domain: zone.dnszone && [dnszoneprefix, zone.dnszone].filter(Boolean).join('.'),
         })),
       };
       return { interfaces: [{ name: vnet.id, options }], vnets: [planned] };

@@ -69,6 +69,13 @@ function* zoneProblems(config: SdnConfig, zone: Zone): Problems {
     ['exitnodes-local-routing', 'exitnodes'],
   ] as const)
     if (zone[option] && !zone[needed]) yield warning(option, noEffect(option, needed));
+  if (zone['bridge-disable-mac-learning'])
+    yield warning(
+      'bridge-disable-mac-learning',
+      msg(
+        'sdnNode.macLearning',
+      )`bridge-disable-mac-learning has no effect. Use the MAC filter of the guest firewall instead`,
+    );
   if (zone.dnszone && !zone.dns && !zone.dhcp) yield warning('dnszone', noEffect('dnszone', 'dns'));
   for (const id of [zone.controller, ...(zone['secondary-controllers'] ?? [])]) {
     const controller = findById(config.controllers, id);

@@ -17,8 +17,10 @@ export const sdnNode = {
     'インターフェース名「{0}」が 15 文字を超えています。ゾーンのブリッジを VLAN 対応にしてください。',
   'sdnNode.vlanInUse':
     'ノード自身が「{0}」を使用しているため、この VLAN に VNet を作成すると通信できなくなります。別のタグを選択してください。',
-  'sdnNode.subnetOverlaps':
-    'サブネット {0} は、インターフェース「{1}」のネットワークと重複しています。別のサブネットを選択してください。',
+  'sdnNode.notOnNode':
+    'VNet「{0}」はこのノードでは使用できません。ノードをゾーン「{1}」に追加するか、別のネットワークを選択してください。',
+  'sdnNode.macLearning':
+    'bridge-disable-mac-learning は効果がありません。代わりにゲストのファイアウォールの MAC フィルタを使用してください',
   'sdnNode.notCreated': '次のインターフェースを起動できませんでした: {0}。{1}',
   'sdnNode.probeFailed': 'このノードでは VNet の疎通確認が実行されていません。',
   'sdnNode.notVlanAware':
