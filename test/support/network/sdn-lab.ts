@@ -1,5 +1,5 @@
 /** A lab cluster for SDN, with network namespaces that stand in for guests. */
-import { mkdtempSync } from 'node:fs';
+import { chmodSync, mkdtempSync } from 'node:fs';
 import { addressOf, LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -39,6 +39,7 @@ export class SdnLab {
 
   static async start(size: number): Promise<SdnLab> {
     const cluster = new LabCluster(mkdtempSync('/tmp/ry-sdn-'), size);
+    chmodSync(cluster.folder, 0o711);
     const args = ['lab', 'up', '--nodes', String(size), '--data', cluster.folder];
     await run(ryokanProgram(projectRoot), args, { timeout: 400_000 });
     const [first] = cluster.nodes;
