@@ -11,6 +11,7 @@ import { activeTrial, decideNetworkTrial, followTrial } from '../../network/host
 import { forwardingWarnings } from '../../network/nat-rules.ts';
 import { isRouted } from '../../network/sdn/compiler/ruleset.ts';
 import { parseRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
+import { dhcpReservations } from '../../network/sdn/ipam/state.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import { activatePlan } from '../../network/sdn/runtime/activate.ts';
 import { appliedFile, readApplied } from '../../network/sdn/runtime/applied.ts';
@@ -53,7 +54,7 @@ export class SdnAgent {
         const applied = readApplied(services.paths.root);
         const results = await Promise.allSettled([
           activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
-          syncDhcpServers(services.paths, applied.plan, () => []),
+          syncDhcpServers(services.paths, applied.plan, (zone) => dhcpReservations(services.store, zone)),
         ]);
         for (const result of results) if (result.status === 'rejected') throw result.reason;
         this.serviceFailure = undefined;
