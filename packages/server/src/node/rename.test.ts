@@ -13,6 +13,9 @@ const documentsOf = (node: string) => {
     [`jobs-state/vzdump-pve/${node}`]: '1',
     'nodes/pve-2/config': 'description: pve\n',
     'vmlist/100': `lxc ${node}\n`,
+    'port-forwards/100.json': JSON.stringify({
+      forwards: [{ node, proto: 'tcp', port: 2222, guestPort: 22 }],
+    }),
     'storage.cfg': `dir: pve\n\tpath /srv/pve\n\tnodes pve2,${node},my-pve\n`,
     'jobs.cfg': `vzdump: pve\n\tnode ${node}\n\tstorage pve\n`,
     'user.cfg': `acl:1:/nodes/${node}:a@pve:PVEAuditor:\n`,

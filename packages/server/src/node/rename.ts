@@ -80,6 +80,12 @@ const references: Readonly<Record<string, string>> = {
   'notifications.cfg': 'exact:hostname=(?:.*,)?',
 };
 
+/** Like `references`, for the documents that exist once per guest. */
+const guestReferences: Partial<Record<DocumentName, string>> = {
+  guestClaim: ' ',
+  portForwards: /"node":\s*"/.source,
+};
+
 const endingInNode: readonly (DocumentName | undefined)[] = ['jobRuns', 'jobLastRunOnNode'];
 
 export function renameWrites(store: ConfigStore, paths: DataPaths, from: string, to: string): Write[] {
@@ -98,7 +104,7 @@ export function renameWrites(store: ConfigStore, paths: DataPaths, from: string,
   return store.list('').flatMap((doc): Write[] => {
     const { name } = identifyDocument(doc.path);
     const path = rename(doc.path, endingInNode.includes(name) ? '^[^/]+/[^/]+/' : '^nodes/');
-    const text = rename(doc.text, name === 'guestClaim' ? ' ' : references[doc.path]);
+    const text = rename(doc.text, references[doc.path] ?? (name && guestReferences[name]));
     if (path !== doc.path)
       return [
         { path: doc.path, text: null },
