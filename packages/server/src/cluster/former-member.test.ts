@@ -10,7 +10,7 @@ import { clusterFiles, dataPaths } from '../host/paths.ts';
 import { isFormerMember, wasRemoved } from './former-member.ts';
 import { forgetMembers } from './member-changes.ts';
 import { authorityDigest, makeIdentity } from './pki/cluster-certificates.ts';
-import { assertPoweredOff } from './powered-off.ts';
+import { assertPoweredOff, assertReplacedMachineOff } from './powered-off.ts';
 import * as nodeRequest from './rpc/node-request.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
@@ -104,4 +104,16 @@ it.each([
     isRefused ? expect.stringContaining('--address-reused 1') : undefined,
   );
   await check(true);
+});
+
+it.each([
+  ['refuses to replace a machine on which only Ryokan is stopped', 'refused', '192.0.2.9', true],
+  ['replaces a machine that is off', 'silent', '192.0.2.9', false],
+  ['replaces a former installation of the same machine', 'open', '192.0.2.1', false],
+] as const)('a forced join %s', async (_title, state, applicant, isRefused) => {
+  const replaced = { address: '192.0.2.1', address1: '198.51.100.1', port: 8006 };
+  const probes = { portState: async () => state, respondsBehindFirewall: async () => false };
+  expect(await assertReplacedMachineOff('pve1', replaced, [applicant], probes).catch(String)).toEqual(
+    isRefused ? expect.stringContaining('pvecm delnode pve1') : undefined,
+  );
 });

@@ -8,7 +8,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { cephPreview } from '../../ceph/config/join.ts';
 import { applicantApiVersion } from '../../cluster/features.ts';
 import { nodeResponds } from '../../cluster/former-member.ts';
+import { guestsOfNode } from '../../cluster/member-changes.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
+import { assertReplacedMachineOff } from '../../cluster/powered-off.ts';
 import { documentsWhere } from '../../config-store/catalog/catalog.ts';
 import { anyGuestHasUid } from '../../guests/core/identity.ts';
 import { endMaintenance } from '../../ha/documents.ts';
@@ -107,6 +109,8 @@ export async function admit(
           )`Node '${name}' is still running at ${member.address}, so it was not replaced. Give the new node another name, or power the old one off first`,
         );
       assertRemovalSparesGuests(store, name, liveness);
+      if (guestsOfNode(store, name).length > 0)
+        await assertReplacedMachineOff(name, member, [address, address1]);
     }
     await endMaintenance(store, name, 'cluster');
     await membership.remove(name, 'removed', () => false);
