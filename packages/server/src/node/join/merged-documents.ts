@@ -196,7 +196,12 @@ export function mergeAccess(parts: Parts, renames: Renames): [path: string, text
   }
   const isAdded = new Set(added.map(([id]) => id));
   const sshKeys = parseSavedKeys(text(cluster, sshKeysCfg));
-  for (const [id, keys] of parseSavedKeys(text(own, sshKeysCfg))) if (isAdded.has(id)) sshKeys.set(id, keys);
+  for (const [id, keys] of parseSavedKeys(text(own, sshKeysCfg))) {
+    if (isAdded.has(id)) sshKeys.set(id, keys);
+    // Root of a member controls the whole cluster anyway. A rejoin must not bring back a key that was revoked.
+    else if (id === rootUser && !isRejoin(parts))
+      sshKeys.set(id, [...new Set([...(sshKeys.get(id) ?? []), ...keys])]);
+  }
   const shadow = parseShadow(text(cluster, 'priv/shadow.cfg'));
   const ownShadow = parseShadow(text(own, 'priv/shadow.cfg'));
   const secrets = parseTokenSecrets(text(cluster, 'priv/token.cfg'));
@@ -235,7 +240,7 @@ export function mergeAccess(parts: Parts, renames: Renames): [path: string, text
     mine.pools.size === 0 &&
     mine.groups.size + mine.roles.size === 0
   )
-    return [];
+    return [[sshKeysCfg, formatSavedKeys(sshKeys)]];
   return [
     ['user.cfg', formatUserConfig(all)],
     [sshKeysCfg, formatSavedKeys(sshKeys)],

@@ -92,3 +92,11 @@ test('brings the SSH keys of new users, but adds none to a cluster user of the s
   );
   expect(written['priv/ssh-keys.cfg']).toBe('ann@pve a\n');
 });
+
+test('keeps the SSH keys that root has saved on either side', async () => {
+  const { written } = await joined(
+    { 'priv/ssh-keys.cfg': 'root@pam a\nroot@pam b\n' },
+    { 'priv/ssh-keys.cfg': 'root@pam b\n' },
+  );
+  expect(written['priv/ssh-keys.cfg']).toBe('root@pam b\nroot@pam a\n');
+});
