@@ -111,3 +111,37 @@ test('launches containers from an archive and from a template for a limited user
   const [clone = 0] = await launch(student, { image: '300' });
   expect(await lab.inside(clone, 'read key </root/.ssh/authorized_keys; echo $key')).toBe(key);
 });
+
+test('finds an address that the guest has used only with other hosts of the LAN', async () => {
+  await lab.run('ip', 'link', 'add', 'vmbr5', 'up', 'type', 'bridge');
+  const params = { ...request, image: busyboxTemplate, bridge: 'vmbr5' };
+  const upid = String(await lab.admin.call('POST', at('/launch'), params));
+  await lab.admin.waitForTask(upid, 300);
+  const result = () => lab.admin.get<{ vmid: number }[]>(at(`/launch/${encodeURIComponent(upid)}`));
+  await lab.inside(
+    (await result())[0]?.vmid ?? 0,
+    'ip link set eth0 up; ip address add 192.0.2.7/24 dev eth0; busybox ping -c 1 -W 2 192.0.2.1 || true',
+  );
+  expect(await result()).toMatchObject([{ state: 'running', command: 'ssh root@192.0.2.7' }]);
+});
+
+test('gives a member a container that can reboot at its quota and stops at the end date', async () => {
+  const { admin, node } = lab;
+  await lab.create(310, { unprivileged: 1, ostype: 'alpine', memory: 64 });
+  await admin.call('POST', lab.path(310, '/template'));
+  await admin.call('POST', '/access/groups', { groupid: 'students' });
+  await admin.call('PUT', '/access/users/student@pve', { groups: 'students' });
+  await admin.call('POST', '/access/users/student@pve/ssh-keys', { 'ssh-public-keys': key });
+  const pveum = (words: string) => node.cli('pveum', ...words.split(' '));
+  await pveum('pool provision course --group students --templates 310 --guests 1 --running-memory 64');
+  const guests = await student.get<{ vmid?: number; pool?: string }[]>('/cluster/resources');
+  const vmid = guests.find((guest) => guest.vmid && guest.pool === 'course/student')?.vmid ?? 0;
+  for (const action of ['start', 'reboot'])
+    await student.run('POST', lab.path(vmid, `/status/${action}`), {});
+  await expect(lab.set(vmid, { memory: 128 })).rejects.toThrow('quota');
+  await pveum('quota set course --end 1000');
+  await expect
+    .poll(() => lab.status(vmid), { timeout: 60_000, interval: 1000 })
+    .toMatchObject({ status: 'stopped' });
+  await expect(lab.power(vmid, 'start')).rejects.toThrow('end date');
+});

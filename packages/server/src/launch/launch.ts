@@ -9,6 +9,7 @@ import { guestLabel } from '../guests/core/guest-store.ts';
 import { identityOf } from '../guests/core/identity.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
 import { loadGuest } from '../guests/guest.ts';
+import { watchGuestAddresses } from '../guests/network/addresses.ts';
 import { addPortForward } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { natBridge } from '../network/nat-bridge.ts';
@@ -114,6 +115,7 @@ async function start(
     isNat,
     hasSsh,
   });
+  await watchGuestAddresses(services, vmid);
   const label = `${guestLabel(type)} ${vmid} (${name})`;
   await task.step(powerMethods[type].start, { vmid }).catch((cause: unknown) => {
     throw new RyokanError(

@@ -1,5 +1,6 @@
 /** Remembers the guests of recent launches, and tells their user how to log in. */
 import { join } from 'node:path';
+import { networkMatcher, parseIp } from '@ryokan/api/ip-address.ts';
 import type { LaunchedGuest } from '@ryokan/api/methods/guests/launch.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import type { Caller } from '../access/caller.ts';
@@ -7,9 +8,10 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';
 import { guestDrivers } from '../guests/drivers.ts';
-import { findGuestAddresses } from '../guests/network/addresses.ts';
+import { findGuestAddresses, type GuestAddress } from '../guests/network/addresses.ts';
 import { portState } from '../host/net/port-probe.ts';
 import { defineStateFile } from '../host/records/state-file.ts';
+import { interfaceAddresses } from '../network/bridge.ts';
 
 export const sshPort = 22;
 const maxRecords = 500;
@@ -40,6 +42,15 @@ export const recordLaunchedGuest = (services: GuestServices, record: LaunchRecor
     () => records.write(services, [...(records.read(services) ?? []), record].slice(-maxRecords)),
     { timeout: 120_000 },
   );
+
+/** Returns true if the node has an address in the same subnet, on the guest's bridge or one of its VLANs. */
+async function sharesSubnet({ address, bridge }: GuestAddress): Promise<boolean> {
+  const subnets = (await interfaceAddresses())
+    .filter(({ device }) => device === bridge || device.replace(/[.v]\d+$/, '') === bridge)
+    .map((own) => `${own.address}/${own.prefix}`);
+  const ip = parseIp(address);
+  return ip !== undefined && networkMatcher(...subnets)(ip);
+}
 
 export class LaunchResults {
   /** OpenSSH blocks an address that keeps connecting without a login, so a guest that has responded is left alone. */
@@ -91,7 +102,8 @@ export class LaunchResults {
     const { address, source } = found;
     const known = { ...guest, address, command: `ssh ${user ? `${user}@` : ''}${address}` };
     // A user can configure any address, and must not be able to probe other hosts through the node.
-    if (source === 'config') return { ...known, state: 'running' };
+    if (source === 'config' || (source === 'neighbor' && !(await sharesSubnet(found))))
+      return { ...known, state: 'running' };
     return { ...known, state: (await this.responds(`${upid}${vmid}`, address)) ? 'ready' : 'waiting' };
   }
 

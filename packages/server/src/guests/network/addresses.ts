@@ -1,11 +1,13 @@
 /** Finds the IP addresses of a local guest without its cooperation, and without sending a packet. */
 import { scopeOf } from '@ryokan/api/ip-address.ts';
-import { type Neighbor, neighbors } from '../../network/bridge.ts';
+import { isBridge, type Neighbor, neighbors } from '../../network/bridge.ts';
 import type { Lease } from '../../network/dhcp-server.ts';
 import { type NatHost, natBridge, natLeases } from '../../network/nat-bridge.ts';
 import { readableAllocations } from '../../network/sdn/ipam/state.ts';
+import { portName } from '../../network/tap.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { loadGuest } from '../guest.ts';
+import { arpSenders, recordArpSenders } from './arp-senders.ts';
 import { type NetDevice, netDevicesOf } from './net-devices.ts';
 
 export interface GuestAddress {
@@ -48,7 +50,37 @@ export async function findGuestAddresses(
     .map(({ mac = '', ip }): Lease => ({ mac, address: ip, expires: 0 }));
   const leases = new Map(tables.leases);
   for (const { bridge } of devices) if (bridge && !leases.has(bridge)) leases.set(bridge, allocated);
-  return addressesIn({ ...tables, leases }, devices);
+  const known = addressesIn({ ...tables, leases }, devices);
+  if (known.some(({ address }) => !address.includes(':'))) return known;
+  const senders = (await arpSenders()) ?? [];
+  const seen = devices.flatMap(({ key, bridge, mac }): GuestAddress[] => {
+    const ports = (['tap', 'veth'] as const).map((kind) =>
+      portName(kind, vmid, Number(key.slice('net'.length))),
+    );
+    const address = senders.find(
+      (sender) => ports.includes(sender.port) && sender.mac === mac?.toLowerCase(),
+    )?.address;
+    return bridge && address && scopeOf(address) === 'global'
+      ? [{ address, device: key, bridge, source: 'neighbor' }]
+      : [];
+  });
+  return [...seen, ...known];
+}
+
+/** Lets `findGuestAddresses` find the addresses that the guest gets from a DHCP server other than the node. */
+export async function watchGuestAddresses(
+  services: Pick<GuestServices, 'store' | 'paths' | 'log'>,
+  vmid: number,
+): Promise<void> {
+  const nat = natBridge(services)?.name;
+  const isNeeded = netDevicesOf(loadGuest(services, vmid).config.properties).some(
+    ({ bridge, addresses }) =>
+      bridge !== undefined && bridge !== nat && isBridge(bridge) && addresses.length === 0,
+  );
+  if (!isNeeded) return;
+  await recordArpSenders().catch((error: unknown) =>
+    services.log.warn({ err: error, vmid }, 'the ARP requests of guests are not recorded'),
+  );
 }
 
 export const addressesIn = (tables: AddressTables, devices: readonly NetDevice[]): GuestAddress[] =>

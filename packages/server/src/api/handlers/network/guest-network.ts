@@ -9,7 +9,7 @@ import {
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { GuestType } from '../../../guests/core/guest-store.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
-import { findGuestAddresses } from '../../../guests/network/addresses.ts';
+import { findGuestAddresses, watchGuestAddresses } from '../../../guests/network/addresses.ts';
 import {
   addPortForward,
   applyPortForwards,
@@ -31,6 +31,7 @@ export function guestNetworkHandlers(table: HandlerTable, services: Services): v
     }));
   const addresses = async (type: GuestType, vmid: number) => {
     loadLocalGuest(services, type, vmid);
+    await watchGuestAddresses(services, vmid);
     return { addresses: await findGuestAddresses(services, vmid), forwards: await forwards(vmid) };
   };
   const apply = async () => {
