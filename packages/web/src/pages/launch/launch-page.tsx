@@ -15,7 +15,8 @@ export default function LaunchPage() {
   const navigate = useNavigate();
   const isFirstPage = useLocation().key === 'default';
   const [search, setSearch] = useSearchParams();
-  const upid = search.get('task');
+  // The parameter `task` would open the task log on top of the result.
+  const upid = search.get('result');
   const nodes = useOnlineNodeNames();
   const [node, setNode] = useChoice(nodes, search.get('node') ?? undefined);
   // With `everyMs`, the form and its input stay while the options of another node load.
@@ -38,7 +39,7 @@ export default function LaunchPage() {
               nodes={nodes}
               node={node}
               onNode={setNode}
-              onLaunched={(task, key) => setSearch({ task, ...(key ? { key } : {}) }, { replace: true })}
+              onLaunched={(result, key) => setSearch({ result, ...(key ? { key } : {}) }, { replace: true })}
               onClose={() => void (isFirstPage ? navigate('/') : navigate(-1))}
             />
           )}
