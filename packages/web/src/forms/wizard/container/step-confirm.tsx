@@ -57,11 +57,15 @@ export function ContainerFacts() {
         [t('column.node'), draft.node],
         [t('wizard.vmid'), id(draft.vmid)],
         [t('container.hostname'), draft.hostname || undefined],
+        [t('options.displayName'), draft.displayName || undefined],
         [t('wizard.pool'), draft.pool || undefined],
         [t('newct.template'), id(draft.template)],
         [t('newct.isolation'), isolationText(draft, t)],
         [t('newct.login'), loginText(draft, t)],
-        [t('container.rootfs'), t('wizard.newDisk', { size: `${rootfs.size} GiB`, storage: rootfs.storage })],
+        [
+          t('container.rootfs'),
+          t('wizard.newDisk', { size: `${rootfs.size} GiB`, storage: rootfs.storage || '…' }),
+        ],
         ...draft.mounts.map((mount, index) => [`mp${index}`, describeMount(mount, t)] as const),
         [
           t('column.cpu'),
@@ -94,7 +98,7 @@ function describeMount(mount: MountDraft, t: Translate): string {
   const from =
     mount.source === 'directory'
       ? mount.directory
-      : t('wizard.newDisk', { size: `${mount.size} GiB`, storage: mount.storage });
+      : t('wizard.newDisk', { size: `${mount.size} GiB`, storage: mount.storage || '…' });
   return `${mount.path}: ${from}`;
 }
 

@@ -43,6 +43,7 @@ export function VmFacts() {
           </span>,
         ],
         [t('column.name'), draft.name || undefined],
+        [t('options.displayName'), draft.displayName || undefined],
         [
           t('wizard.iso'),
           draft.media === 'iso' && draft.iso ? (
@@ -69,7 +70,7 @@ export function VmFacts() {
           (disk, index) =>
             [
               keys[index] as string,
-              t('wizard.newDisk', { size: `${disk.size} GiB`, storage: disk.storage }),
+              t('wizard.newDisk', { size: `${disk.size} GiB`, storage: disk.storage || '…' }),
             ] as const,
         ),
         ...draft.nics.map(
