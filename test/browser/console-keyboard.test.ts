@@ -91,6 +91,8 @@ test('pasted text and the keyboard of a phone follow the layout of the running V
   await page.keyboard.press('Enter');
   await expectCodes('1f 9f 1c 9c');
   await screenshot(page, 'e2e/console-phone');
+  const screen = await page.getByTestId('vnc-screen').boundingBox();
+  expect(screen && screen.y + screen.height, 'the screen ends above the keyboard').toBeLessThan(450);
 });
 
 test('Firefox logs in, types into the console and pastes with a chosen layout', async ({ skip }) => {
