@@ -61,6 +61,7 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   },
   'access.sessionRenew': { status: 200, reason: 'whoever is logged in may stay so' },
   'backup.extractConfig': { status: 403, reason: checkedInHandler },
+  'nodes.sdn.vnets.macVrf': { status: 403, reason: checkedInHandler },
   'cluster.sdn.vnets.get': { status: 403, reason: checkedInHandler },
   'cluster.sdn.vnets.firewall.options.get': { status: 403, reason: checkedInHandler },
   'cluster.sdn.vnets.firewall.rules.get': { status: 403, reason: checkedInHandler },

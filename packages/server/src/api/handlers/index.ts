@@ -64,6 +64,7 @@ import { spiceHandlers } from './qemu/spice.ts';
 import { sdnAddressHandlers } from './sdn/addresses.ts';
 import { sdnConfigHandlers } from './sdn/config.ts';
 import { sdnNodeHandlers } from './sdn/node-state.ts';
+import { routingStateHandlers } from './sdn/routing-state.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
@@ -117,6 +118,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   notificationHandlers(table, services);
   poolHandlers(table, services);
   sdnConfigHandlers(table, services);
+  routingStateHandlers(table, services);
   sdnAddressHandlers(table, services);
   bulkIndexHandlers(table);
   haHandlers(table, services);

@@ -79,5 +79,13 @@ export const sdnDocuments = {
     }),
     onDamage: 'refuse',
   }),
+  /** Private keys by public key. */
+  sdnWireguardKeys: defineDocument({
+    path: 'priv/sdn-wireguard.json',
+    ...sdn,
+    secret: true,
+    schema: Type.Record(Type.String(), Type.String()),
+    onDamage: 'refuse',
+  }),
   sdnLock: defineDocument({ path: 'sdn/.lock', ...workingState, onLeave: 'drop', onRestore: 'drop' }),
 };

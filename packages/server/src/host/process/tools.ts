@@ -1,4 +1,4 @@
-/** Runs optional storage and disk tools. If a tool is missing, the error names its Debian package. */
+/** Runs optional storage, disk and network tools. If a tool is missing, the error names its Debian package. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, type RunResult, run } from './exec.ts';
@@ -23,6 +23,7 @@ const packages = {
   smartmontools: ['smartctl'],
   gdisk: ['sgdisk'],
   mdadm: ['mdadm'],
+  'wireguard-tools': ['wg'],
 } as const;
 
 export type Tool = (typeof packages)[keyof typeof packages][number];

@@ -1,7 +1,7 @@
 /** Works out what an SDN configuration changes on this node, and tries that change. */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -19,7 +19,9 @@ import { formatStanzas, optionValues } from '../../network/sdn/compiler/stanzas.
 import { hostProblems } from '../../network/sdn/config/cluster-rules.ts';
 import { formatRunningConfig } from '../../network/sdn/config/documents.ts';
 import { describeProblem } from '../../network/sdn/config/problem.ts';
+import { readWireguardKeys } from '../../network/sdn/config/wireguard-keys.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
+import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
 import { readHostFacts } from '../../network/sdn/runtime/host-facts.ts';
@@ -52,7 +54,12 @@ export const storedStanzas = (): string =>
 export async function planNodeChange(services: Services, config: RunningConfig): Promise<NodeChange> {
   const old = readApplied(services.paths.root);
   const facts = await readHostFacts(services.settings.node, config, old.plan);
-  const plan = compileNode(config, facts);
+  const plan = compileNode(config, {
+    ...facts,
+    localFrrConfig: readTextIfPresent(systemFile('frr/frr.conf.local')),
+    wireguardKeys: readWireguardKeys(services.store),
+  });
+  const routingFailure = await assertRoutingUsable(services.paths, plan.files).then(() => undefined, textOf);
   const problems = [...hostProblems(config, facts)].map(describeProblem);
   const effect = (of: NodePlan) => JSON.stringify({ ...of, problems: [] });
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
@@ -67,6 +74,7 @@ export async function planNodeChange(services: Services, config: RunningConfig):
     conflicts: [
       ...(problems.length > 0 ? problems : hostConflicts(plan, facts)),
       ...removalsInUse(old.plan, plan),
+      ...(routingFailure === undefined ? [] : [routingFailure]),
     ],
     needsTrial: effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0,
   };

@@ -6,6 +6,7 @@ import { portVlans } from '../../network/host/guest-ports.ts';
 import { activeTrial } from '../../network/host/trial/trial.ts';
 import { formatStanzas, ownInterfaces } from '../../network/sdn/compiler/stanzas.ts';
 import { readPendingConfig } from '../../network/sdn/config/documents.ts';
+import { withoutPasswords } from '../../network/sdn/routing/frr-config.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
 import { vlanBridgeOf } from '../../network/vlan-bridge.ts';
@@ -43,7 +44,10 @@ export async function pendingDiffs(services: Services) {
   const diff = (before = '', after = '') =>
     before === after ? null : `${diffLines(before, after).join('\n')}\n`;
   return {
-    'frr-diff': diff(old.plan.files['frr.conf'], next.plan.files['frr.conf']),
+    'frr-diff': diff(
+      withoutPasswords(old.plan.files['frr.conf']),
+      withoutPasswords(next.plan.files['frr.conf']),
+    ),
     'interfaces-diff': diff(storedStanzas(), formatStanzas(next.plan.interfaces)),
   };
 }

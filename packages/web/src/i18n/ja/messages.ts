@@ -47,6 +47,7 @@ import { replication } from './messages/replication.ts';
 import { sdnConfig } from './messages/sdn-config.ts';
 import { sdnIpam } from './messages/sdn-ipam.ts';
 import { sdnNode } from './messages/sdn-node.ts';
+import { sdnRouting } from './messages/sdn-routing.ts';
 import { selftest } from './messages/selftest.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
@@ -104,6 +105,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...console,
   ...quota,
   ...sdnConfig,
+  ...sdnRouting,
   ...sdnIpam,
   ...reclaim,
   ...recovery,

@@ -1,6 +1,7 @@
 /** The pure compiler from the SDN configuration and the facts about a node to the plan of that node. */
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { isOnNode, type SdnConfig } from '../model.ts';
+import { compileRouting } from '../routing/compile.ts';
 import { type HostFacts, mergeParts, type NodePlan, type PlanPart } from './plan.ts';
 import { compileSimpleZone } from './simple.ts';
 import { ownInterfaces, portsOf } from './stanzas.ts';
@@ -15,7 +16,7 @@ export function compileNode(config: SdnConfig, facts: HostFacts): NodePlan {
     const vnets = config.vnets.filter((vnet) => vnet.zone === zone.id);
     return isOnNode(zone, facts.node) && vnets.length > 0 ? [{ zone, vnets, config, facts }] : [];
   });
-  return mergeParts(zones.map(compileZone));
+  return mergeParts([...zones.map(compileZone), compileRouting(config, facts)]);
 }
 
 function compileZone(input: ZoneInput): PlanPart {
@@ -28,6 +29,9 @@ function compileZone(input: ZoneInput): PlanPart {
       return compileVlanZone(input);
     case 'vxlan':
       return compileVxlanZone(input);
+    case 'evpn':
+      // These zones share FRR with the fabrics, so `compileRouting` builds them.
+      return {};
     default:
       return skippedZone(
         zone,

@@ -20,6 +20,10 @@ export interface HostFacts {
   readonly links: readonly HostLink[];
   /** The kernel's route to each peer of a zone or controller. A peer without a route is missing. */
   readonly routes: Readonly<Record<string, { readonly device: string; readonly source: string }>>;
+  /** The text of /etc/frr/frr.conf.local. */
+  readonly localFrrConfig?: string | undefined;
+  /** Private keys by public key. */
+  readonly wireguardKeys?: Readonly<Record<string, string>>;
 }
 
 /** An `iface` stanza. Stanzas with the same name are merged. */

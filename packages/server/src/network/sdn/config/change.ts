@@ -12,6 +12,7 @@ import { kinds } from './kinds.ts';
 import { pendingChanges } from './pending.ts';
 import { describeProblem, type SdnProblem } from './problem.ts';
 import { sdnProblems } from './validate.ts';
+import { withWireguardKeys } from './wireguard-keys.ts';
 
 export interface SdnEdit {
   readonly author: string;
@@ -80,14 +81,14 @@ export async function changeSdn(
   await transact(store, author, () => {
     assertLockToken(store, lockToken);
     const previous = readPendingConfig(store);
-    const next = edit(previous);
+    const { config: next, writes } = withWireguardKeys(store, previous, edit(previous));
     const known = new Set(sdnProblems(store, previous, host).map(identify));
     added = sdnProblems(store, next, host).filter((problem) => !known.has(identify(problem)));
     const errors = added
       .filter((problem) => isError(problem) || problem.refusesEdit)
       .map((problem) => [problem.option, describeProblem(problem)] as const);
     if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));
-    return pendingWrites(store, previous, next);
+    return [...pendingWrites(store, previous, next), ...writes];
   });
   return added.map(describeProblem);
 }

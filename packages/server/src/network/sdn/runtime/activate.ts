@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import { compileRuleset } from '../compiler/ruleset.ts';
+import { applyRouting } from '../routing/apply.ts';
 import type { AppliedSdn } from './applied.ts';
 import { labelVnets } from './devices.ts';
 import { syncForwarding } from './forwarding.ts';
@@ -12,6 +13,7 @@ import { hostInterfaceNames } from './host-facts.ts';
 export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promise<void> {
   await loadRuleset(paths, applied);
   await labelVnets(applied.plan);
+  await applyRouting(paths, applied.plan.files);
 }
 
 const shortHash = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 12);
