@@ -133,11 +133,14 @@ test('gives a member a container that can reboot at its quota and stops at the e
   await admin.call('PUT', '/access/users/student@pve', { groups: 'students' });
   await admin.call('POST', '/access/users/student@pve/ssh-keys', { 'ssh-public-keys': key });
   const pveum = (words: string) => node.cli('pveum', ...words.split(' '));
+  const cached = { poolid: 'course', group: 'students', templates: '9000' };
+  await expect(admin.call('POST', '/cluster/member-pools', cached)).rejects.toThrow('cached image');
   await pveum('pool provision course --group students --templates 310 --guests 1 --running-memory 64');
   const guests = await student.get<{ vmid?: number; pool?: string }[]>('/cluster/resources');
   const vmid = guests.find((guest) => guest.vmid && guest.pool === 'course/student')?.vmid ?? 0;
   for (const action of ['start', 'reboot'])
     await student.run('POST', lab.path(vmid, `/status/${action}`), {});
+  expect(await lab.inside(vmid, 'read key </root/.ssh/authorized_keys; echo $key')).toBe(key);
   await expect(lab.set(vmid, { memory: 128 })).rejects.toThrow('quota');
   await pveum('quota set course --end 1000');
   await expect

@@ -5,8 +5,8 @@ import { assertPoolExists } from '../../../access/pools.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { applyQuotaChange, updateQuota } from '../../../guests/core/quota/quotas.ts';
 import { quotaReport } from '../../../guests/core/quota/report.ts';
-import { memberPlanOf, provisionMembers, requireMembers } from '../../../guests/self-service/provision.ts';
-import { requireTemplate } from '../../../guests/self-service/templates.ts';
+import { memberPlanOf, provisionMembers, requireMembers } from '../../../launch/members/provision.ts';
+import { requireTemplate } from '../../../launch/members/templates.ts';
 import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

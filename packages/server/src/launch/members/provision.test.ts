@@ -6,10 +6,10 @@ import { privilegesOnPath } from '../../access/permissions.ts';
 import { addToPool, createPool } from '../../access/pools.ts';
 import { ClusterClient, type Transport } from '../../cluster/rpc/cluster-client.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
+import { registerGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { readQuotas, updateQuota } from '../../guests/core/quota/quotas.ts';
+import { withGuestHooks } from '../../guests/transaction-hooks.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import { registerGuest, usedVmids } from '../core/guest-store.ts';
-import { readQuotas, updateQuota } from '../core/quota/quotas.ts';
-import { withGuestHooks } from '../transaction-hooks.ts';
 import { provision } from './provision.ts';
 
 const root = 'root@pam';

@@ -16,9 +16,9 @@ import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { configDigest } from '../../config-store/digest.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { applyQuotaChange, type PoolQuota, readQuotas, updateQuota } from '../../guests/core/quota/quotas.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { GuestServices } from '../core/guest-services.ts';
-import { applyQuotaChange, type PoolQuota, readQuotas, updateQuota } from '../core/quota/quotas.ts';
 import { cloneForMember, grantTemplateUse, type Provisioning, requireTemplate } from './templates.ts';
 
 type Request = ParamsOf<typeof poolProvision>;

@@ -6,18 +6,22 @@ import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../access/access-documents.ts';
+import { privilegesOnPath } from '../../access/permissions.ts';
 import { savedSshKeys } from '../../access/ssh-keys.ts';
 import type { ClusterClient } from '../../cluster/rpc/cluster-client.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { usedVmids } from '../../guests/core/guest-store.ts';
+import { unusedVmid } from '../../guests/core/next-vmid.ts';
+import { storagesIn } from '../../guests/core/owned-volumes.ts';
+import { isUnfinished } from '../../guests/core/quota/footprint.ts';
+import { readQuotas, updateQuota } from '../../guests/core/quota/quotas.ts';
+import { chargedGuest, UsageView } from '../../guests/core/quota/usage.ts';
+import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { GuestServices } from '../core/guest-services.ts';
-import { usedVmids } from '../core/guest-store.ts';
-import { unusedVmid } from '../core/next-vmid.ts';
-import { storagesIn } from '../core/owned-volumes.ts';
-import { isUnfinished } from '../core/quota/footprint.ts';
-import { readQuotas, updateQuota } from '../core/quota/quotas.ts';
-import { chargedGuest, UsageView } from '../core/quota/usage.ts';
-import { type Guest, loadGuest } from '../guest.ts';
+import { allCachedImages } from '../images/cache.ts';
+import { setContainerLogin } from '../lxc/login.ts';
 
 export interface Provisioning {
   readonly services: GuestServices;
@@ -30,6 +34,12 @@ const maxVmidAttempts = 20;
 
 export function requireTemplate(services: GuestServices, vmid: number): Guest {
   const guest = loadGuest(services, vmid);
+  if (allCachedImages(services).some((image) => image.vmid === vmid))
+    throw new ParameterError({
+      templates: msg(
+        'quota.cachedImage',
+      )`template ${vmid} is a cached image, which has no network and almost no memory. Launch a VM from the image, and convert that VM to a template`,
+    });
   if (guest.config.properties.template === '1') return guest;
   throw new ParameterError({
     templates: msg('quota.notTemplate')`guest ${vmid} is not a template. Convert it first`,
@@ -124,13 +134,26 @@ function startClone(
 }
 
 async function addSshKeys(
-  { services, client }: Provisioning,
+  { services, client, task }: Provisioning,
   { node, driver, config }: Guest,
   vmid: number,
   user: string,
 ): Promise<void> {
   const keys = savedSshKeys(services.store, user);
-  if (driver.type !== 'qemu' || keys.length === 0) return;
+  if (keys.length === 0) return;
+  if (driver.type === 'lxc') {
+    // The same conditions as for a launch by the member. Root in a privileged container can become root on the node.
+    const mayLogIn =
+      config.properties.unprivileged === '1' &&
+      privilegesOnPath(readUserConfig(services.store), user, `/vms/${vmid}`).set.has('VM.Config.Options');
+    if (mayLogIn && node === services.settings.node)
+      return setContainerLogin(services, vmid, { sshKeys: keys.join('\n'), password: undefined }, task);
+    return task.warn(
+      msg(
+        'quota.keysNotSet',
+      )`CT ${vmid} keeps the login of its template. The SSH keys of ${user} are added only to an unprivileged container on this node, with the privilege VM.Config.Options`,
+    );
+  }
   const present = decodeURIComponent(config.properties.sshkeys ?? '')
     .split('\n')
     .filter(Boolean);
