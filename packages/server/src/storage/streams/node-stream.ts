@@ -6,6 +6,8 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { ByteSink } from './format.ts';
 
 /** The migration port range, which the firewall opens to other nodes. */
@@ -120,7 +122,15 @@ export async function openStream(
     // The pre-shared key already authenticates the server.
     checkServerIdentity: () => undefined,
   });
-  const giveUp = () => socket.destroy(new Error('no answer'));
+  const giveUp = () =>
+    socket.destroy(
+      new RyokanError(
+        'failed',
+        msg(
+          'storage.streamNoResponse',
+        )`The node at ${host} does not respond on port ${port}. Check the network and the firewall between the nodes.`,
+      ),
+    );
   socket.once('timeout', giveUp);
   const abort = () => socket.destroy();
   signal.addEventListener('abort', abort);
