@@ -49,6 +49,8 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/datacenter/realms/realm-dialogs.tsx': [2, dropped],
   'pages/datacenter/realms/realm-fields.tsx': [3, fixed],
   'pages/datacenter/replication/replication-dialog.tsx': [2, fixed],
+  'pages/datacenter/sdn/object-dialog.tsx': [1, dropped],
+  'pages/datacenter/sdn/option-field.tsx': [4, fixed],
   'pages/datacenter/storage/storage-fields.tsx': [2, fixed],
   'pages/datacenter/storage/storage-form.tsx': [3, steps],
   'pages/datacenter/storage/storage-key.tsx': [1, cleared],

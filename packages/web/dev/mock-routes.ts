@@ -16,6 +16,7 @@ import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
 import { notificationRoutes } from './mock-notifications.ts';
 import { fail, ok, type Params, type Reply } from './mock-reply.ts';
+import { sdnRoutes } from './mock-sdn.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
 import { systemRoutes } from './mock-system.ts';
@@ -26,6 +27,7 @@ const routes = [
   ...nodeRoutes,
   ...backupRoutes,
   ...metricRoutes,
+  ...sdnRoutes,
   ...cephRoutes,
   ...certificateRoutes,
   ...notificationRoutes,

@@ -28,6 +28,27 @@ export const datacenterPages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  ...['networks', 'zones', 'subnets', 'firewall', 'routing', 'servers'].map((part) => ({
+    name: `datacenter-sdn-${part}`,
+    path: `/datacenter/sdn?part=${part}`,
+  })),
+  {
+    name: 'datacenter-sdn-create',
+    path: '/datacenter/sdn',
+    act: async (page) => {
+      await page.locator('#sdn-create').click();
+      await settle(page);
+    },
+  },
+  {
+    name: 'datacenter-sdn-zone-add',
+    path: '/datacenter/sdn?part=zones',
+    act: async (page) => {
+      await page.locator('.ry-sdn .ry-panel-header button').first().click();
+      await page.locator('#type').selectOption('evpn');
+      await settle(page);
+    },
+  },
   { name: 'datacenter-cluster', path: '/datacenter/cluster' },
   { name: 'datacenter-ha', path: '/datacenter/ha' },
   { name: 'datacenter-storage', path: '/datacenter/storage' },

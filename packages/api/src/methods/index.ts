@@ -93,5 +93,6 @@ export * from './sdn/addresses.ts';
 export * from './sdn/apply.ts';
 export * from './sdn/networks.ts';
 export * from './sdn/node-steps.ts';
+export * from './sdn/overview.ts';
 export * from './sdn/routing.ts';
 export * from './sdn/status.ts';

@@ -12,6 +12,7 @@ import { networkStatus } from './network-presenters.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
 import { scriptPresenters } from './script-presenters.ts';
+import { sdnCreated, sdnDiff, sdnStatus } from './sdn-presenters.ts';
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';
 
@@ -288,6 +289,9 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'ha-manager config': sectionLines('sid', (sid) => sid),
   'ha-manager groupconfig': sectionLines('group', (group) => `group: ${group}`),
   'ryokan network status': networkStatus,
+  'ryokan sdn create': sdnCreated,
+  'ryokan sdn diff': sdnDiff,
+  'ryokan sdn status': sdnStatus,
   'pveum user permissions': permissionTable,
   'pveum why': explanation,
 };

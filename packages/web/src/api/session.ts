@@ -202,7 +202,7 @@ export function keepSessionAlive(): void {
   });
 }
 
-type Area = 'vms' | 'storage' | 'nodes' | 'access' | 'dc' | 'mapping';
+type Area = 'vms' | 'storage' | 'nodes' | 'access' | 'dc' | 'mapping' | 'sdn';
 
 /** Returns whether the user has the privilege on any object in the area. root@pam has all privileges. */
 export function hasAreaPrivilege(area: Area, privilege: string): boolean {

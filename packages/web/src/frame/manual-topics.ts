@@ -28,6 +28,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/pools': 'users#pools',
   'datacenter/realms': 'realms',
   'datacenter/reclaim': 'reclaim',
+  'datacenter/sdn': 'sdn',
   'datacenter/search': 'many-guests',
   'datacenter/snapshots': 'snapshots#snapshot-jobs',
   'datacenter/replication': 'replication',

@@ -19,6 +19,7 @@ import type { palette } from './en/palette.ts';
 import type { quotas } from './en/quotas.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
+import type { sdn } from './en/sdn.ts';
 import type { storages } from './en/storages.ts';
 import type { system } from './en/system.ts';
 import type { updates } from './en/updates.ts';
@@ -31,6 +32,7 @@ export type Dictionary = typeof en &
   typeof rights &
   typeof palette &
   typeof quotas &
+  typeof sdn &
   typeof logs &
   typeof realms &
   typeof metrics &
@@ -53,6 +55,7 @@ export const allParts = [
   'rights',
   'palette',
   'quotas',
+  'sdn',
   'logs',
   'realms',
   'metrics',
@@ -80,6 +83,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./en/rights.ts')).rights,
     palette: async () => (await import('./en/palette.ts')).palette,
     quotas: async () => (await import('./en/quotas.ts')).quotas,
+    sdn: async () => (await import('./en/sdn.ts')).sdn,
     logs: async () => (await import('./en/logs.ts')).logs,
     realms: async () => (await import('./en/realms.ts')).realms,
     metrics: async () => (await import('./en/metrics.ts')).metrics,
@@ -105,6 +109,7 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./ja/rights.ts')).rights,
     palette: async () => (await import('./ja/palette.ts')).palette,
     quotas: async () => (await import('./ja/quotas.ts')).quotas,
+    sdn: async () => (await import('./ja/sdn.ts')).sdn,
     logs: async () => (await import('./ja/logs.ts')).logs,
     realms: async () => (await import('./ja/realms.ts')).realms,
     metrics: async () => (await import('./ja/metrics.ts')).metrics,

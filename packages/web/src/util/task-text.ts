@@ -112,6 +112,7 @@ const texts: Readonly<Record<string, Key>> = {
   srvstop: 'task.srvstop',
   srvrestart: 'task.srvrestart',
   spiceshell: 'task.spiceshell',
+  reloadnetworkall: 'task.srvreload',
   srvreload: 'task.srvreload',
   netpin: 'task.netpin',
   diskinit: 'task.diskinit',

@@ -23,6 +23,7 @@ import {
 
 export const sdnIpams = objectMethods({
   id: 'ipams',
+  cli: { noun: 'ipam', columns: ['ipam', 'type', 'url'] },
   path: 'ipams',
   item: '{ipam}',
   nouns: ['an IPAM', 'IPAMs'],
@@ -47,6 +48,7 @@ export const sdnIpams = objectMethods({
 
 export const sdnDns = objectMethods({
   id: 'dns',
+  cli: { noun: 'dns', columns: ['dns', 'type', 'url'] },
   path: 'dns',
   item: '{dns}',
   nouns: ['a DNS server entry', 'DNS servers that receive the names of guests'],
@@ -89,6 +91,11 @@ export const sdnIpamStatus = defineMethod({
     }),
   ),
   permission: anyUser,
+  cli: {
+    command: 'ryokan sdn address list',
+    args: ['ipam'],
+    columns: ['vnet', 'ip', 'mac', 'vmid', 'hostname'],
+  },
 });
 
 const mapping = {
@@ -107,6 +114,7 @@ export const sdnIpCreate = defineMethod({
   returns: Null(),
   permission: allocate('/sdn/zones/{zone}/{vnet}'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn address add', args: ['zone', 'vnet', 'ip'] },
 });
 
 export const sdnIpUpdate = defineMethod({
@@ -118,6 +126,7 @@ export const sdnIpUpdate = defineMethod({
   returns: Null(),
   permission: allocate('/sdn/zones/{zone}/{vnet}'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn address set', args: ['zone', 'vnet', 'ip'] },
 });
 
 export const sdnIpDelete = defineMethod({
@@ -129,4 +138,5 @@ export const sdnIpDelete = defineMethod({
   returns: Null(),
   permission: allocate('/sdn/zones/{zone}/{vnet}'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn address remove', args: ['zone', 'vnet', 'ip'] },
 });

@@ -28,6 +28,7 @@ export const sdnApply = defineMethod({
   returns: Upid(),
   permission: allocate('/sdn'),
   task: { type: 'reloadnetworkall' },
+  cli: { command: 'ryokan sdn apply' },
 });
 
 export const sdnDryRun = defineMethod({
@@ -42,6 +43,7 @@ export const sdnDryRun = defineMethod({
   }),
   permission: { perm: '/nodes/{node}', privs: ['Sys.Audit'] },
   proxyTo: 'node',
+  cli: { command: 'ryokan sdn diff' },
 });
 
 export const sdnLock = defineMethod({
@@ -53,6 +55,7 @@ export const sdnLock = defineMethod({
   returns: Type.String(),
   permission: allocate('/sdn'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn lock' },
 });
 
 export const sdnUnlock = defineMethod({
@@ -64,6 +67,7 @@ export const sdnUnlock = defineMethod({
   returns: Null(),
   permission: allocate('/sdn'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn unlock' },
 });
 
 export const sdnRollback = defineMethod({
@@ -75,6 +79,7 @@ export const sdnRollback = defineMethod({
   returns: Null(),
   permission: allocate('/sdn'),
   dryRun: 'documents',
+  cli: { command: 'ryokan sdn discard' },
 });
 
 export const sdnPending = defineMethod({
@@ -101,4 +106,5 @@ export const sdnPending = defineMethod({
   }),
   permission: anyUser,
   extension: true,
+  cli: { command: 'ryokan sdn status' },
 });

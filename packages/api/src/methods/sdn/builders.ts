@@ -81,6 +81,8 @@ export function objectMethods<
   readonly path: string;
   readonly item: string;
   readonly nouns: readonly [one: string, many: string];
+  /** The word after `ryokan sdn`, and the columns of its list. */
+  readonly cli: { readonly noun: string; readonly columns: readonly string[] };
   readonly row: R;
   readonly list: Operation<L>;
   readonly get: Operation<G>;
@@ -92,6 +94,12 @@ export function objectMethods<
   const path = `/cluster/sdn/${spec.path}`;
   const item = `${path}/${spec.item}`;
   const [one, many] = spec.nouns;
+  const cli = (verb: string, route: string, { params }: Operation<TObject>) => ({
+    command: `ryokan sdn ${spec.cli.noun} ${verb}`,
+    args: [...route.matchAll(/\{(.+?)\}/g)]
+      .map(([, name = '']) => name)
+      .filter((name) => name in params.properties),
+  });
   const write = { dryRun: 'documents', returns: Null() } as const;
   return {
     list: defineMethod({
@@ -100,6 +108,7 @@ export function objectMethods<
       path,
       description: `Lists the ${many}.`,
       returns: Type.Array(spec.row),
+      cli: { ...cli('list', path, spec.list), columns: spec.cli.columns },
       ...spec.list,
     }),
     get: defineMethod({
@@ -108,6 +117,7 @@ export function objectMethods<
       path: item,
       description: `Returns ${one}.`,
       returns: spec.row,
+      cli: cli('show', item, spec.get),
       ...spec.get,
     }),
     create: defineMethod({
@@ -116,6 +126,7 @@ export function objectMethods<
       path,
       description: `Creates ${one}.`,
       ...write,
+      cli: cli('add', item, spec.create),
       ...spec.create,
     }),
     update: defineMethod({
@@ -124,6 +135,7 @@ export function objectMethods<
       path: item,
       description: `Changes ${one}.`,
       ...write,
+      cli: cli('set', item, spec.update),
       ...spec.update,
     }),
     remove: defineMethod({
@@ -132,6 +144,7 @@ export function objectMethods<
       path: item,
       description: `Removes ${one}.`,
       ...write,
+      cli: cli('remove', item, spec.remove),
       ...spec.remove,
     }),
   };

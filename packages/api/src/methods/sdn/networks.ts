@@ -23,6 +23,7 @@ import {
 
 export const sdnZones = objectMethods({
   id: 'zones',
+  cli: { noun: 'zone', columns: ['zone', 'type', 'nodes', 'mtu'] },
   path: 'zones',
   item: '{zone}',
   nouns: ['a zone', 'zones of software-defined networks'],
@@ -50,6 +51,7 @@ export const sdnZones = objectMethods({
 
 export const sdnVnets = objectMethods({
   id: 'vnets',
+  cli: { noun: 'vnet', columns: ['vnet', 'zone', 'tag', 'alias'] },
   path: 'vnets',
   item: '{vnet}',
   nouns: ['a VNet', 'VNets'],
@@ -72,6 +74,7 @@ export const sdnVnets = objectMethods({
 
 export const sdnSubnets = objectMethods({
   id: 'subnets',
+  cli: { noun: 'subnet', columns: ['subnet', 'cidr', 'gateway', 'snat'] },
   path: 'vnets/{vnet}/subnets',
   item: '{subnet}',
   nouns: ['a subnet', 'subnets of a VNet'],

@@ -30,6 +30,7 @@ import {
 
 export const sdnControllers = objectMethods({
   id: 'controllers',
+  cli: { noun: 'controller', columns: ['controller', 'type', 'asn', 'peers'] },
   path: 'controllers',
   item: '{controller}',
   nouns: ['a controller', 'routing controllers'],
@@ -92,6 +93,7 @@ export const sdnFabricsAll = defineMethod({
 
 export const sdnFabrics = objectMethods({
   id: 'fabrics',
+  cli: { noun: 'fabric', columns: ['id', 'protocol', 'ip_prefix'] },
   path: 'fabrics/fabric',
   item: '{id}',
   nouns: ['a fabric', 'fabrics'],
@@ -132,6 +134,7 @@ export const sdnFabricNodesAll = defineMethod({
 
 export const sdnFabricNodes = objectMethods({
   id: 'fabricNodes',
+  cli: { noun: 'fabric-node', columns: ['node_id', 'ip', 'ip6'] },
   path: 'fabrics/node/{fabric_id}',
   item: '{node_id}',
   nouns: ['a node entry of a fabric', 'nodes of a fabric'],
@@ -177,6 +180,7 @@ export const sdnFabricNodes = objectMethods({
 
 export const sdnPrefixLists = objectMethods({
   id: 'prefixLists',
+  cli: { noun: 'prefix-list', columns: ['id', 'entries'] },
   path: 'prefix-lists',
   item: '{id}',
   nouns: ['a prefix list', 'prefix lists'],
@@ -213,6 +217,7 @@ const prefixEntryKey = {
 
 export const sdnPrefixEntries = objectMethods({
   id: 'prefixEntries',
+  cli: { noun: 'prefix-entry', columns: ['seq', 'action', 'prefix', 'ge', 'le'] },
   path: 'prefix-lists/{id}/entries',
   item: '{url_seq}',
   nouns: ['an entry of a prefix list', 'entries of a prefix list'],
@@ -265,6 +270,7 @@ export const sdnRouteMap = defineMethod({
 
 export const sdnRouteMapEntries = objectMethods({
   id: 'routeMapEntries',
+  cli: { noun: 'route-map', columns: ['route-map-id', 'order', 'action'] },
   path: 'route-maps/entries',
   item: '{route-map-id}/entry/{order}',
   nouns: ['an entry of a route map', 'entries of all route maps'],

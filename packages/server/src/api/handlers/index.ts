@@ -64,7 +64,9 @@ import { spiceHandlers } from './qemu/spice.ts';
 import { sdnAddressHandlers } from './sdn/addresses.ts';
 import { sdnConfigHandlers } from './sdn/config.ts';
 import { sdnNodeHandlers } from './sdn/node-state.ts';
+import { sdnOverviewHandlers } from './sdn/overview.ts';
 import { routingStateHandlers } from './sdn/routing-state.ts';
+
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
@@ -119,6 +121,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   poolHandlers(table, services);
   sdnConfigHandlers(table, services);
   routingStateHandlers(table, services);
+  sdnOverviewHandlers(table, services);
   sdnAddressHandlers(table, services);
   bulkIndexHandlers(table);
   haHandlers(table, services);

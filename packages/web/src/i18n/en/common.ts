@@ -81,7 +81,6 @@ export const common = {
   'problem.minimum': 'The minimum value is {{limit}}.',
   'problem.missing': 'This field is required.',
   'problem.pathNotAbsolute': 'The path must start with /.',
-  'problem.vmidUsed': 'VMID {{vmid}} is already in use.',
   'state.attention': 'Warning',
   'state.available': 'Available',
   'state.error': 'Error',

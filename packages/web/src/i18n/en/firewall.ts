@@ -74,6 +74,11 @@ export const firewall = {
   'firewall.ruleOn': 'Enable rule {{pos}}',
   'firewall.ruleTitle': 'Rule {{pos}}',
   'firewall.rules': 'Rules',
+  'firewall.forward': 'Forward',
+  'firewall.optionPolicyForward': 'Default forward policy',
+  'firewall.logLevelForward': 'Forward log level',
+  'firewall.rulesNoneVnet':
+    'Rules filter the traffic within the VNet; the first match applies. By default, all of it is accepted.',
   'firewall.rulesNone': 'No rules',
   'firewall.rulesNoneBody':
     'Rules are evaluated from top to bottom; the first match applies. By default, inbound traffic is dropped and outbound traffic is accepted.',

@@ -14,7 +14,6 @@ export const forms = {
   'form.overrideRisk.blocked': 'Guests with disks on Ceph may stop responding.',
   'form.overrideRisk.daemons': 'Ceph loses the monitors and the copies of data on this node.',
   'form.positive': 'Enter a number greater than 0.',
-  'form.userName': 'Enter a short name without spaces, colons or slashes, for example hanako.',
   'guest.byId': 'Guest {{vmid}}',
   'haRequest.failed': '{{name}}: HA failed to carry out the request',
   'haRequest.hamigrate': '{{name}} is now on {{node}}',

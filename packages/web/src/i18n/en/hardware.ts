@@ -1,5 +1,10 @@
 /** English strings for guest hardware and options. */
 export const hardware = {
+  'copy.copy': 'Copy',
+  'copy.delete': 'Delete the original after copying',
+  'copy.move': 'Move',
+  'copy.same': 'Choose another node, storage or name',
+  'copy.title': 'Copy {{name}}',
   'hardware.add': 'Add',
   'hardware.addDisk': 'Add hard disk',
   'hardware.addNet': 'Add network device',

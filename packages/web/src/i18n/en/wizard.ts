@@ -1,5 +1,6 @@
 /** English strings for the create-VM wizard and the steps that both wizards share. */
 export const wizard = {
+  'problem.vmidUsed': 'VMID {{vmid}} is already in use.',
   'wizard.accepted': 'Configuration is valid.',
   'wizard.addDisk': 'Add hard disk',
   'wizard.addNic': 'Add network device',

@@ -79,7 +79,6 @@ export const common = {
   'problem.minimum': '{{limit}} 以上の値を入力してください。',
   'problem.missing': '必須項目です。',
   'problem.pathNotAbsolute': '/ で始まるパスを入力してください。',
-  'problem.vmidUsed': 'VMID {{vmid}} はすでに使用されています。',
   'state.attention': '警告',
   'state.available': '利用可能',
   'state.error': 'エラー',

@@ -77,6 +77,11 @@ export const firewall = {
   'firewall.ruleOn': 'ルール {{pos}} を有効にする',
   'firewall.ruleTitle': 'ルール {{pos}}',
   'firewall.rules': 'ルール',
+  'firewall.forward': '転送',
+  'firewall.optionPolicyForward': '転送の既定ポリシー',
+  'firewall.logLevelForward': '転送のログレベル',
+  'firewall.rulesNoneVnet':
+    'ルールは VNet 内の通信に対して評価され、最初に一致したものが適用されます。既定ではすべて許可します。',
   'firewall.rulesNone': 'ルールはありません',
   'firewall.rulesNoneBody':
     'ルールは上から順に評価され、最初に一致したルールが適用されます。既定では、受信トラフィックは破棄され、送信トラフィックは許可されます。',

@@ -14,7 +14,6 @@ export const forms = {
   'form.overrideRisk.blocked': 'Ceph 上にディスクがあるゲストが応答しなくなるおそれがあります。',
   'form.overrideRisk.daemons': 'このノードにある Ceph のモニタとデータのコピーは使用できなくなります。',
   'form.positive': '0 より大きい数値を入力してください。',
-  'form.userName': '空白、コロン、スラッシュを含まない短い名前を入力してください (例: hanako)。',
   'guest.byId': 'ゲスト {{vmid}}',
   'haRequest.failed': '{{name}}: HA が要求を実行できませんでした',
   'haRequest.hamigrate': '{{name}} を {{node}} に移動しました',

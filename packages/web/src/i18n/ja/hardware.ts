@@ -1,5 +1,10 @@
 /** Japanese strings for guest hardware and options. */
 export const hardware = {
+  'copy.copy': 'コピー',
+  'copy.delete': 'コピー後に元のファイルを削除',
+  'copy.move': '移動',
+  'copy.same': '別のノード、ストレージ、またはファイル名を指定してください',
+  'copy.title': '{{name}} をコピー',
   'hardware.add': '追加',
   'hardware.addDisk': 'ハードディスクを追加',
   'hardware.addNet': 'ネットワークデバイスを追加',

@@ -1,5 +1,6 @@
 /** Japanese strings for the create-VM wizard and the steps that both wizards share. */
 export const wizard = {
+  'problem.vmidUsed': 'VMID {{vmid}} はすでに使用されています。',
   'wizard.accepted': '設定に問題はありません。',
   'wizard.addDisk': 'ハードディスクを追加',
   'wizard.addNic': 'ネットワークデバイスを追加',

@@ -29,6 +29,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   pools: lazyPage(['rights', 'quotas'], () => import('../permissions/pools.tsx')),
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
   acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
+  sdn: lazyPage(['sdn', 'guests', 'rights'], () => import('./sdn/sdn-page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
   timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),

@@ -23,6 +23,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       (audits || hasAnyAreaPrivilege('storage')) && { key: 'reclaim', title: t('tab.reclaim') },
       audits && { key: 'ceph', title: 'Ceph' },
       mappings && { key: 'mappings', title: t('tab.mappings') },
+      (audits || hasAreaPrivilege('sdn', 'SDN.Allocate')) && { key: 'sdn', title: 'SDN' },
       audits && { key: 'firewall', title: t('tab.firewall') },
       audits && { key: 'updates', title: t('tab.updates') },
     ]),

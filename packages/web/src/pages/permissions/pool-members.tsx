@@ -1,4 +1,5 @@
 import { poolList, poolUpdate } from '@ryokan/api/methods/access/pools.ts';
+import { sdnVnets } from '@ryokan/api/methods/sdn/networks.ts';
 import { useState } from 'react';
 import { guestNameOf } from '../../api/guest-names.ts';
 import { invalidate, useCall } from '../../api/query.ts';
@@ -17,29 +18,33 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
   const answer = useCall(poolList, { poolid: pool });
   const [vms, setVms] = useState('');
   const [storage, setStorage] = useState('');
+  const [network, setNetwork] = useState('');
+  const vnets = useCall(sdnVnets.list, {}).data ?? [];
   const [move, setMove] = useState(false);
   const change = async (parameters: {
     vms?: string;
     storage?: string;
+    network?: string;
     delete?: true;
     'allow-move'?: true;
   }) => {
     await api.call(poolUpdate, { poolid: pool, ...parameters });
     await invalidate(poolList);
   };
-  const removeMember = (name: string, member: { vms: string } | { storage: string }) =>
+  const removeMember = (name: string, member: { vms: string } | { storage: string } | { network: string }) =>
     void run(t('access.removeFailed', { name }), () => change({ ...member, delete: true }));
   return (
     <FormDialog
       title={t('rights.poolMembers', { pool })}
       submit={t('access.add')}
       rules={rulesOf(poolUpdate)}
-      ready={vms.trim() !== '' || storage.trim() !== ''}
+      ready={vms.trim() !== '' || storage.trim() !== '' || network.trim() !== ''}
       onClose={onClose}
       onSubmit={() =>
         change({
           ...(vms.trim() ? { vms: vms.trim() } : {}),
           ...(storage.trim() ? { storage: storage.trim() } : {}),
+          ...(network.trim() ? { network: network.trim() } : {}),
           ...(move ? { 'allow-move': true } : {}),
         })
       }
@@ -64,7 +69,21 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
                 </li>
               );
             })}
-            {poolDetails?.members?.length ? null : <li className="ry-subtle">–</li>}
+            {poolDetails?.networks?.map((name) => (
+              <li key={name}>
+                <span className="ry-inline-list">
+                  <span className="ry-id">{name}</span>
+                  <RowButton
+                    text={t('action.remove')}
+                    label={t('action.removeOf', { device: name })}
+                    onClick={() => removeMember(name, { network: name })}
+                  />
+                </span>
+              </li>
+            ))}
+            {poolDetails?.members?.length || poolDetails?.networks?.length ? null : (
+              <li className="ry-subtle">–</li>
+            )}
           </ul>
         )}
       </Loaded>
@@ -85,6 +104,15 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
         mono
         value={storage}
         onChange={setStorage}
+      />
+      <TextField
+        id="pool-network"
+        label={t('rights.poolNetworks')}
+        placeholder="vnet/localnetwork/vmbr0"
+        suggestions={vnets.map(({ zone, vnet }) => `vnet/${zone}/${vnet}`)}
+        mono
+        value={network}
+        onChange={setNetwork}
       />
       <CheckField id="pool-move" label={t('rights.poolMove')} value={move} onChange={setMove} />
     </FormDialog>

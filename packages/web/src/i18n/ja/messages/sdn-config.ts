@@ -38,6 +38,9 @@ export const sdnConfig = {
     'ゲスト {0} がこのネットワークを使えなくなります。先に別のネットワークに接続してください',
   'sdnConfig.unknownType': '種類「{0}」には対応していません',
   'sdnConfig.otherType': '種類「{0}」にはオプション「{1}」がありません',
+  'sdnConfig.privateSubnet': 'プレフィックス長が 8〜29 の未使用の IPv4 サブネットを指定してください',
+  'sdnConfig.privateIpv6':
+    'クラスタは IPv6 を使用していますが、トンネルには IPv4 が必要です。IPv4 のピアで VXLAN ゾーンを追加してください',
   'sdnConfig.exists': 'SDN の {0}「{1}」はすでに存在します',
   'sdnConfig.cannotDelete':
     '「{0}」を削除できません。不明なオプションであるか、同じリクエストで値が指定されています',

@@ -9,6 +9,7 @@ import {
   containerFirewall,
   guestFirewall,
   nodeFirewall,
+  vnetFirewall,
 } from '@ryokan/api/methods/firewall/firewall.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { retryOnNewConnection } from '../../../api/new-connection.ts';
@@ -25,7 +26,7 @@ export type Options = ResultOf<typeof guestFirewall.options.get>;
 
 /** The object whose firewall is displayed or edited. */
 export interface FirewallTarget {
-  readonly level: 'guest' | 'node' | 'datacenter' | 'group';
+  readonly level: 'guest' | 'node' | 'datacenter' | 'group' | 'vnet';
   /** Set only for a guest firewall. */
   readonly guest?: GuestRef;
   /** API methods for this level. All levels take the same parameters, except for those in `path`. */
@@ -54,7 +55,7 @@ export function firewallOf(guest: GuestRef, mayChange: boolean): FirewallTarget 
 const target = (
   level: FirewallTarget['level'],
   calls: unknown,
-  path: { readonly node?: string; readonly group?: string },
+  path: { readonly node?: string; readonly group?: string; readonly vnet?: string },
   mayChange: boolean,
 ): FirewallTarget => ({
   level,
@@ -62,13 +63,15 @@ const target = (
   path: path as FirewallTarget['path'],
   mayChange,
   // Datacenter rules are confirmed on the node that serves this page.
-  confirmOnNode: path.node ?? 'localhost',
+  ...(level === 'vnet' ? {} : { confirmOnNode: path.node ?? 'localhost' }),
 });
 
 export const datacenterFirewall = (mayChange: boolean): FirewallTarget =>
   target('datacenter', clusterFirewall, {}, mayChange);
 export const firewallOfNode = (node: string, mayChange: boolean): FirewallTarget =>
   target('node', nodeFirewall, { node }, mayChange);
+export const firewallOfVnet = (vnet: string, mayChange: boolean): FirewallTarget =>
+  target('vnet', vnetFirewall, { vnet }, mayChange);
 export const firewallOfGroup = (group: string, mayChange: boolean): FirewallTarget =>
   target('group', { rules: clusterFirewall.groups.rules }, { group }, mayChange);
 
@@ -81,6 +84,7 @@ const firewallQueries = [
     calls.options.get,
   ]),
   ...[guestFirewall.status, containerFirewall.status, nodeFirewall.rules.list, nodeFirewall.options.get],
+  ...[vnetFirewall.rules.list, vnetFirewall.options.get],
   ...[clusterFirewall.groups.list, clusterFirewall.groups.rules.list],
 ];
 

@@ -10,7 +10,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
 import { commitFirewallChange, type FirewallTarget, type Options } from './firewall-calls.ts';
 
-type Key = Exclude<keyof Options | NodeKey, 'digest'>;
+type Key = Exclude<keyof Options | NodeKey | 'policy_forward' | 'log_level_forward', 'digest'>;
 type NodeKey =
   | 'nosmurfs'
   | 'tcpflags'
@@ -22,7 +22,7 @@ type NodeKey =
 interface OptionRow {
   readonly key: Key;
   readonly label: PlainKey;
-  readonly kind: 'switch' | 'policy' | 'log' | 'number';
+  readonly kind: 'switch' | 'policy' | 'forwardPolicy' | 'log' | 'number';
   /** Default value. An empty string means that the kernel's setting applies. */
   readonly preset: string;
 }
@@ -46,6 +46,11 @@ const common = guestRows.filter(({ key }) => /^(policy_in|policy_out|log_level_i
 const rowsOf: Readonly<Record<FirewallTarget['level'], readonly OptionRow[]>> = {
   guest: guestRows,
   group: [],
+  vnet: [
+    { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '0' },
+    { key: 'policy_forward', label: 'firewall.optionPolicyForward', kind: 'forwardPolicy', preset: 'ACCEPT' },
+    { key: 'log_level_forward', label: 'firewall.logLevelForward', kind: 'log', preset: 'nolog' },
+  ],
   datacenter: [
     { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '0' },
     ...common.filter(({ kind }) => kind === 'policy'),
@@ -71,6 +76,7 @@ const rowsOf: Readonly<Record<FirewallTarget['level'], readonly OptionRow[]>> = 
 const values: Readonly<Record<Exclude<OptionRow['kind'], 'number'>, readonly string[]>> = {
   switch: ['1', '0'],
   policy: ['ACCEPT', 'DROP', 'REJECT'],
+  forwardPolicy: ['ACCEPT', 'DROP'],
   log: firewallLogLevels,
 };
 

@@ -40,11 +40,11 @@ type TextKey = (typeof texts)[number];
 /** Form state. An empty string means that the field is not set. */
 type Draft = Record<TextKey, string> & { type: Rule['type']; action: string; enable: boolean };
 
-function draftOf({ rule, group }: Props): Draft {
+function draftOf({ target, rule, group }: Props): Draft {
   const fields = Object.fromEntries(texts.map((key) => [key, rule?.[key] ?? ''])) as Record<TextKey, string>;
   return {
     ...fields,
-    type: rule?.type ?? (group ? 'group' : 'in'),
+    type: rule?.type ?? (group ? 'group' : target.level === 'vnet' ? 'forward' : 'in'),
     action: rule?.action ?? (group ? '' : 'ACCEPT'),
     enable: rule ? Boolean(rule.enable) : true,
   };
@@ -76,6 +76,7 @@ export default function RuleDialog(props: Props) {
     value: draft[key],
     onChange: (value: string) => set({ [key]: value }),
   });
+  const isVnet = target.level === 'vnet';
   const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group });
   const title = rule
     ? t('firewall.ruleTitle', { pos: rule.pos })
@@ -116,21 +117,21 @@ export default function RuleDialog(props: Props) {
             choices={[
               { value: 'in', label: t('firewall.in') },
               { value: 'out', label: t('firewall.out') },
-              ...(rule?.type === 'forward' ? plain(['forward']) : []),
-            ]}
+              { value: 'forward', label: t('firewall.forward') },
+            ].filter(({ value }) => value === rule?.type || (value === 'forward' ? !target.guest : !isVnet))}
           />
           <SelectField
             id="action"
             label={t('firewall.verdict')}
             value={draft.action}
             onChange={(action) => set({ action })}
-            choices={plain(['ACCEPT', 'DROP', 'REJECT'])}
+            choices={plain(['ACCEPT', 'DROP', ...(isVnet ? [] : ['REJECT'])])}
           />
         </>
       )}
       {target.guest ? (
         <NetDeviceField guest={target.guest} {...text('iface')} />
-      ) : target.level === 'group' ? null : (
+      ) : target.level === 'group' || isVnet ? null : (
         <TextField label={t('firewall.iface')} mono {...text('iface')} />
       )}
       {group ? null : <PacketMatchFields hidden={hiddenFields(draft, rule)} text={text} />}

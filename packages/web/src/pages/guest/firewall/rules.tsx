@@ -53,7 +53,11 @@ export function Rules({ target, title }: { target: FirewallTarget; title?: strin
             rows={rules}
             rowKey={(rule) => String(rule.pos)}
             rowClass={(rule) => (rule.enable ? undefined : 'ry-rule-off')}
-            empty={<Empty title={t('firewall.rulesNone')}>{t('firewall.rulesNoneBody')}</Empty>}
+            empty={
+              <Empty title={t('firewall.rulesNone')}>
+                {t(target.level === 'vnet' ? 'firewall.rulesNoneVnet' : 'firewall.rulesNoneBody')}
+              </Empty>
+            }
           />
         )}
       </Loaded>
@@ -101,6 +105,7 @@ const update = (target: FirewallTarget, rule: Rule, fields: { enable?: number; m
 
 function columns(t: Translate, target: FirewallTarget): Column<Rule>[] {
   const directions: Readonly<Record<string, string>> = {
+    forward: t('firewall.forward'),
     in: t('firewall.in'),
     out: t('firewall.out'),
     group: t('firewall.group'),

@@ -1,0 +1,92 @@
+import type { Method } from '@ryokan/api/method.ts';
+import { sdnPrivateCreate, sdnTopology } from '@ryokan/api/methods/sdn/overview.ts';
+import { type RawParams, requireValid } from '@ryokan/api/validate.ts';
+import { expect, test, vi } from 'vitest';
+import { readUserConfig } from '../../../access/access-documents.ts';
+import { privilegesOnPath } from '../../../access/permissions.ts';
+import { membersPath } from '../../../cluster/members-document.ts';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { guestPath } from '../../../guests/core/guest-store.ts';
+import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
+import { pendingChanges } from '../../../network/sdn/config/pending.ts';
+import { sdnWarnings } from '../../../network/sdn/config/validate.ts';
+import { testServices } from '../../../node/testing/services.ts';
+import { createCall } from '../../call.ts';
+import { HandlerTable, Reply } from '../../handler-table.ts';
+import { sdnOverviewHandlers } from './overview.ts';
+import '../../../node/sdn/topology.ts';
+import './private-network.ts';
+
+vi.mock('../../../network/bridge.ts', async (original) => ({
+  ...(await original<object>()),
+  interfaces: async () => [{ name: 'vmbr0', mtu: 1400, addresses: [{ address: '192.0.2.1', prefix: 24 }] }],
+  routes: async () => ['default', '0.0.0.0/1', '10.78.0.0/23'].map((destination) => ({ destination })),
+}));
+
+function setUp() {
+  const store = new MemoryStore();
+  const privileges = (user: string, path: string) => privilegesOnPath(readUserConfig(store), user, path).set;
+  const services = testServices({ store, access: { privileges } });
+  const table = new HandlerTable();
+  sdnOverviewHandlers(table, services);
+  async function call(method: Method, params: RawParams, user = 'root@pam'): Promise<unknown> {
+    const entry = table.get(method.id);
+    if (entry?.kind !== 'call') throw new Error('no handler');
+    const caller = createCall(services, { user, remote: 'local', source: new AbortController() });
+    const result = await entry.handle(requireValid(method.params, params), caller);
+    return result instanceof Reply ? result.data : result;
+  }
+  const write = (path: string, text: string) => store.commit([], [{ path, text }]);
+  return { store, call, write, node: services.settings.node };
+}
+
+test('creates a network with DHCP on a single node, in a subnet without a route', async () => {
+  const { store, call } = setUp();
+  expect(await call(sdnPrivateCreate, { vnet: 'lab', snat: '1' })).toEqual({
+    type: 'simple',
+    subnet: '10.78.2.0/24',
+    mtu: 1500,
+    dhcp: 1,
+  });
+  expect(sdnWarnings(prepareApply(store, undefined))).toEqual([]);
+});
+
+test('gives concurrently created networks of a cluster their own subnets and VNIs', async () => {
+  const { store, call, write, node } = setUp();
+  const nodes = { [node]: { id: 1, address: '192.0.2.1' }, other: { id: 2, address: '192.0.2.2' } };
+  await write(membersPath, JSON.stringify({ name: 'test', version: 1, nodes }));
+  await Promise.all(
+    ['1', '1', '0'].map((snat, index) => call(sdnPrivateCreate, { vnet: `net${index}`, snat })),
+  );
+  const config = prepareApply(store, undefined);
+  const routed = { type: 'evpn', mtu: 1350, mac: expect.any(String) };
+  expect(config.zones).toMatchObject([routed, routed, { type: 'vxlan', peers: '192.0.2.1,192.0.2.2' }]);
+  expect(config.controllers).toHaveLength(1);
+  expect(new Set(config.subnets.map(({ cidr }) => cidr)).size).toBe(3);
+  expect(sdnWarnings(config)).toEqual([]);
+});
+
+test.each([
+  ['vmbr0', '10.0.0.0/24'],
+  ['lab', '192.0.2.0/25'],
+  ['lab', '10.0.0.0/32'],
+])('refuses %s with %s and leaves nothing behind', async (vnet, subnet) => {
+  const { store, call } = setUp();
+  await expect(call(sdnPrivateCreate, { vnet, subnet })).rejects.toMatchObject({ code: 'parameter' });
+  expect(pendingChanges(store)).toEqual([]);
+});
+
+test('lists only the networks and guests that the user may see', async () => {
+  const { store, call, write, node } = setUp();
+  for (const vnet of ['lab', 'other']) await call(sdnPrivateCreate, { vnet });
+  await commitRunning(store, prepareApply(store, undefined), { author: 'test' });
+  await write(
+    'user.cfg',
+    'user:ann@pve:1:0::::::\nacl:1:/sdn/zones/lab:ann@pve:PVESDNUser:\nacl:1:/vms/100:ann@pve:PVEVMUser:\n',
+  );
+  for (const vmid of [100, 101])
+    await write(guestPath('lxc', node, vmid), `net0: name=eth0,bridge=lab,ip=10.78.2.${vmid}/24\n`);
+  expect(await call(sdnTopology, {}, 'ann@pve')).toMatchObject([
+    { vnet: 'lab', nodes: [node], guests: [{ vmid: 100, addresses: ['10.78.2.100'] }] },
+  ]);
+});

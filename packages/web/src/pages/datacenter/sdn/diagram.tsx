@@ -1,0 +1,110 @@
+/** Draws each VNet as a line with its nodes and their guests. Nested lists keep it usable with a screen reader. */
+import { Button } from '@patternfly/react-core';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import { sdnTopology } from '@ryokan/api/methods/sdn/overview.ts';
+import { useState } from 'react';
+import { Link } from 'react-router';
+import { useResources } from '../../../api/hooks.ts';
+import { useCan } from '../../../api/privileges.ts';
+import { useCall } from '../../../api/query.ts';
+import { isGuest, pathOf, type Resource } from '../../../api/rows.ts';
+import { Panel } from '../../../components/facts.tsx';
+import { Empty } from '../../../components/feedback/empty.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { GuestName } from '../../../components/guest-name.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { PrivateNetworkDialog } from './private-dialog.tsx';
+import { polled } from './refresh.ts';
+import { ZoneStatus } from './status-dialog.tsx';
+
+type Network = ResultOf<typeof sdnTopology>[number];
+
+export function Diagram() {
+  const t = useT();
+  const can = useCan();
+  const answer = useCall(sdnTopology, {}, polled);
+  const resources = new Map(useResources().rows.map((row) => [row.id, row]));
+  const [isCreating, setCreating] = useState(false);
+  const empty = (
+    <Empty title={t(can('/sdn/zones', 'SDN.Audit') ? 'sdn.none' : 'sdn.noneVisible')}>
+      {t('sdn.noneBody')}
+    </Empty>
+  );
+  return (
+    <>
+      <div>
+        <Button
+          id="sdn-create"
+          size="sm"
+          isDisabled={!can('/sdn', 'SDN.Allocate')}
+          onClick={() => setCreating(true)}
+        >
+          {t('sdn.createPrivate')}
+        </Button>
+      </div>
+      <Loaded answer={answer}>
+        {(networks) =>
+          networks.length === 0
+            ? empty
+            : networks.map((network) => (
+                <Segment key={network.vnet} network={network} resources={resources} />
+              ))
+        }
+      </Loaded>
+      {isCreating ? <PrivateNetworkDialog onClose={() => setCreating(false)} /> : null}
+    </>
+  );
+}
+
+function Segment({ network, resources }: { network: Network; resources: ReadonlyMap<string, Resource> }) {
+  const t = useT();
+  const { vnet, zone, type, tag, guests } = network;
+  const nodes = [...new Set([...network.nodes, ...guests.map(({ node }) => node)])];
+  const facts = [
+    ...network.subnets,
+    ...network.gateways.map((gateway) => `${t('sdn.gateway')} ${gateway}`),
+    network.snat && 'NAT',
+    `${t('sdn.zone')} ${zone} (${type})`,
+    tag && `${type === 'vlan' || type === 'qinq' ? 'VLAN' : 'VNI'} ${tag}`,
+  ];
+  const guestItem = ({ vmid, addresses }: Network['guests'][number]) => {
+    const row = resources.get(`qemu/${vmid}`) ?? resources.get(`lxc/${vmid}`);
+    return (
+      <li key={vmid}>
+        {row && isGuest(row) ? (
+          <Link to={pathOf(row)}>
+            <GuestName guest={row} />
+          </Link>
+        ) : (
+          vmid
+        )}
+        <span className="ry-id">{addresses.join(', ')}</span>
+      </li>
+    );
+  };
+  return (
+    <Panel title={vnet}>
+      <p className="ry-subtle">{facts.filter(Boolean).join(' · ')}</p>
+      <ul className={type === 'simple' ? 'ry-sdn-segment ry-sdn-separate' : 'ry-sdn-segment'}>
+        {nodes.map((node) => {
+          const own = guests.filter((guest) => guest.node === node);
+          return (
+            <li key={node}>
+              <div className="ry-sdn-node">
+                <p>
+                  <strong>{node}</strong>
+                  <ZoneStatus status={resources.get(`sdn/${node}/${zone}`)?.status} />
+                </p>
+                {own.length > 0 ? (
+                  <ul>{own.map(guestItem)}</ul>
+                ) : (
+                  <p className="ry-subtle">{t('sdn.noGuests')}</p>
+                )}
+              </div>
+            </li>
+          );
+        })}
+      </ul>
+    </Panel>
+  );
+}

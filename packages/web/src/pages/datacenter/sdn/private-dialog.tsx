@@ -1,0 +1,72 @@
+import { textOf } from '@ryokan/api/errors.ts';
+import { sdnApply, sdnPending } from '@ryokan/api/methods/sdn/apply.ts';
+import { sdnPrivateCreate, sdnPrivateProposal } from '@ryokan/api/methods/sdn/overview.ts';
+import { useState } from 'react';
+import { useIsSingleNode } from '../../../api/hooks.ts';
+import { useCall } from '../../../api/query.ts';
+import { run } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
+import { rulesOf } from '../../../forms/core/rules.ts';
+import { CheckField, TextField } from '../../../forms/fields.tsx';
+import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { polled, refreshSdn } from './refresh.ts';
+
+/** Creates a private network, and applies it unless that would also apply other changes. */
+export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
+  const t = useT();
+  // In a cluster, NAT needs EVPN and its extra packages, so it is not the default there.
+  const isSingleNode = useIsSingleNode();
+  const [choice, setSnat] = useState<boolean>();
+  const snat = choice ?? isSingleNode;
+  const { data: proposal, error, isPending } = useCall(sdnPrivateProposal, { snat }, polled);
+  const pending = useCall(sdnPending, {}).data;
+  const form = useEditForm(sdnPrivateCreate, undefined, { subnet: proposal?.subnet ?? '' });
+  const vnet = form.text('vnet').value.trim();
+  const checks: Check[] = [];
+  if (error) checks.push({ state: 'warning', text: localized(textOf(error)) });
+  if (pending?.changes.length) checks.push({ state: 'warning', text: t('sdn.othersPending') });
+  if (proposal?.type === 'evpn') checks.push({ state: 'warning', text: t('sdn.needsFrr') });
+  if (proposal) {
+    const { type, tag, mtu, dhcp } = proposal;
+    checks.push(
+      {
+        state: 'info',
+        text: tag ? t('sdn.spansNodes', { type: type.toUpperCase(), tag, mtu }) : t('sdn.oneNode'),
+      },
+      { state: 'info', text: t(dhcp ? 'sdn.withDhcp' : 'sdn.withoutDhcp') },
+    );
+  }
+  const create = async () => {
+    const { changes } = await api.call(sdnPending, {});
+    await api.call(sdnPrivateCreate, { ...form.values, vnet, snat });
+    // The network exists now, so a failure must not leave the form open for a second attempt.
+    if (changes.length === 0) await run(t('sdn.applyFailed'), () => api.call(sdnApply, {}));
+    void refreshSdn();
+  };
+  return (
+    <FormDialog
+      title={t('sdn.createPrivate')}
+      submit={t('sdn.create')}
+      rules={rulesOf(sdnPrivateCreate)}
+      ready={vnet !== ''}
+      checks={checks}
+      checking={isPending}
+      onSubmit={create}
+      onClose={onClose}
+    >
+      <TextField
+        id="vnet"
+        label={t('column.name')}
+        help={t('sdn.nameHelp')}
+        required
+        mono
+        {...form.text('vnet')}
+      />
+      <CheckField id="snat" label={t('sdn.outside')} value={snat} onChange={setSnat} />
+      <TextField id="subnet" label={t('sdn.subnet')} mono {...form.text('subnet')} />
+    </FormDialog>
+  );
+}
