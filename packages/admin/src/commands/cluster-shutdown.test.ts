@@ -26,6 +26,7 @@ async function shutDown(
     async stopGuests(_node, vmids, timeout) {
       const [vmid = 0] = vmids ?? [];
       record(`ask ${vmid}`);
+      if (seconds[vmid - 1] === Infinity) await new Promise(() => {});
       await new Promise((resolve) => setTimeout(resolve, Math.min(timeout, seconds[vmid - 1] ?? 0) * 1000));
       guests = guests.filter((guest) => guest.vmid !== vmid);
     },
@@ -60,6 +61,14 @@ test.each([
   [999, 123],
 ])('cuts the final replication short if a guest needs %i s, and powers off at %i s', async (seconds, end) => {
   expect((await shutDown([seconds], members, true)).at(-1)).toBe(`off pve1 at ${end}`);
+});
+
+test('powers off all nodes although the task that stops a guest hangs', async () => {
+  expect((await shutDown([5, Infinity])).slice(-3)).toEqual([
+    'off pve2 at 153',
+    'off pve1 at 153',
+    expect.stringContaining('may still run: pve2.'),
+  ]);
 });
 
 test('starts the guests again instead of powering off if mains power has returned', async () => {

@@ -29,6 +29,8 @@ const minHaSeconds = 3;
 const lastOrderShare = 1 / 3;
 /** The share of the timeout for which a slow node may delay the guests of the others. */
 const listingShare = 1 / 4;
+/** How long forced stops may take after the timeout. A task that hangs on its storage must not use up the battery. */
+const maxOverrunSeconds = 30;
 const upsQuerySeconds = 10;
 
 interface ClusterNode {
@@ -121,11 +123,18 @@ export async function shutDownNodes(
       ),
     );
   }
-  await Promise.all(stops);
-  await onAll(async (node) => {
-    // A guest that was migrating may have arrived in the meantime.
+  await within(secondsLeft() + maxOverrunSeconds, Promise.all(stops));
+  // A guest that was migrating may have arrived in the meantime.
+  const stopRemaining = async (node: string) => {
     await stop(node, await steps.runningGuests(node));
-    const left = await steps.runningGuests(node);
+    return steps.runningGuests(node);
+  };
+  await onAll(async (node) => {
+    const left = await within(
+      Math.max(secondsLeft() + maxOverrunSeconds, minGuestSeconds),
+      stopRemaining(node),
+    );
+    if (!left) throw new Problem('its guests have not stopped in time');
     if (left.length > 0) throw new Problem(`still running: ${left.map(({ vmid }) => vmid).join(' ')}`);
     // Replication gets only the time that the guests have left over. A guest with an outdated replica loses no data.
     const seconds = Math.max(secondsLeft(), minHaSeconds);

@@ -19,7 +19,7 @@ export async function renameNodeCommand(args: string[]): Promise<number> {
     throw new Problem("the node or its guests are running; stop them with 'ryokan down --guests' first");
   // A service that keeps failing would start the node before the rename is complete.
   await serviceOf(paths)?.stop();
-  if (node !== former) await renameNode(paths, former, node);
+  await renameNode(paths, former, node);
   printLine(`The node is now named '${node}'. Start it with '${startCommand(paths)}'.`);
   return 0;
 }

@@ -17,6 +17,7 @@ export async function renameNode(paths: DataPaths, from: string, to: string): Pr
     string,
     unknown
   >;
+  if (from === to && renamingTo === undefined) return;
   const save = (change: object) =>
     writeFileAtomic(paths.nodeJson, `${JSON.stringify({ ...settings, ...change }, null, 2)}\n`, {
       mode: 0o644,
