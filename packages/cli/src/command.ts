@@ -63,7 +63,8 @@ export const shortOptions: Readonly<Record<string, CommonOption>> = {
  */
 export function commandOf(manifest: CliManifest, method: CliMethod): CommandSpec {
   const args = method.args ?? [];
-  const implied = ['node'].filter((name) => name in method.params && !args.includes(name));
+  // An optional node is a setting of the object, which the local node must not overwrite.
+  const implied = ['node'].filter((name) => method.required?.includes(name) && !args.includes(name));
   if ('volume' in method.params && 'storage' in method.params && !args.includes('storage')) {
     implied.push('storage');
   }

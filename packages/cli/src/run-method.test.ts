@@ -1,12 +1,23 @@
 import { recoveryKeyCreate } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { cephSetupPlan } from '@ryokan/api/methods/ceph/setup.ts';
+import { sdnDryRun } from '@ryokan/api/methods/sdn/apply.ts';
+import { sdnControllers } from '@ryokan/api/methods/sdn/routing.ts';
 import { expect, it } from 'vitest';
+import { commandOf } from './command.ts';
 import { fakeDaemon } from './daemon-testbed.ts';
 import { buildCliManifest } from './manifest-build.ts';
 import { runTest } from './test-support.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest([cephSetupPlan], '1.0');
+
+it('supplies the local node only to a command that requires a node', () => {
+  const built = buildCliManifest([sdnDryRun, sdnControllers.update], '1.0').manifest;
+  const specs = built.methods.map((method) => commandOf(built, method));
+  expect(specs.filter(({ implied }) => implied.includes('node')).map(({ words }) => words)).toEqual([
+    'ryokan sdn diff',
+  ]);
+});
 
 it.each([
   [0, 1, 'text'],
