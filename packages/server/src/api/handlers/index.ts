@@ -66,7 +66,6 @@ import { sdnConfigHandlers } from './sdn/config.ts';
 import { sdnNodeHandlers } from './sdn/node-state.ts';
 import { sdnOverviewHandlers } from './sdn/overview.ts';
 import { routingStateHandlers } from './sdn/routing-state.ts';
-
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { storagePluginHandlers } from './storage/storage-plugins.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
