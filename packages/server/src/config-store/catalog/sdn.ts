@@ -69,6 +69,7 @@ export const sdnDocuments = {
     file: 'read-only',
     schema: Type.Object({
       version: Type.Optional(Type.Number()),
+      'applied-by': Type.Optional(Type.String()),
       zones: objects,
       vnets: objects,
       subnets: objects,

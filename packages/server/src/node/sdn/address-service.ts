@@ -12,7 +12,7 @@ const usesSdn = (store: Services['store']) => store.get(catalog.sdnRunning.path(
 export function watchAddresses({ store, settings, log }: Services): () => Promise<void> {
   let hasExternalIpam = false;
   const sync = async (signal: AbortSignal) => {
-    if (!usesSdn(store)) return;
+    if (readRunningConfig(store).version === 0) return;
     hasExternalIpam = readRunningConfig(store).zones.some(({ ipam = 'pve' }) => ipam !== 'pve');
     await (await import('./address-sync.ts')).syncAddresses(store, settings.node, signal);
   };

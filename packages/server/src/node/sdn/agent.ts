@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
-import { catalog } from '../../config-store/catalog/catalog.ts';
 import { armHa, disarmHa } from '../../ha/pause.ts';
 import { applyFirewall } from '../../network/firewall/guard.ts';
 import { trialFolder, writeTrialDecision } from '../../network/host/trial/state.ts';
@@ -91,12 +90,11 @@ export class SdnAgent {
   /** Applies the running configuration if the node does not have it yet. Records a failure instead of rejecting. */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { services } = this;
-    // A missing document does not prove that the networks were removed.
-    if (!services.store.get(catalog.sdnRunning.path()) || quorumLoss(services.paths) || activeTrial(services))
-      return;
+    if (quorumLoss(services.paths) || activeTrial(services)) return;
     try {
       const config = readRunningConfig(services.store);
-      if (!this.isDue(config)) return;
+      // A missing document does not prove that the networks were removed.
+      if (config.version === 0 || !this.isDue(config)) return;
       const change = await planNodeChange(services, config);
       if (change.needsTrial) await this.applyAlone(change, config, signal);
       else await this.record(change);
@@ -124,11 +122,12 @@ export class SdnAgent {
     assertChangeApplicable(services, change);
     await disarmHa(services, signal);
     try {
-      // Another apply may have ended while HA was being disarmed.
-      if (readApplied(services.paths.root).digest !== change.old.digest) return;
+      // Another apply may have begun or ended while HA was being disarmed.
+      if (activeTrial(services) || readApplied(services.paths.root).digest !== change.old.digest) return;
       const id = newRunId();
-      await this.start(id, change, config);
+      // A start that fails counts too, or HA would be disarmed again in every round.
       this.lastTrial = { digest: change.next.digest, at: performance.now() };
+      await this.start(id, change, config);
       const progress = () => sdnTrialProgress(services, id);
       await waitUntil(() => ['ready', 'ended'].includes(progress().state), { intervalMs: 200, signal });
       if (progress().state === 'ended') throw new RyokanError('failed', progress().reason ?? '');

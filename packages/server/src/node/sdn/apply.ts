@@ -11,7 +11,8 @@ import { type ClusterClient, clusterClient } from '../../cluster/rpc/cluster-cli
 import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
 import { armHa, disarmHa, sdnApplyLock } from '../../ha/pause.ts';
 import { commitRunning, prepareApply } from '../../network/sdn/config/change.ts';
-import { formatRunningConfig } from '../../network/sdn/config/documents.ts';
+import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
+import { formatRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { sdnWarnings } from '../../network/sdn/config/validate.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -39,6 +40,22 @@ export function assertSdnApplicable(services: Services, lockToken: string | unde
   const loss = quorumLoss(services.paths);
   if (loss) throw loss;
   return prepareApply(services.store, lockToken);
+}
+
+/** The nodes confirm the trial among themselves, so they would not notice that a client behind a router is cut off. */
+export function assertClientStaysConnected(
+  { store, settings }: Services,
+  next: RunningConfig,
+  remote: string,
+): void {
+  const subnet = subnetOfClient(next, settings.node, remote);
+  if (subnet && !subnetOfClient(readRunningConfig(store), settings.node, remote))
+    throw new RyokanError(
+      'state',
+      msg(
+        'sdnNode.locksOut',
+      )`The subnet ${subnet.cidr} contains your address ${remote}, so you would lose access to the node. Choose another subnet, or run 'ryokan sdn apply' on the node's console.`,
+    );
 }
 
 export async function applySdn(services: Services, request: ApplyRequest, task: TaskContext): Promise<void> {

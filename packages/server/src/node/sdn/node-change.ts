@@ -24,7 +24,7 @@ import type { RunningConfig } from '../../network/sdn/model.ts';
 import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
-import { readHostFacts } from '../../network/sdn/runtime/host-facts.ts';
+import { foreignInterfaces, readHostFacts } from '../../network/sdn/runtime/host-facts.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
 
@@ -63,6 +63,8 @@ export async function planNodeChange(services: Services, config: RunningConfig):
   const problems = [...hostProblems(config, facts)].map(describeProblem);
   const effect = (of: NodePlan) => JSON.stringify({ ...of, problems: [] });
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
+  const needsTrial = effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0;
+  const foreign = needsTrial ? foreignInterfaces(old.plan, plan) : [];
   return {
     old,
     next: {
@@ -74,11 +76,17 @@ export async function planNodeChange(services: Services, config: RunningConfig):
     conflicts: [
       ...(problems.length > 0 ? problems : hostConflicts(plan, facts)),
       ...removalsInUse(old.plan, plan),
+      ...(foreign.length > 0 ? [wouldOverwrite(foreign)] : []),
       ...(routingFailure === undefined ? [] : [routingFailure]),
     ],
-    needsTrial: effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0,
+    needsTrial,
   };
 }
+
+const wouldOverwrite = (names: string[]): AnyText =>
+  msg(
+    'sdnNode.foreignInterfaces',
+  )`These interfaces in /etc/network/interfaces.d/sdn are not in the SDN configuration and would be removed: ${listOf(names)}. Move them to /etc/network/interfaces, or delete them from the file.`;
 
 const removalsInUse = (old: NodePlan, next: NodePlan): AnyText[] =>
   old.vnets.flatMap(({ name, zone }) => {

@@ -8,7 +8,11 @@ const load = () => import('../../../node/sdn/apply.ts');
 
 export function sdnTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(sdnApply, {
-    check: async (params) => void (await load()).assertSdnApplicable(services, params['lock-token']),
+    check: async (params, call) => {
+      const { assertClientStaysConnected, assertSdnApplicable } = await load();
+      assertClientStaysConnected(services, assertSdnApplicable(services, params['lock-token']), call.remote);
+      return undefined;
+    },
     plan: () => void skipInDryRun('applies the pending SDN configuration on all nodes'),
     run: async ({ 'lock-token': lockToken, 'release-lock': releaseLock = true }, task) =>
       (await load()).applySdn(services, { lockToken, releaseLock }, task),

@@ -1,12 +1,12 @@
 /** Validates the SDN configuration against the guests, nodes and host interfaces that exist. */
-import { overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
+import { contains, overlaps, parseNetwork, parsePeerIp } from '@ryokan/api/ip-address.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { interfaces } from '../../bridge.ts';
-import { findById, isOnNode, type SdnConfig, type Vnet } from '../model.ts';
+import { findById, isOnNode, type SdnConfig, type Subnet, type Vnet } from '../model.ts';
 import { readRunningConfig } from './documents.ts';
 import { routingNodes } from './network-rules.ts';
 import { overlapping, type Problems, problemsOf } from './problem.ts';
@@ -65,6 +65,17 @@ export function* hostProblems(config: SdnConfig, { node, links }: Host): Problem
         overlapping(subnet.cidr, `${other.cidr} (${node}, ${other.name})`),
       );
   }
+}
+
+/** Returns the subnet into which the node would route its replies to this client. */
+export function subnetOfClient(config: SdnConfig, node: string, remote: string): Subnet | undefined {
+  const client = parsePeerIp(remote);
+  return config.subnets.find((subnet) => {
+    const [zone, network] = [findById(config.zones, subnet.zone), parseNetwork(subnet.cidr)];
+    if (!client || !zone || !network || !contains(network, client)) return false;
+    const nodes = routingNodes(subnet, zone);
+    return nodes === 'all' || nodes.includes(node);
+  });
 }
 
 /** Only a warning, because the node may have left or may join later. */

@@ -127,10 +127,16 @@ export function parseRunningConfig(text: string | undefined): RunningConfig {
 
 let cached: { readonly text: string | undefined; readonly config: RunningConfig } | undefined;
 
-/** Returns the configuration as of the last apply. Throws if it is damaged. */
+/**
+ * Returns the configuration as of the last apply, or version 0 without one. Throws if it is damaged. A document that
+ * was copied from Proxmox VE does not count, because an upgrade must not change networks or permissions.
+ */
 export function readRunningConfig(store: StoreView): RunningConfig {
   const text = store.get(catalog.sdnRunning.path())?.text;
-  if (!cached || cached.text !== text) cached = { text, config: parseRunningConfig(text) };
+  if (!cached || cached.text !== text) {
+    const isOwn = catalog.sdnRunning.parse(text)?.['applied-by'] === 'ryokan';
+    cached = { text, config: parseRunningConfig(isOwn ? text : undefined) };
+  }
   return cached.config;
 }
 
@@ -145,5 +151,5 @@ export function formatRunningConfig(config: RunningConfig): string {
       ids[object.id] = { type: object.type, ...storedOptions(kind, object) };
     stored[kind.runningKey] = { ids };
   }
-  return `${JSON.stringify({ version: config.version, ...stored })}\n`;
+  return `${JSON.stringify({ version: config.version, 'applied-by': 'ryokan', ...stored })}\n`;
 }

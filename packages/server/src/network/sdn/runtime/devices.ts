@@ -48,9 +48,19 @@ export async function removeOutdated(from: NodePlan, to: NodePlan): Promise<void
   await runEach(lines);
 }
 
-/** Runs after the reload. ifupdown2 does not remember the devices of a reload that was interrupted. */
-export async function removeLeftovers(from: NodePlan, to: NodePlan): Promise<void> {
-  const kept = new Set(to.interfaces.flatMap((stanza) => [stanza.name, ...portsOf(stanza)]));
+/**
+ * Runs after the reload. ifupdown2 does not remember the devices of a reload that was interrupted.
+ * `configured` may exceed the plan after a revert to a file that Proxmox VE wrote.
+ */
+export async function removeLeftovers(
+  from: NodePlan,
+  to: NodePlan,
+  configured: readonly string[] = [],
+): Promise<void> {
+  const kept = new Set([
+    ...configured,
+    ...to.interfaces.flatMap((stanza) => [stanza.name, ...portsOf(stanza)]),
+  ]);
   const names = ownInterfaces(from).map(({ name }) => name);
   await runEach(
     names.filter((name) => !kept.has(name) && interfaceExists(name)).map((name) => `link delete dev ${name}`),

@@ -52,11 +52,19 @@ export function hostInterfaceNames(): string[] {
   return [main, ...included.values()].flatMap(namesIn);
 }
 
+export const namesInSdnFile = (): string[] => namesIn(parseFile(sdnInterfacesPath()));
+
+/** Returns the interfaces that somebody else wrote into the SDN file, and that the next plan would remove. */
+export const foreignInterfaces = (old: NodePlan, next: NodePlan): string[] =>
+  namesInSdnFile().filter(
+    (name) => ![...old.interfaces, ...next.interfaces].some((stanza) => stanza.name === name),
+  );
+
 /** The file is ahead of the applied state if Proxmox VE wrote it, or if the power failed between the two writes. */
 function namesOnlyInSdnFile(links: readonly NetworkInterface[], applied: NodePlan): string[] {
   const physical = links.filter(({ kind }) => kind === undefined);
   const known = [...hostInterfaceNames(), ...[...physical, ...applied.interfaces].map(({ name }) => name)];
-  return namesIn(parseFile(sdnInterfacesPath())).filter((name) => !known.includes(name));
+  return namesInSdnFile().filter((name) => !known.includes(name));
 }
 
 async function routeTo(peer: string): Promise<[string, { device: string; source: string }][]> {

@@ -11,6 +11,7 @@ import { formatStanzas } from '../compiler/stanzas.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated } from './devices.ts';
+import { namesInSdnFile } from './host-facts.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
   `#version:${version}\n${formatStanzas(plan.interfaces)}`;
@@ -58,7 +59,7 @@ export class SdnTrial {
       await this.unmount().catch(messageOf),
       await removeOutdated(next.plan, old.plan).catch(messageOf),
       await reload(),
-      await removeLeftovers(next.plan, old.plan).catch(messageOf),
+      await removeLeftovers(next.plan, old.plan, namesInSdnFile()).catch(messageOf),
       await activatePlan(paths, old).catch(messageOf),
     ];
     return failures.filter(Boolean).slice(0, 1).join('');

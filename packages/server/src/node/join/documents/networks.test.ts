@@ -4,6 +4,7 @@ import { planNetworks } from './networks.ts';
 
 const sdn = {
   'sdn/.running-config': JSON.stringify({
+    'applied-by': 'ryokan',
     zones: { ids: { home: { type: 'simple' } } },
     vnets: { ids: { net1: { type: 'vnet', zone: 'home' } } },
   }),

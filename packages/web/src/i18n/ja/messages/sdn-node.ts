@@ -27,6 +27,10 @@ export const sdnNode = {
     'VNet「{0}」は VLAN 対応ではありません。ネットワークデバイスから VLAN タグとトランクを削除してください。',
   'sdnNode.confirmsItself':
     'SDN の変更を試行中です。すべてのノードで読み込みが終わると、自動的に確定されます。',
+  'sdnNode.foreignInterfaces':
+    '/etc/network/interfaces.d/sdn にある次のインターフェースは SDN の設定にないため、適用すると削除されます: {0}。/etc/network/interfaces に移すか、このファイルから削除してください。',
+  'sdnNode.locksOut':
+    'サブネット {0} に接続元のアドレス {1} が含まれるため、ノードに接続できなくなります。別のサブネットを選ぶか、ノードのコンソールで「ryokan sdn apply」を実行してください。',
   'sdnNode.vnetInUse':
     'VNet「{0}」は削除の対象ですが、次のゲストが接続しています: {1}。ゲストを停止するか、別のネットワークに接続してください。',
   'sdnNode.migrationPending': '先に、保留中の ifupdown2 への移行を適用してください。',

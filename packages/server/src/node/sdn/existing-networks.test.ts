@@ -1,0 +1,48 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { writeSystemFile } from '../../host/system-files.ts';
+import { bridgeAclPath } from '../../network/bridge-access.ts';
+import { mergeParts } from '../../network/sdn/compiler/plan.ts';
+import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
+import { readRunningConfig } from '../../network/sdn/config/documents.ts';
+import { sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
+import { foreignInterfaces } from '../../network/sdn/runtime/host-facts.ts';
+import { addressTestbed } from './testing/address-testbed.ts';
+
+test('takes a configuration from Proxmox VE into use only with an apply', async () => {
+  const bed = await addressTestbed();
+  await bed.write({
+    'sdn/.running-config': JSON.stringify({
+      version: 7,
+      zones: { ids: { home: { type: 'simple' } } },
+      vnets: { ids: { net1: { type: 'vnet', zone: 'home' } } },
+    }),
+  });
+  expect(readRunningConfig(bed.store).version).toBe(0);
+  expect(bridgeAclPath(bed.store, 'net1')).toBe('/sdn/zones/localnetwork/net1');
+  await bed.apply({});
+  expect(bridgeAclPath(bed.store, 'net1')).toBe('/sdn/zones/home/net1');
+});
+
+test('finds the interfaces in the SDN file that belong to neither plan', async () => {
+  const etc = mkdtempSync(join(tmpdir(), 'ryokan-etc-'));
+  vi.stubEnv('RYOKAN_ETC', etc);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(etc, { recursive: true });
+  });
+  const plan = (name: string) => mergeParts([{ interfaces: [{ name, options: [] }] }]);
+  await writeSystemFile(sdnInterfacesPath(), 'iface removed\n\niface adopted\n\niface own\n');
+  expect(foreignInterfaces(plan('removed'), plan('adopted'))).toEqual(['own']);
+});
+
+test.each([
+  ['::ffff:10.0.0.5', '10.0.0.0/29'],
+  ['10.0.0.9', undefined],
+  ['local', undefined],
+])('finds the subnet that would cut off the client %s', async (remote, cidr) => {
+  const { store } = await addressTestbed();
+  expect(subnetOfClient(readRunningConfig(store), 'pve1', remote)?.cidr).toBe(cidr);
+});
