@@ -4,6 +4,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
+import { updateRecord } from '../guests/core/quota/reserve.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -31,6 +32,10 @@ export async function restartAfterBackup(
     const { isRunning, start } = guestDrivers[type].lifecycle;
     if (isRunning(services.paths, vmid)) return;
     await releaseGuest(services, vmid);
+    // The guest was running before the backup, so no quota may keep it stopped, even if the worker has died.
+    await updateRecord(services.store, vmid, () => ({ running: true }), { recordsFact: true }).catch(
+      (error: unknown) => services.log.debug({ err: error, vmid }, 'the usage record was not updated'),
+    );
     await start(services, lock, {}, context);
   });
 }

@@ -28,6 +28,7 @@ import {
   writeGuest,
 } from './core/guest-store.ts';
 import { findOtherHolder, volumesOfGuest } from './core/owned-volumes.ts';
+import { recordVolumeSize, reserveDiskSpace } from './core/quota/reserve.ts';
 
 export interface RescanOptions {
   /** If absent, all guests on this node are rescanned. */
@@ -87,6 +88,12 @@ function rescanGuest(
     );
     const distinct = await withoutAliases(driver, services, guest.file, free);
     const { file, changes } = rescanned(driver, guest.file, distinct);
+    // A corrected size is a fact, but an added disk is a request, because attaching it later adds nothing.
+    for (const { volid, size } of dryrun ? [] : distinct) {
+      if (!isDisk(volid) || driver.config.referencesVolume(guest.file, volid)) continue;
+      await reserveDiskSpace(services.store, vmid, size);
+      await recordVolumeSize(services, vmid, volid);
+    }
     for (const change of changes) task.log(msg('guest.rescanned')`${driver.label} ${vmid}: ${change}`);
     if (!dryrun && changes.length > 0)
       await writeGuest(services.store, guest, file, task.user, { recordsFact: true });

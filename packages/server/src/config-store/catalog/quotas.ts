@@ -45,6 +45,9 @@ export const quotaDocuments = {
           memory: Optional(Type.Number()),
           disk: Type.Number(),
           hasUnlimitedCpus: Optional(Type.Boolean()),
+          unlimitedVolumes: Optional(Type.Number()),
+          /** A running guest is going to run with the reserved CPUs and memory. */
+          restarts: Optional(Type.Boolean()),
           /** The reservation includes all disks that the operation is going to create. */
           isComplete: Optional(Type.Boolean()),
         }),

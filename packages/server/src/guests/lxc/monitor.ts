@@ -15,6 +15,7 @@ import { waitForExit } from '../../host/process/terminate.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { handleExitOutsideTask } from '../core/on-exit.ts';
 import { isSameBoot, type Outages } from '../core/outages.ts';
+import { whileRestarting } from '../core/quota/reserve.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 import {
@@ -137,11 +138,14 @@ export class LxcMonitor {
       if (exitReason === undefined) this.noteCrash(vmid);
     }
     this.onChange(vmid);
-    try {
-      await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
+    const cleanUp = () =>
+      handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
         if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid, wasUnwatched);
       });
-      if (exitReason === 'reboot' && guest) await this.onReboot(vmid);
+    try {
+      if (exitReason === 'reboot' && guest)
+        await whileRestarting(this.services, vmid, () => cleanUp().then(() => this.onReboot(vmid)));
+      else await cleanUp();
     } catch (error) {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');
     }

@@ -13,7 +13,7 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { allocateWithinQuota } from '../core/quota/reserve.ts';
+import { allocateWithinQuota, recordVolumeSize } from '../core/quota/reserve.ts';
 import { assertSingleCloudInitDrive, createCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
@@ -223,6 +223,7 @@ async function checkVolume(
     );
   }
   if (volume.content !== 'iso') assertAttachable(services, key, volume, vmid);
+  if (key.startsWith('unused')) await recordVolumeSize(services, vmid, drive.file);
   return { ...drive, size: formatSize(volume.size) };
 }
 

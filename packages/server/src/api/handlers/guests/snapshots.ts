@@ -21,6 +21,7 @@ import {
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import { whileRestarting } from '../../../guests/core/quota/reserve.ts';
 import { expiryMark } from '../../../guests/core/snapshots/marks.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
 import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
@@ -97,14 +98,17 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
     async run(params, task) {
       const { vmid, snapname, start } = params;
       const syncTime = 'sync-time-on-resume' in params ? params['sync-time-on-resume'] === true : undefined;
-      await rollbackGuest(services, driver, vmid, snapname, task);
-      const fromSnapshot = sectionOf(read(vmid).file, snapname);
+      const section = () => sectionOf(read(vmid).file, snapname);
       // If the snapshot includes memory, always resume the guest from it. A start by HA would boot it instead.
-      const hasMemory = snapshots.supportsMemory && fromSnapshot.vmstate !== undefined;
-      if (!hasMemory && (!start || (await startThroughHa(services.store, vmid, task)))) return;
-      await withLockedGuest(services, { type, vmid }, task, async (guest) => {
-        await requestHaStart(services.store, vmid, task);
-        await guest.start({ fromSnapshot, syncTime });
+      const hasMemory = snapshots.supportsMemory && section().vmstate !== undefined;
+      if (!hasMemory && !start) return rollbackGuest(services, driver, vmid, snapname, task);
+      await whileRestarting(services, vmid, async () => {
+        await rollbackGuest(services, driver, vmid, snapname, task);
+        if (!hasMemory && (await startThroughHa(services.store, vmid, task))) return;
+        await withLockedGuest(services, { type, vmid }, task, async (guest) => {
+          await requestHaStart(services.store, vmid, task);
+          await guest.start({ fromSnapshot: section(), syncTime });
+        });
       });
     },
   });

@@ -1,15 +1,23 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { seededRandom } from '@ryokan/api/random.fixture.ts';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { addToPool } from '../../../access/pools.ts';
 import { runDryRun, withDryRunSupport } from '../../../config-store/dry-run.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import { testServices } from '../../../node/testing/services.ts';
+import { dataPaths } from '../../../host/paths.ts';
+import { testServices, testTask } from '../../../node/testing/services.ts';
+import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { prepareDrive } from '../../qemu/disks.ts';
+import { qemuDriver } from '../../qemu/driver.ts';
+import { rescanDisks } from '../../rescan.ts';
 import { withGuestHooks } from '../../transaction-hooks.ts';
 import { claimGuest, type GuestType, guestPath, removeGuest } from '../guest-store.ts';
 import { type PoolQuota, quotasPath, updateQuota } from './quotas.ts';
 import { quotaReport } from './report.ts';
-import { reserveDiskSpace, reserveStart } from './reserve.ts';
+import { reserveConfig, reserveDiskSpace, reserveStart } from './reserve.ts';
 import { settleIdleGuests } from './settle.ts';
 
 const author = 'member@pve';
@@ -118,6 +126,49 @@ test('releases what a dead worker has reserved, but keeps the share of a guest i
   await expect(reserveDiskSpace(store, 101, 1024 ** 3)).rejects.toThrow('disk space');
   await settleIdleGuests(testServices({ store }), () => false);
   expect(used(store)).toMatchObject({ disk: 8, 'running-cpus': 2 });
+});
+
+test('refuses a loose volume beyond the limit as an unused disk, also in a rescan', async () => {
+  const store = await setUp({ limits: { disk: 9 } });
+  const folder = await mkdtemp(join(tmpdir(), 'quota-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const core = testServices({ store, paths: dataPaths(folder) });
+  const storage = createStorageManager({ store, paths: core.paths, log: core.log, node: 'pve1' });
+  const services = { ...core, storage };
+  const volid = await storage.allocate('local', {
+    vmid: 100,
+    format: 'raw',
+    size: 2 * 1024 ** 3,
+    name: 'vm-100-disk-1.raw',
+  });
+  const rescan = () => rescanDisks(qemuDriver, services, { vmid: 100, administers: () => true }, testTask());
+  await expect(rescan()).rejects.toThrow('limits disk space');
+  await prepareDrive(services, 100, 'unused0', volid, testTask());
+  await expect(put(store, 100, `${base(100)}unused0: ${volid}\n`)).rejects.toThrow('limits disk space');
+  await updateQuota(store, 'a', author, () => ({ limits: { disk: 10 } }));
+  await rescan();
+  expect(used(store)?.disk).toBe(10);
+});
+
+test('counts a disk whose options merely contain the text of a CD-ROM drive', async () => {
+  const store = await setUp({ limits: { disk: 8 } });
+  const added = 'scsi1: local:100/vm-100-data.raw,serial=media=cdrom,size=1G\n';
+  await expect(put(store, 100, base(100) + added)).rejects.toThrow('limits disk space');
+});
+
+test('checks the running limits for a new config only if the guest restarts with it', async () => {
+  const store = await setUp({ limits: { 'running-cpus': 2 } });
+  await reserveStart(store, 100);
+  await reserveConfig(store, 100, { cores: '4' });
+  await expect(reserveConfig(store, 100, { cores: '4' }, { restarts: true })).rejects.toThrow(
+    'running guests',
+  );
+});
+
+test('refuses a volume without a size before a restore removes anything', async () => {
+  const store = await setUp({ limits: { disk: 99 } });
+  await claimGuest(store, 'lxc', 'pve1', 103, author, 'create', 'a');
+  await expect(reserveConfig(store, 103, { rootfs: 'z:0' })).rejects.toThrow('needs a size');
 });
 
 test('refuses only growth in pools while the quotas are damaged', async () => {

@@ -27,7 +27,7 @@ export function statedSizes(file: GuestConfigFile): Map<string, number | undefin
   for (const section of [file.properties, file.pending.properties, ...Object.values(file.snapshots)]) {
     for (const [key, text] of Object.entries(section)) {
       const volid = volumeKey.test(key) && /(?:^|,)(?:file=|volume=)?([\w.-]+:[^,]+)/.exec(text)?.[1];
-      if (!volid || (text.includes('media=cdrom') && !/-\d+-disk-/.test(volid))) continue;
+      if (!volid || (text.split(',').includes('media=cdrom') && !/-\d+-disk-/.test(volid))) continue;
       const newGib = Number(volid.split(':')[1]);
       const size = parseSize(/(?:^|,)size=([^,]+)/.exec(text)?.[1] ?? '');
       if (Number.isNaN(newGib))

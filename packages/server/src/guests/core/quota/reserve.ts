@@ -47,15 +47,16 @@ export const reserveVolumeSize = (
     return { reserved: { disk: footprintOf(type, file, sizes).disk + growth } };
   });
 
-/** Reserves what the guest needs once `properties` have replaced its config. */
+/** Reserves what the guest needs once `properties` have replaced its config, and with `restarts`, to run with them. */
 export const reserveConfig = (
   store: ConfigStore,
   vmid: number,
   properties: ConfigProperties,
+  { restarts = false } = {},
 ): Promise<void> =>
   updateRecord(store, vmid, ({ type }) => {
-    const { cpus, memory, disk, hasUnlimitedCpus } = footprintOf(type, newConfigFile(properties));
-    return { reserved: { cpus, memory, disk, hasUnlimitedCpus, isComplete: true } };
+    const { snapshots: _snapshots, ...needed } = footprintOf(type, newConfigFile(properties));
+    return { reserved: { ...needed, restarts, isComplete: true } };
   });
 
 /** Reserves the space for the disks in `added` and for all present volumes that are not `replaced`. */
@@ -96,7 +97,7 @@ export async function allocateWithinQuota(
   return volid;
 }
 
-/** Counts the guest as running. Backups and migrations, which start guests with `skiplock`, do not call this. */
+/** Counts the guest as running. A start with `skiplock`, as in a migration, does not call this. */
 export async function reserveStart(store: ConfigStore, vmid: number): Promise<void> {
   try {
     await updateRecord(store, vmid, () => ({ running: true }));
@@ -109,11 +110,22 @@ export async function reserveStart(store: ConfigStore, vmid: number): Promise<vo
   }
 }
 
-export const restartLockName = (vmid: number): string => `restart-${vmid}`;
+const restartLockName = (vmid: number): string => `restart-${vmid}`;
 
-/** Keeps counting a guest as running while `restart` stops and starts it, so that the start adds nothing. */
-export const whileRestarting = (
+export const isRestarting = (
   { store, locks }: Pick<GuestServices, 'store' | 'locks'>,
   vmid: number,
-  restart: () => Promise<void>,
-): Promise<void> => (hasQuotas(store) ? locks.with(restartLockName(vmid), restart) : restart());
+): boolean => hasQuotas(store) && locks.holder(restartLockName(vmid)) !== undefined;
+
+/**
+ * Keeps counting a guest as running while `restart` stops and starts it, so that the start adds nothing. The lock is
+ * only a mark that ends with its process, so nobody waits for it.
+ */
+export const whileRestarting = <T>(
+  services: Pick<GuestServices, 'store' | 'locks'>,
+  vmid: number,
+  restart: () => Promise<T>,
+): Promise<T> =>
+  hasQuotas(services.store) && !isRestarting(services, vmid)
+    ? services.locks.with(restartLockName(vmid), restart)
+    : restart();

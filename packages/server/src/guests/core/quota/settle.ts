@@ -5,7 +5,7 @@ import type { GuestServices } from '../guest-services.ts';
 import { guestOwner, usedVmids } from '../guest-store.ts';
 import { isUnfinished, statedSizes } from './footprint.ts';
 import { hasQuotas } from './quotas.ts';
-import { recordVolumeSize, restartLockName, updateRecord } from './reserve.ts';
+import { isRestarting, recordVolumeSize, updateRecord } from './reserve.ts';
 import { type ChargedGuest, chargedGuest, recordText, type UsageRecord, UsageView } from './usage.ts';
 
 type IsRunning = (vmid: number) => boolean;
@@ -23,8 +23,7 @@ function settled(
   const { lock } = file.properties;
   if (guest.node !== settings.node || isUnfinished(file) || lock === 'rollback') return record;
   // These operations stop or start a guest only temporarily.
-  const isInTransit =
-    lock === 'backup' || lock === 'migrate' || locks.holder(restartLockName(vmid)) !== undefined;
+  const isInTransit = lock === 'backup' || lock === 'migrate' || isRestarting({ store, locks }, vmid);
   const unsized = unsizedVolumes(guest);
   return {
     ...record,

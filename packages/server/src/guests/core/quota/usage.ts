@@ -134,9 +134,11 @@ function usageOf(guest: ChargedGuest | undefined, isStartedByHa: boolean): Usage
   const own = footprintOf(guest.type, guest.file, sizes);
   const cpus = Math.max(own.cpus, reserved?.cpus ?? 0);
   const memory = Math.max(own.memory, reserved?.memory ?? 0);
-  const withoutHa = running ? own : { cpus: 0, memory: 0 };
-  // HA starts the guest after a rollback without another check.
-  const active = isStartedByHa ? { cpus, memory } : withoutHa;
+  const hasUnlimitedCpus = own.hasUnlimitedCpus || reserved?.hasUnlimitedCpus === true;
+  const present = running ? own : { cpus: 0, memory: 0, hasUnlimitedCpus: false };
+  // Such a guest starts after a rollback without another check.
+  const staysRunning = isStartedByHa || (running && reserved?.restarts);
+  const active = staysRunning ? { cpus, memory, hasUnlimitedCpus } : present;
   return {
     used: {
       guests: 1,
@@ -149,9 +151,9 @@ function usageOf(guest: ChargedGuest | undefined, isStartedByHa: boolean): Usage
     },
     unlimited: {
       ...nothing(),
-      cpus: Number(own.hasUnlimitedCpus || reserved?.hasUnlimitedCpus === true),
-      'running-cpus': Number(own.hasUnlimitedCpus && active.cpus > 0),
-      disk: own.unlimitedVolumes,
+      cpus: Number(hasUnlimitedCpus),
+      'running-cpus': Number(active.hasUnlimitedCpus),
+      disk: Math.max(own.unlimitedVolumes, reserved?.unlimitedVolumes ?? 0),
     },
   };
 }

@@ -19,7 +19,7 @@ import {
   withoutConfigLock,
 } from '../guest-store.ts';
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
-import { reserveConfig } from '../quota/reserve.ts';
+import { isRestarting, reserveConfig } from '../quota/reserve.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
@@ -78,7 +78,9 @@ export async function rollbackGuest(
   await assertCanRollBack(services, driver, vmid, name);
   const reserve = () => {
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-    return reserveConfig(services.store, vmid, sectionOf(file, name));
+    return reserveConfig(services.store, vmid, sectionOf(file, name), {
+      restarts: isRestarting(services, vmid),
+    });
   };
   await guestLock(services, driver.type, vmid, task, async () => {
     // A rollback that the quota does not allow must not stop the guest.

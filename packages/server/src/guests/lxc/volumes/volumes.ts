@@ -15,7 +15,7 @@ import type { StorageCapabilities } from '../../../storage/driver.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { allocateWithinQuota } from '../../core/quota/reserve.ts';
+import { allocateWithinQuota, recordVolumeSize } from '../../core/quota/reserve.ts';
 import type { ContainerTree } from '../setup/tree.ts';
 import { fileSystemOf, makeFileSystem, mountOptions } from './file-system.ts';
 import { assertNotMountedByOtherNode } from './foreign-use.ts';
@@ -201,6 +201,7 @@ async function checkVolume(
   }
   assertAttachable(services, key, volume, vmid);
   if (value.quota && volume.format === 'subvol') throw noQuota(key, 'a subvolume');
+  if (key.startsWith('unused')) await recordVolumeSize(services, vmid, value.volume);
   return { ...value, size: formatSize(volume.size) };
 }
 
