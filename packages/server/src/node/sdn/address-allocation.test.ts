@@ -73,6 +73,19 @@ test('passes an address to a restored copy only when the original is removed', a
   expect(bed.addresses(100)).toEqual(['10.0.0.2']);
 });
 
+test.each(['clone', 'create', 'rollback'])(
+  'leaves a static address with its owner at the end of a %s',
+  async (lock) => {
+    const bed = await addressTestbed();
+    const withAddress = (vmid: number) => `${vmText(vmid)}ipconfig0: ip=10.0.0.5/29\n`;
+    await bed.put(101, withAddress(101));
+    await bed.put(100, `name: a\nlock: ${lock}\n`);
+    await bed.put(100, withAddress(100));
+    expect([100, 101].map(bed.addresses)).toEqual([[], ['10.0.0.5']]);
+    expect(bed.findings()).toContain('sdn-address-100');
+  },
+);
+
 test('refuses a new device in a full subnet, but completes a restore and serves it later', async () => {
   const bed = await addressTestbed(undefined, { 'sdn/subnets.cfg': subnet4(30) });
   await bed.put(100);

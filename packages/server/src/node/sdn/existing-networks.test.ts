@@ -4,10 +4,12 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { writeSystemFile } from '../../host/system-files.ts';
 import { bridgeAclPath } from '../../network/bridge-access.ts';
+import { compileNode } from '../../network/sdn/compiler/compile.ts';
 import { mergeParts } from '../../network/sdn/compiler/plan.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
 import { readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
+import { vnetsWithoutGateway } from '../../network/sdn/runtime/devices.ts';
 import { foreignInterfaces } from '../../network/sdn/runtime/host-facts.ts';
 import { addressTestbed } from './testing/address-testbed.ts';
 
@@ -36,6 +38,13 @@ test('finds the interfaces in the SDN file that belong to neither plan', async (
   const plan = (name: string) => mergeParts([{ interfaces: [{ name, options: [] }] }]);
   await writeSystemFile(sdnInterfacesPath(), 'iface removed\n\niface adopted\n\niface own\n');
   expect(foreignInterfaces(plan('removed'), plan('adopted'))).toEqual(['own']);
+});
+
+test('notices a bridge that came up without its gateway address', async () => {
+  const { store } = await addressTestbed();
+  const plan = compileNode(readRunningConfig(store), { node: 'pve1', links: [], routes: {} });
+  expect(vnetsWithoutGateway(plan, [{ name: 'net1', addresses: [] }])).toEqual(['net1']);
+  expect(vnetsWithoutGateway(plan, [{ name: 'net1', addresses: [{ address: '10.0.0.1' }] }])).toEqual([]);
 });
 
 test.each([

@@ -1,4 +1,5 @@
 /** Compares the devices of a plan with the kernel, and makes the changes that ifupdown2 does not make. */
+import { parseIp } from '@ryokan/api/ip-address.ts';
 import { run } from '../../../host/process/exec.ts';
 import { bridgePorts, deviceAttribute, interfaceExists } from '../../bridge.ts';
 import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
@@ -15,6 +16,18 @@ export const brokenDevices = (plan: NodePlan): string[] =>
       return !isUp(stanza.name) || !portsOf(stanza).every(isAttached);
     })
     .map(({ name }) => name);
+
+/** Returns the VNets that lack a gateway address. A bridge comes up even if that fails, as with IPv6 disabled. */
+export const vnetsWithoutGateway = (
+  { vnets }: NodePlan,
+  links: readonly { readonly name: string; readonly addresses: readonly { readonly address: string }[] }[],
+): string[] =>
+  vnets.flatMap(({ name, subnets }) => {
+    const own = links
+      .find((link) => link.name === name)
+      ?.addresses.map(({ address }) => parseIp(address)?.value);
+    return subnets.some(({ gateway }) => gateway && !own?.includes(parseIp(gateway)?.value)) ? [name] : [];
+  });
 
 /** The kernel cannot change these settings of an existing device. */
 const fixedOptions = [

@@ -7,10 +7,11 @@ import { listOf } from '../../../host/health-check.ts';
 import { type DataPaths, dataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
+import { interfaces } from '../../bridge.ts';
 import { formatStanzas } from '../compiler/stanzas.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, readApplied, sdnInterfacesPath } from './applied.ts';
-import { brokenDevices, removeLeftovers, removeOutdated } from './devices.ts';
+import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
 import { namesInSdnFile } from './host-facts.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
@@ -44,7 +45,12 @@ export class SdnTrial {
     const failure = await reload();
     await removeLeftovers(old.plan, next.plan);
     await activatePlan(paths, next);
-    const broken = brokenDevices(next.plan);
+    const broken = [
+      ...new Set([
+        ...brokenDevices(next.plan),
+        ...(failure ? vnetsWithoutGateway(next.plan, await interfaces()) : []),
+      ]),
+    ];
     if (broken.length > 0)
       throw new RyokanError(
         'failed',
