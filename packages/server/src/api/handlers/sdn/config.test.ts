@@ -15,13 +15,14 @@ import {
 } from '@ryokan/api/methods/sdn/routing.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { type RawParams, requireValid } from '@ryokan/api/validate.ts';
-import { expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { authorizePrivilegeChange } from '../../../access/delegation.ts';
 import { privilegesOnPath } from '../../../access/permissions.ts';
 import { parseUserConfig } from '../../../access/user-config.ts';
 import { fileProblems } from '../../../config-files/validate.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
+import * as hostLinks from '../../../network/bridge.ts';
 import { authorizeBridgeUse, seesBridge } from '../../../network/bridge-access.ts';
 import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
 import { testServices } from '../../../node/testing/services.ts';
@@ -32,13 +33,18 @@ import { poolHandlers } from '../access/pools.ts';
 import { sdnConfigHandlers } from './config.ts';
 import './objects.ts';
 
-vi.mock('../../../network/bridge.ts', async (original) => ({
-  ...(await original<object>()),
-  interfaces: async () => [
-    { name: 'vmbr0', addresses: [] },
-    { name: 'vmbr0.9', addresses: [{ address: '192.0.2.5', prefix: 24 }] },
-  ],
-}));
+beforeEach(() => {
+  const link = { mtu: 1500, loopback: false, up: true, carrier: true };
+  vi.spyOn(hostLinks, 'interfaces').mockResolvedValue([
+    { ...link, name: 'vmbr0', addresses: [] },
+    {
+      ...link,
+      name: 'vmbr0.9',
+      addresses: [{ family: 'inet', address: '192.0.2.5', prefix: 24, scope: 'global' }],
+    },
+  ]);
+});
+afterEach(() => void vi.restoreAllMocks());
 
 const users = `user:ann@pve:1:0::::::
 user:bob@pve:1:0::::::

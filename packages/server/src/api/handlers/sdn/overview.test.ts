@@ -1,12 +1,13 @@
 import type { Method } from '@ryokan/api/method.ts';
 import { sdnPrivateCreate, sdnTopology } from '@ryokan/api/methods/sdn/overview.ts';
 import { type RawParams, requireValid } from '@ryokan/api/validate.ts';
-import { expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { privilegesOnPath } from '../../../access/permissions.ts';
 import { membersPath } from '../../../cluster/members-document.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { guestPath } from '../../../guests/core/guest-store.ts';
+import * as bridge from '../../../network/bridge.ts';
 import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
 import { pendingChanges } from '../../../network/sdn/config/pending.ts';
 import { sdnWarnings } from '../../../network/sdn/config/validate.ts';
@@ -17,11 +18,22 @@ import { sdnOverviewHandlers } from './overview.ts';
 import '../../../node/sdn/topology.ts';
 import './private-network.ts';
 
-vi.mock('../../../network/bridge.ts', async (original) => ({
-  ...(await original<object>()),
-  interfaces: async () => [{ name: 'vmbr0', mtu: 1400, addresses: [{ address: '192.0.2.1', prefix: 24 }] }],
-  routes: async () => ['default', '0.0.0.0/1', '10.78.0.0/23'].map((destination) => ({ destination })),
-}));
+beforeEach(() => {
+  vi.spyOn(bridge, 'interfaces').mockResolvedValue([
+    {
+      name: 'vmbr0',
+      mtu: 1400,
+      loopback: false,
+      up: true,
+      carrier: true,
+      addresses: [{ family: 'inet', address: '192.0.2.1', prefix: 24, scope: 'global' }],
+    },
+  ]);
+  vi.spyOn(bridge, 'routes').mockResolvedValue(
+    ['default', '0.0.0.0/1', '10.78.0.0/23'].map((destination) => ({ destination, device: 'vmbr0' })),
+  );
+});
+afterEach(() => void vi.restoreAllMocks());
 
 function setUp() {
   const store = new MemoryStore();
