@@ -38,6 +38,7 @@ const results: Readonly<Record<string, unknown>> = {
   'route-maps/entries': [],
 };
 
-export const sdnRoutes: readonly Route[] = Object.entries(results).map(
-  ([path, result]): Route => [`GET /cluster/sdn/${path}`, () => ok(result)],
-);
+export const sdnRoutes: readonly Route[] = [
+  ['GET /cluster/firewall/options', () => ok({ enable: 1, digest: '0' })],
+  ...Object.entries(results).map(([path, result]): Route => [`GET /cluster/sdn/${path}`, () => ok(result)]),
+];
