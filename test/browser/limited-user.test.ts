@@ -1,4 +1,4 @@
-/** What the Web UI tells a user who has permissions only on a pool. */
+/** Tests the messages of the Web UI for a user who has permissions only on a pool. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';

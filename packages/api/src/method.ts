@@ -77,7 +77,7 @@ export interface CliCommand {
   readonly aliases?: readonly string[];
   /** Columns of a list result in text output, in order. */
   readonly columns?: readonly string[];
-  /** What a user at a terminal is told if the list is empty. */
+  /** Message printed on a terminal if the list is empty. */
   readonly ifEmpty?: string;
 }
 

@@ -26,7 +26,7 @@ export const quotaEnd = Type.Optional(
   }),
 );
 
-/** What each member of a group gets. */
+/** The templates, role and limits for each member of a group. */
 export const MemberPlan = Type.Object({
   group: Type.String(),
   templates: Type.Array(Type.Integer()),

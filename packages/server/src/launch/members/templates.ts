@@ -114,7 +114,7 @@ async function hasClone(
   return true;
 }
 
-/** Makes a linked clone if the storage supports that. */
+/** Creates a linked clone if the storage supports that. */
 function startClone(
   client: ClusterClient,
   { node, vmid, driver, config }: Guest,

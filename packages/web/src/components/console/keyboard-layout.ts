@@ -1,4 +1,4 @@
-/** Finds the keys that type a text on the keyboard layout of a guest. */
+/** Finds the keys that type a string on the keyboard layout of a guest. */
 import table from './keyboard-layouts.json';
 import { type Key, namedKeys } from './keys.ts';
 

@@ -4,7 +4,7 @@ import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { type Keyboard, layoutNames, untypable } from './keyboard-layout.ts';
 
-/** Sends text to a VM. A text is typed completely or not at all, because a command with gaps is another command. */
+/** Sends text to a VM. It is typed completely or not at all, because a command with gaps is another command. */
 export function PasteDialog(props: {
   layout: string;
   keyboard: Keyboard;

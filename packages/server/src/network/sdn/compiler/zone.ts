@@ -1,4 +1,4 @@
-/** What the compilers of the zone types have in common. */
+/** Helpers shared by the compilers of all zone types. */
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { SdnConfig, Vnet, Zone } from '../model.ts';
 import type { HostFacts, PlannedVnet, PlanPart } from './plan.ts';

@@ -9,7 +9,7 @@ import { uplinks } from '../../nat-bridge.ts';
 import { isForwarding, setForwarding } from '../../nat-rules.ts';
 import type { NodePlan } from '../compiler/plan.ts';
 
-/** What was disabled before. IPv6 has only a switch for the whole host. */
+/** The forwarding switches that were off before. IPv6 has only a switch for the whole host. */
 interface Forwarding {
   readonly ipv4: readonly string[];
   readonly ipv6: boolean;
