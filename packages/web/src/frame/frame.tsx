@@ -5,7 +5,7 @@ import { queryClient } from '../api/query.ts';
 import { announceTaskEnds, announceWarnings, setOpeners } from '../api/run.ts';
 import { didSessionExpire, useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
-import { Toasts } from '../components/feedback/toasts.tsx';
+import { clearToasts, Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { lazyPage } from '../i18n/lazy-page.ts';
 import { QuorumBanner } from '../pages/datacenter/cluster/quorum-banner.tsx';
@@ -52,8 +52,9 @@ function Workspace() {
   const [palette, setPalette] = useState(false);
   const task = useTaskLink();
   const main = useRef<HTMLElement>(null);
-  // Clear the cache so that the next user of this browser cannot see the previous user's data.
+  // Clear the cache and the toasts so that the next user of this browser cannot see the previous user's data.
   useEffect(() => () => queryClient.clear(), []);
+  useEffect(() => clearToasts, []);
   useEffect(startLiveUpdates, []);
   useEffect(announceTaskEnds, []);
   useEffect(announceWarnings, []);

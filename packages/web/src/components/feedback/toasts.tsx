@@ -57,6 +57,11 @@ export function dismissToast(id: number): void {
   set(toasts.filter((toast) => toast.id !== id));
 }
 
+export function clearToasts(): void {
+  notices = [];
+  set([]);
+}
+
 /** Shows a toast and returns its ID. */
 export function toast(message: Omit<Toast, 'id'>): number {
   const id = nextId++;

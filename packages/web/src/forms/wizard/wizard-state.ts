@@ -5,6 +5,7 @@
 import type { Method } from '@ryokan/api/method.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { type Context, createContext } from 'react';
+import { session } from '../../api/session.ts';
 import { localized } from '../../i18n/messages.ts';
 
 /** Fields common to all guest drafts. Numbers are stored as the strings that the user typed. */
@@ -79,7 +80,8 @@ export function problemText(problems: Problems, key: string): string | undefined
   return text === undefined ? undefined : localized(text);
 }
 
-const storageKey = (kind: string) => `ryokan.draft.${kind}`;
+/** The next user of a shared computer must not create a guest with the previous user's SSH keys. */
+const storageKey = (kind: string) => `ryokan.draft.${kind}.${session()?.username}`;
 
 export function loadDraft<D extends GuestDraft>(model: {
   readonly kind: string;
