@@ -62,6 +62,9 @@ test('one dialog gives each member a pool and a clone', async () => {
   await page.locator('#provision-allow-create').check();
   await page.locator('#quota-guests').fill('2');
   await page.locator('#quota-disk').fill('10');
+  await page.locator('#quota-end').pressSequentially('03312099');
+  await page.getByText('Enter both the date and the time.').waitFor();
+  expect(await button('Set up').isDisabled()).toBe(true);
   await page.locator('#quota-end').fill('2099-03-31T18:00');
   await screenshot('dialog');
   const [response] = await Promise.all([page.waitForResponse(/member-pools/), button('Set up').click()]);
@@ -84,6 +87,7 @@ test('a second run adds only the new member, and keeps an individual limit', asy
 test('a member adds an SSH key and clones up to the quota, but cannot raise it', async () => {
   await saveKey('s10');
   await switchUser('s10');
+  expect(await page.locator('.ry-toast').count()).toBe(0);
   await button('Add my SSH keys').waitFor();
   await screenshot('member');
   await button('Add my SSH keys').click();

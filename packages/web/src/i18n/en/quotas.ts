@@ -12,6 +12,7 @@ export const quotas = {
   'quotas.editTitle': 'Quota of {{pool}}',
   'quotas.end': 'End date',
   'quotas.endHelp': 'The guests are then shut down and cannot start. Nothing is deleted.',
+  'quotas.endIncomplete': 'Enter both the date and the time.',
   'quotas.endPast': 'This date has passed, so running guests are shut down immediately.',
   'quotas.ended': 'This pool ended on {{date}}. Its guests cannot start, but their data is kept.',
   'quotas.ends': 'The guests will be shut down on {{date}}. Their data is kept.',

@@ -13,6 +13,7 @@ export const quotas = {
   'quotas.editTitle': '{{pool}} のクォータ',
   'quotas.end': '終了日時',
   'quotas.endHelp': 'この日時にゲストをシャットダウンし、起動できなくします。データは削除しません。',
+  'quotas.endIncomplete': '日付と時刻の両方を入力してください。',
   'quotas.endPast': '過去の日時のため、実行中のゲストはすぐにシャットダウンされます。',
   'quotas.ended': 'このプールは {{date}} に終了しました。ゲストは起動できませんが、データは残っています。',
   'quotas.ends': 'ゲストは {{date}} にシャットダウンされます。データは残ります。',

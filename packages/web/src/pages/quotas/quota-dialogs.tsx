@@ -4,7 +4,7 @@ import { groupList, roleList } from '@ryokan/api/methods/access/access-rules.ts'
 import { poolProvision, quotaList, quotaSet } from '@ryokan/api/methods/access/quotas.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
-import { useState } from 'react';
+import { type SyntheticEvent, useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { invalidate, useCall } from '../../api/query.ts';
 import { guestDisplayName, isGuest } from '../../api/rows.ts';
@@ -31,10 +31,19 @@ function localTime(seconds: string): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
+/** A date without a time has an empty value, which must not be saved as "no end date". */
+const incomplete = 'incomplete';
+
 function LimitFields({ bind }: { bind: Bind }) {
   const t = useT();
   const end = bind('end');
-  const [endText, setEndText] = useState(localTime(end.value));
+  const [endText, setEndText] = useState(() => localTime(end.value));
+  const readEnd = ({ currentTarget: { value, validity } }: SyntheticEvent<HTMLInputElement>) => {
+    setEndText(value);
+    if (validity.badInput) end.onChange(incomplete);
+    else if (value === '' || value !== endText)
+      end.onChange(value && String(new Date(value).getTime() / 1000));
+  };
   const isPast = end.value !== '' && Number(end.value) * 1000 <= Date.now();
   return (
     <>
@@ -55,16 +64,17 @@ function LimitFields({ bind }: { bind: Bind }) {
         id="quota-end"
         label={t('quotas.end')}
         help={t('quotas.endHelp')}
+        problem={end.value === incomplete ? t('quotas.endIncomplete') : undefined}
         warning={isPast ? t('quotas.endPast') : undefined}
       >
         <TextInput
           id="quota-end"
           type="datetime-local"
           value={endText}
-          onChange={(_event, text) => {
-            setEndText(text);
-            end.onChange(text === '' ? '' : String(new Date(text).getTime() / 1000));
-          }}
+          onChange={readEnd}
+          // An incomplete date causes no change event.
+          onKeyUp={readEnd}
+          onBlur={readEnd}
         />
       </Field>
     </>
@@ -87,7 +97,7 @@ export function QuotaDialog({
       title={t('quotas.editTitle', { pool })}
       submit={t('action.save')}
       rules={rulesOf(quotaSet)}
-      ready
+      ready={form.text('end').value !== incomplete}
       onClose={onClose}
       onSubmit={async () => {
         await api.call(quotaSet, { ...form.changes, poolid: pool });
@@ -125,7 +135,7 @@ export function ProvisionDialog({ saved, onClose }: { saved?: Quota | undefined;
       title={t('quotas.provision')}
       submit={t('quotas.provisionSubmit')}
       rules={rulesOf(poolProvision)}
-      ready={poolid !== '' && group !== ''}
+      ready={poolid !== '' && group !== '' && form.text('end').value !== incomplete}
       onClose={onClose}
       onSubmit={() =>
         api.call(poolProvision, {
