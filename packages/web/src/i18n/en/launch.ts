@@ -44,5 +44,7 @@ export const launch = {
   'launch.console': 'Open console',
   'launch.noGuests': 'No guests of this launch are visible to you on this node.',
   'launch.needsDhcp': 'If no address appears, check the console, and that the network has a DHCP server.',
+  'launch.forwarded':
+    'This address is reachable only from the node. Other computers connect to port {{port}} of the node.',
   'launch.nodeOnly': 'This address is reachable only from the node. Other computers need port forwarding.',
 } as const;

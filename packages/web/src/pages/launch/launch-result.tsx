@@ -102,7 +102,11 @@ function GuestLogin({
         {state === 'waiting' ? <Spinner size="sm" aria-label={t('launch.waiting')} /> : null}
         {t(states[state])} <Link to={`/${type}/${vmid}/console`}>{t('launch.console')}</Link>
       </p>
-      {command && guest.nat && !(host && port) ? <p className="ry-subtle">{t('launch.nodeOnly')}</p> : null}
+      {command && guest.nat && !(host && port) ? (
+        <p className="ry-subtle">
+          {port ? t('launch.forwarded', { port: String(port) }) : t('launch.nodeOnly')}
+        </p>
+      ) : null}
     </div>
   );
 }
