@@ -35,7 +35,7 @@ export function setOpeners(open: { task: (upid: string) => void; page: (path: st
   showPage = open.page;
 }
 
-/** Shows a toast whenever a task started by this tab finishes. Call once at startup. */
+/** Shows a toast whenever a task started by this tab finishes. Call once per login. */
 export function announceTaskEnds(): () => void {
   const stops = [
     onTaskEnd(announceIfTracked),
@@ -50,6 +50,8 @@ export function announceTaskEnds(): () => void {
   ];
   return () => {
     for (const stop of stops) stop();
+    // The next user of this tab must not be told the results.
+    trackedTasks.clear();
   };
 }
 
