@@ -11,6 +11,7 @@ import * as bridge from '../../../network/bridge.ts';
 import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
 import { pendingChanges } from '../../../network/sdn/config/pending.ts';
 import { sdnWarnings } from '../../../network/sdn/config/validate.ts';
+import * as frr from '../../../network/sdn/routing/frr.ts';
 import { testServices } from '../../../node/testing/services.ts';
 import { createCall } from '../../call.ts';
 import { HandlerTable, Reply } from '../../handler-table.ts';
@@ -19,6 +20,7 @@ import '../../../node/sdn/topology.ts';
 import './private-network.ts';
 
 beforeEach(() => {
+  vi.spyOn(frr, 'isFrrInstalled').mockReturnValue(true);
   vi.spyOn(bridge, 'interfaces').mockResolvedValue([
     {
       name: 'vmbr0',
@@ -76,6 +78,16 @@ test('gives concurrently created networks of a cluster their own subnets and VNI
   expect(config.controllers).toHaveLength(1);
   expect(new Set(config.subnets.map(({ cidr }) => cidr)).size).toBe(3);
   expect(sdnWarnings(config)).toEqual([]);
+});
+
+test('refuses outside access in a cluster without FRR and leaves nothing behind', async () => {
+  vi.spyOn(frr, 'isFrrInstalled').mockReturnValue(false);
+  const { store, call, write, node } = setUp();
+  const nodes = { [node]: { id: 1, address: '192.0.2.1' }, other: { id: 2, address: '192.0.2.2' } };
+  await write(membersPath, JSON.stringify({ name: 'test', version: 1, nodes }));
+  await expect(call(sdnPrivateCreate, { vnet: 'lab', snat: '1' })).rejects.toThrow('needs FRR');
+  expect(pendingChanges(store)).toEqual([]);
+  expect(await call(sdnPrivateCreate, { vnet: 'lab', snat: '0' })).toMatchObject({ type: 'vxlan' });
 });
 
 test.each([

@@ -1,6 +1,8 @@
 /** Proposes and creates private networks. A node loads this file with the first such request. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { sdnPrivateCreate, sdnPrivateProposal } from '@ryokan/api/methods/sdn/overview.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { generateUniqueMac } from '../../../guests/core/config/mac-address.ts';
 import { interfaces, routes } from '../../../network/bridge.ts';
@@ -12,6 +14,7 @@ import {
   standardMtu,
   withPrivateNetwork,
 } from '../../../network/sdn/config/private-network.ts';
+import { isFrrInstalled } from '../../../network/sdn/routing/frr.ts';
 import type { Services } from '../../../node/services.ts';
 import { type Call, Reply } from '../../handler-table.ts';
 import { sdnObjects } from './objects.ts';
@@ -42,6 +45,14 @@ export async function create(
   authorizeVnetName(services.store, call, params.vnet);
   const site = await readSite(services);
   let proposal = proposeNetwork(readPendingConfig(services.store), site, params);
+  // Pending objects that cannot be applied would block every later apply.
+  if (proposal.type === 'evpn' && !isFrrInstalled())
+    throw new RyokanError(
+      'state',
+      msg(
+        'sdnConfig.privateNeedsFrr',
+      )`Outside access in a cluster needs FRR. On every node, install the packages 'frr' and 'frr-pythontools' and run 'systemctl disable --now frr'. Alternatively, create the network without outside access`,
+    );
   const { extra } = await sdnObjects(services, call, 'vnets').change(params, (config) => {
     // A concurrent request may have taken the subnet or VNI.
     proposal = proposeNetwork(config, site, params);
