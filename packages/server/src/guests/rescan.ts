@@ -87,13 +87,23 @@ function rescanGuest(
         driver.config.referencesVolume(guest.file, volid) || !findOtherHolder(services, vmid, volid),
     );
     const distinct = await withoutAliases(driver, services, guest.file, free);
-    const { file, changes } = rescanned(driver, guest.file, distinct);
+    const refused = new Set<string>();
     // A corrected size is a fact, but an added disk is a request, because attaching it later adds nothing.
     for (const { volid, size } of dryrun ? [] : distinct) {
       if (!isDisk(volid) || driver.config.referencesVolume(guest.file, volid)) continue;
-      await reserveDiskSpace(services.store, vmid, size);
-      await recordVolumeSize(services, vmid, volid);
+      try {
+        await reserveDiskSpace(services.store, vmid, size);
+        await recordVolumeSize(services, vmid, volid);
+      } catch (error) {
+        refused.add(volid);
+        task.warn(msg('guest.rescanNotAdded')`'${volid}' was not added: ${textOf(error)}`);
+      }
     }
+    const { file, changes } = rescanned(
+      driver,
+      guest.file,
+      distinct.filter(({ volid }) => !refused.has(volid)),
+    );
     for (const change of changes) task.log(msg('guest.rescanned')`${driver.label} ${vmid}: ${change}`);
     if (!dryrun && changes.length > 0)
       await writeGuest(services.store, guest, file, task.user, { recordsFact: true });

@@ -102,6 +102,12 @@ async function start(
     request['forward-ssh'] && isNat && hasSsh
       ? await addPortForward(services, { vmid, guestPort: sshPort }, task.user)
       : undefined;
+  if (request['forward-ssh'] && port === undefined)
+    task.log(
+      msg(
+        'launch.notForwarded',
+      )`no port is forwarded to '${name}', because it has no SSH server on the NAT bridge`,
+    );
   const user = type === 'lxc' ? 'root' : properties.ciuser;
   await recordLaunchedGuest(services, {
     upid: task.upid,

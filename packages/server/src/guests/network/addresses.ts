@@ -52,7 +52,8 @@ export async function findGuestAddresses(
   for (const { bridge } of devices) if (bridge && !leases.has(bridge)) leases.set(bridge, allocated);
   const known = addressesIn({ ...tables, leases }, devices);
   if (known.some(({ address }) => !address.includes(':'))) return known;
-  const senders = (await arpSenders()) ?? [];
+  // The other sources remain useful if nft fails.
+  const senders = (await arpSenders().catch(() => undefined)) ?? [];
   const seen = devices.flatMap(({ key, bridge, mac }): GuestAddress[] => {
     const ports = (['tap', 'veth'] as const).map((kind) =>
       portName(kind, vmid, Number(key.slice('net'.length))),

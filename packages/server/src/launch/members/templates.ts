@@ -108,9 +108,15 @@ async function hasClone(
   const clone = vmid === undefined ? undefined : chargedGuest(store, vmid);
   if (vmid === undefined || !clone) return false;
   if (clone.record.pool !== pool) return new UsageView(store, []).members.get(vmid) === pool;
-  // The clone task is still running, or was interrupted just before its last step.
-  if (!isUnfinished(clone.file))
-    await client.send(settings.node, poolUpdate, { poolid: pool, vms: String(vmid) });
+  if (isUnfinished(clone.file))
+    throw new RyokanError(
+      'state',
+      msg(
+        'quota.cloneUnfinished',
+      )`the clone ${vmid} of an earlier run is unfinished. Wait for its task, or remove it`,
+    );
+  // The clone task was interrupted just before its last step.
+  await client.send(settings.node, poolUpdate, { poolid: pool, vms: String(vmid) });
   return true;
 }
 

@@ -141,8 +141,12 @@ test('refuses a loose volume beyond the limit as an unused disk, also in a resca
     size: 2 * 1024 ** 3,
     name: 'vm-100-disk-1.raw',
   });
-  const rescan = () => rescanDisks(qemuDriver, services, { vmid: 100, administers: () => true }, testTask());
-  await expect(rescan()).rejects.toThrow('limits disk space');
+  const warnings: string[] = [];
+  const task = testTask({ warn: (text) => void warnings.push(String(text)) });
+  const rescan = () => rescanDisks(qemuDriver, services, { vmid: 100, administers: () => true }, task);
+  await rescan();
+  expect(warnings.join()).toContain('limits disk space');
+  expect(used(store)?.disk).toBe(8);
   await prepareDrive(services, 100, 'unused0', volid, testTask());
   await expect(put(store, 100, `${base(100)}unused0: ${volid}\n`)).rejects.toThrow('limits disk space');
   await updateQuota(store, 'a', author, () => ({ limits: { disk: 10 } }));

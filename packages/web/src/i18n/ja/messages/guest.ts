@@ -111,6 +111,7 @@ export const guest = {
   'guest.repairDamaged': '新しい設定にも誤りがあるため、変更しませんでした: {0}',
   'guest.repairSections':
     '設定ファイル内の保留中の変更とスナップショットを変更できるのは root@pam だけです。',
+  'guest.rescanNotAdded': '「{0}」は追加されませんでした: {1}',
   'guest.rescanAdded': '「{0}」を未使用ディスクとして追加しました',
   'guest.rescanInUse': '「{0}」を削除しました: 「{1}」は使用中です',
   'guest.rescanSize': '「{0}」のサイズは {1} です',
