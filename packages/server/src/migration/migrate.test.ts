@@ -21,6 +21,7 @@ import { planReplica } from './replica.ts';
 import type { MigrationServices } from './services.ts';
 import { migrationStrategies } from './strategies.ts';
 
+// The containers have unusual VMIDs, because the loop devices of the host are matched by file name.
 let services: MigrationServices;
 
 beforeEach(async () => {
@@ -41,13 +42,13 @@ beforeEach(async () => {
     locks: { with: withLock },
     tasks: { start: async () => 'UPID:migration' },
   });
-  await registerGuest(services.store, 'lxc', 'pve1', 200, 'rootfs: nas:200/vm-200-disk-0.raw\n', 'test');
+  await registerGuest(services.store, 'lxc', 'pve1', 7200, 'rootfs: nas:7200/vm-7200-disk-0.raw\n', 'test');
 });
 afterEach(() => vi.restoreAllMocks());
 
 test('moves a stopped container without a task', async () => {
-  expect(await startMigration(services, { vmid: 200, target: 'pve2' }, 'test')).toBeUndefined();
-  expect(guestOwner(services.store, 200)?.node).toBe('pve2');
+  expect(await startMigration(services, { vmid: 7200, target: 'pve2' }, 'test')).toBeUndefined();
+  expect(guestOwner(services.store, 7200)?.node).toBe('pve2');
 });
 
 test('does not hand over a container that a reboot is starting again', async () => {
@@ -56,35 +57,38 @@ test('does not hand over a container that a reboot is starting again', async () 
   const launched = new Promise<void>((resolve) => {
     launch = resolve;
   });
-  await beginEpoch(services, 'lxc', 200);
-  const start = services.locks.with('lxc-200', async () => {
+  await beginEpoch(services, 'lxc', 7200);
+  const start = services.locks.with('lxc-7200', async () => {
     await launched;
     isRunning.mockReturnValue(true);
   });
-  const move = startMigration(services, { vmid: 200, target: 'pve2' }, 'test');
+  const move = startMigration(services, { vmid: 7200, target: 'pve2' }, 'test');
   launch();
   await Promise.all([start, move]);
-  expect(guestOwner(services.store, 200)?.node).toBe('pve1');
+  expect(guestOwner(services.store, 7200)?.node).toBe('pve1');
   expect(await move).toBe('UPID:migration');
 });
 
-const withUnusedVolume = 'rootfs: nas:201/vm-201-disk-0.raw\nunused0: own:201/vm-201-disk-0.raw\n';
+const withUnusedVolume = 'rootfs: nas:7201/vm-7201-disk-0.raw\nunused0: own:7201/vm-7201-disk-0.raw\n';
 
 test.each([
   ['an unused local volume', withUnusedVolume],
-  ['a local root volume whose replication job has just been removed', 'rootfs: own:201/vm-201-disk-0.raw\n'],
+  [
+    'a local root volume whose replication job has just been removed',
+    'rootfs: own:7201/vm-7201-disk-0.raw\n',
+  ],
 ])('uses a task for a container with %s', async (_title, config) => {
   vi.spyOn(services.storage, 'info').mockResolvedValue(partial({}));
-  await registerGuest(services.store, 'lxc', 'pve1', 201, config, 'test');
-  expect(await startMigration(services, { vmid: 201, target: 'pve2' }, 'test')).toBe('UPID:migration');
-  expect(guestOwner(services.store, 201)?.node).toBe('pve1');
+  await registerGuest(services.store, 'lxc', 'pve1', 7201, config, 'test');
+  expect(await startMigration(services, { vmid: 7201, target: 'pve2' }, 'test')).toBe('UPID:migration');
+  expect(guestOwner(services.store, 7201)?.node).toBe('pve1');
 });
 
 test('moves a container whose unused volume stayed on another node in a failover', async () => {
   vi.spyOn(services.storage, 'info').mockRejectedValue(new RyokanError('not-found', 'no such volume'));
-  await registerGuest(services.store, 'lxc', 'pve1', 201, withUnusedVolume, 'test');
-  expect(await startMigration(services, { vmid: 201, target: 'pve2' }, 'test')).toBeUndefined();
-  expect(guestOwner(services.store, 201)?.node).toBe('pve2');
+  await registerGuest(services.store, 'lxc', 'pve1', 7201, withUnusedVolume, 'test');
+  expect(await startMigration(services, { vmid: 7201, target: 'pve2' }, 'test')).toBeUndefined();
+  expect(guestOwner(services.store, 7201)?.node).toBe('pve2');
 });
 
 test('allows the migration of a VM to copy local volumes', async () => {
@@ -95,22 +99,22 @@ test('allows the migration of a VM to copy local volumes', async () => {
 });
 
 test('checks the config of a running container unless the caller skips the check', async () => {
-  await registerGuest(services.store, 'lxc', 'pve1', 201, 'cores: many\n', 'test');
+  await registerGuest(services.store, 'lxc', 'pve1', 7201, 'cores: many\n', 'test');
   vi.spyOn(lxcDriver.lifecycle, 'isRunning').mockReturnValue(true);
-  const request = { type: 'lxc', vmid: 201, target: 'pve2', online: false, storages: new Map() } as const;
+  const request = { type: 'lxc', vmid: 7201, target: 'pve2', online: false, storages: new Map() } as const;
   await expect(checkMigration(services, request)).rejects.toThrow('cannot read these options: cores');
   await expect(checkMigration(services, { ...request, skipConfigCheck: true })).rejects.toThrow('--restart');
 });
 
 test('allows a migration to the target of a job after the volumes have moved to shared storage', async () => {
-  const state = { lastSync: 1, volumes: ['own:200/vm-200-disk-0.raw'] };
+  const state = { lastSync: 1, volumes: ['own:7200/vm-7200-disk-0.raw'] };
   await services.store.commit(
     [],
     [
-      { path: 'replication.cfg', text: 'local: 200-0\n\ttarget pve2\n\tsource pve1\n' },
-      { path: 'replication-state/200-0.json', text: JSON.stringify(state) },
+      { path: 'replication.cfg', text: 'local: 7200-0\n\ttarget pve2\n\tsource pve1\n' },
+      { path: 'replication-state/7200-0.json', text: JSON.stringify(state) },
     ],
   );
-  const guest = loadLocalGuest(services, 'lxc', 200);
+  const guest = loadLocalGuest(services, 'lxc', 7200);
   expect(await planReplica(services, migrationStrategies.lxc, guest, 'pve2')).toBeUndefined();
 });
