@@ -15,6 +15,22 @@ export interface PaletteEntry {
 
 const limit = 50;
 
+type FoldedTexts = Readonly<Record<'title' | 'alias' | 'keywords', string>>;
+
+/** Every keystroke searches the same entries again. */
+const folded = new WeakMap<PaletteEntry, FoldedTexts>();
+
+function foldedTexts(entry: PaletteEntry): FoldedTexts {
+  const { title, alias = '', words } = entry;
+  const texts = folded.get(entry) ?? {
+    title: fold(title),
+    alias: fold(alias),
+    keywords: fold(`${words} ${alias}`),
+  };
+  folded.set(entry, texts);
+  return texts;
+}
+
 /**
  * Returns the entries that match every word of `text`, best first. Matches rank in this order:
  * 1. at the start of the title
@@ -26,11 +42,8 @@ export function findEntries<E extends PaletteEntry>(entries: readonly E[], text:
   const words = searchWords(text);
   const scored: { entry: E; score: number }[] = [];
   for (const entry of entries) {
-    const keywords = fold(`${entry.words} ${entry.alias ?? ''}`);
-    const score = Math.max(
-      scoreOf(fold(entry.title), keywords, words),
-      entry.alias ? scoreOf(fold(entry.alias), keywords, words) : 0,
-    );
+    const { title, alias, keywords } = foldedTexts(entry);
+    const score = Math.max(scoreOf(title, keywords, words), alias ? scoreOf(alias, keywords, words) : 0);
     if (score > 0) scored.push({ entry, score: score + (entry.rank ?? 0) / 100 });
   }
   return scored
