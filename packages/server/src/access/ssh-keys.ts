@@ -20,7 +20,7 @@ export const savedSshKeys = (store: Pick<ConfigStore, 'get'>, id: string): strin
 
 export function sshKeyFingerprint(line: string): string {
   const digest = createHash('sha256').update(sshKeyParts(line).data, 'base64').digest('base64');
-  return `SHA256:${digest.replace(/=+$/, '')}`;
+  return `SHA256:${digest.replace(/={1,2}$/, '')}`;
 }
 
 /** Saves the keys in `text`. A key that is already saved gets the new comment and options. */

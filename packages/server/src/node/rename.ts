@@ -76,7 +76,7 @@ const references: Readonly<Record<string, string>> = {
   'sdn/controllers.cfg': `${nodeProperty}(?:.*[,; ])?`,
   'sdn/fabrics.cfg': /_node:\s*[\w-]+_|[ ,]node=/.source,
   'sdn/.running-config':
-    /"(?:nodes?|exitnodes|exitnodes-primary)":"(?:[^"]*,)?|"[\w-]+_(?=[\w-]+":\{"type":"\w+_node")|[",]node=/
+    /"(?:nodes?|exitnodes|exitnodes-primary)":"(?:[^"]*,)?|"[\w-]{1,64}_(?=[\w-]{1,64}":\{"type":"\w+_node")|[",]node=/
       .source,
   'notifications.cfg': 'exact:hostname=(?:.*,)?',
 };

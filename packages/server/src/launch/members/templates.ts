@@ -128,7 +128,7 @@ function startClone(
   pool: string,
 ): Promise<string> {
   const [label = ''] = (config.properties.name ?? config.properties.hostname ?? String(vmid)).split('.');
-  const name = `${label.slice(0, 30)}-${pool.split('/').at(-1)}`.slice(0, 63).replace(/-+$/, '');
+  const name = `${label.slice(0, 30)}-${pool.split('/').at(-1)}`.slice(0, 63).replace(/-{1,63}$/, '');
   const send = (full: boolean) =>
     driver.type === 'qemu'
       ? client.send(node, qemuClone, { node, vmid, newid, pool, full, name })

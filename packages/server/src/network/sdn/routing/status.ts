@@ -117,7 +117,7 @@ export async function fabricNeighbors(paths: DataPaths, node: FabricNode): Promi
         }));
     case 'openfabric': {
       // The text has the same form in all versions of FRR, unlike the JSON.
-      const entry = /(\S+)\s+Interface: (\S+), Level: \d, State: (\w+).*\n.*Last: (\S+)/g;
+      const entry = /(?<!\S)(\S+)\s+Interface: (\S+), Level: \d, State: (\w+).*\n.*Last: (\S+)/g;
       return [...(await frr.show('openfabric neighbor detail')).matchAll(entry)].flatMap(
         ([, neighbor = '', device = '', status = '', uptime = '']) =>
           devices.includes(device) ? [{ neighbor, status, uptime }] : [],
