@@ -8,7 +8,7 @@ export const networkAclPath = (member: string): string => `/sdn/zones/${member.s
 
 /** Returns the path that represents all VLANs of the network, if `path` is that of one VLAN. */
 export const anyVlanPath = (path: string): string | undefined =>
-  /^\/sdn\/zones\/[^/]+\/[^/]+\/\d{1,4}$/.test(path) ? path.replace(/\d+$/, '*') : undefined;
+  /^\/sdn\/zones\/[^/]+\/[^/]+\/\d+$/.test(path) ? path.replace(/\/\d+$/, '/*') : undefined;
 
 /** Returns the ACL path of a member, and those of the VLANs that it covers and that have rules of their own. */
 export function coveredAclPaths(config: UserConfigView, member: string): string[] {
