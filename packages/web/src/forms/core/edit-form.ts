@@ -25,6 +25,8 @@ export interface EditForm<M extends Method> {
   set(input: Input<M>): void;
   /** The parameters that create an object: the defaults and the input, without empty values. */
   readonly values: Partial<ParamsOf<M>>;
+  /** Like `values`, with parameters that the dialog computes from other state. */
+  valuesWith(input: Input<M>): Partial<ParamsOf<M>>;
   /** The parameters that update the object: the changed values, `delete` for the cleared ones, and `digest`. */
   readonly changes: Partial<ParamsOf<M>>;
   /** Like `changes`, with parameters that the dialog computes from other state. */
@@ -59,6 +61,7 @@ export function useEditForm<M extends Method>(
     invertedFlag: (name) => flag(name, true),
     set,
     values: parametersOf(method, { ...fallback, ...edits }) as Partial<ParamsOf<M>>,
+    valuesWith: (input) => parametersOf(method, { ...fallback, ...edits, ...input }) as Partial<ParamsOf<M>>,
     changes: changes as Partial<ParamsOf<M>>,
     changesWith: (input) =>
       updateOf(method, opened, fallback, { ...edits, ...input }) as Partial<ParamsOf<M>>,

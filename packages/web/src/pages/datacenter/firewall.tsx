@@ -8,6 +8,7 @@ import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../components/tables/value-table.tsx';
+import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -119,8 +120,8 @@ function Groups({ mayChange }: { mayChange: boolean }) {
 
 function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group: string) => void }) {
   const t = useT();
-  const [group, setGroup] = useState('');
-  const [comment, setComment] = useState('');
+  const form = useEditForm(clusterFirewall.groups.create, undefined);
+  const { group = '' } = form.values;
   return (
     <FormDialog
       title={t('firewall.addNewGroup')}
@@ -129,20 +130,12 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
       ready={group !== ''}
       onClose={onClose}
       onSubmit={async () => {
-        const more = comment.trim() ? { comment: comment.trim() } : {};
-        await commitFirewallChange({}, api.call(clusterFirewall.groups.create, { group, ...more }));
+        await commitFirewallChange({}, api.call(clusterFirewall.groups.create, { ...form.values, group }));
         onMade(group);
       }}
     >
-      <TextField
-        id="group"
-        label={t('column.name')}
-        required
-        mono
-        value={group}
-        onChange={(value) => setGroup(value.trim())}
-      />
-      <TextField id="comment" label={t('firewall.comment')} value={comment} onChange={setComment} />
+      <TextField id="group" label={t('column.name')} required mono {...form.text('group')} />
+      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -13,6 +13,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../components/tables/row-menu.tsx';
+import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -161,32 +162,30 @@ function PoolDialog({ open, onClose }: { open: Open; onClose: () => void }) {
 
 function AddPool({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [poolid, setPoolid] = useState('');
-  const [comment, setComment] = useState('');
+  const form = useEditForm(poolCreate, undefined);
+  const { poolid = '' } = form.values;
   return (
     <FormDialog
       title={t('rights.poolAdd')}
       submit={t('access.add')}
       rules={rulesOf(poolCreate)}
-      ready={poolid.trim() !== ''}
+      ready={poolid !== ''}
       onClose={onClose}
       onSubmit={async () => {
-        const text = comment.trim();
-        await api.call(poolCreate, { poolid: poolid.trim(), ...(text ? { comment: text } : {}) });
+        await api.call(poolCreate, { ...form.values, poolid });
         await invalidate(poolList);
       }}
     >
       <TextField
         id="pool-id"
+        {...form.text('poolid')}
         name={['poolid', 'access.noParentPool']}
         label={t('rights.pool')}
         help={t('rights.poolHelp')}
         required
         mono
-        value={poolid}
-        onChange={setPoolid}
       />
-      <TextField id="pool-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField id="pool-comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -5,6 +5,7 @@ import { invalidate } from '../../api/query.ts';
 import { api, useSession } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
+import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { useChoice } from '../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
@@ -16,10 +17,9 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
   const t = useT();
   const session = useSession();
   const [userid, setUserid] = useChoice(users, session?.username);
-  const [tokenid, setTokenid] = useState('');
-  const [privsep, setPrivsep] = useState(true);
+  const form = useEditForm(tokenCreate, undefined, { privsep: true });
+  const { tokenid = '' } = form.values;
   const [days, setDays] = useState('0');
-  const [comment, setComment] = useState('');
   const [newToken, setNewToken] = useState<{ id: string; secret: string }>();
   if (newToken) return <SecretDialog id={newToken.id} secret={newToken.secret} onClose={onClose} />;
   return (
@@ -32,11 +32,10 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
       onClose={onClose}
       onSubmit={async () => {
         const answer = await api.call(tokenCreate, {
+          ...form.values,
           userid,
           tokenid,
-          privsep,
           ...(days === '0' ? {} : { expire: Math.floor(Date.now() / 1000) + Number(days) * 86_400 }),
-          ...(comment.trim() ? { comment: comment.trim() } : {}),
         });
         await invalidate(userList);
         setNewToken({ id: answer['full-tokenid'], secret: answer.value });
@@ -50,21 +49,12 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         onChange={setUserid}
         choices={users.map((user) => ({ value: user, label: user }))}
       />
-      <TextField
-        id="token-id"
-        name="tokenid"
-        label={t('access.token')}
-        required
-        mono
-        value={tokenid}
-        onChange={(value) => setTokenid(value.trim())}
-      />
+      <TextField id="token-id" label={t('access.token')} required mono {...form.text('tokenid')} />
       <CheckField
         id="token-privsep"
         label={t('access.privsepLabel')}
         help={t('access.privsepHelp')}
-        value={privsep}
-        onChange={setPrivsep}
+        {...form.flag('privsep')}
       />
       <SelectField
         id="token-days"
@@ -76,7 +66,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
           label: option === '0' ? t('access.never') : t('rights.days', { count: Number(option) }),
         }))}
       />
-      <TextField id="token-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField id="token-comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

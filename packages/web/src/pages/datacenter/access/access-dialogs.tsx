@@ -9,6 +9,7 @@ import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api, useSession } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf, schemaProblem } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
@@ -23,8 +24,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState('');
   const [realm, setRealm] = useState('pve');
   const [password, setPassword] = useShownState(realm === 'pve', noPassword);
-  const [groups, setGroups] = useState('');
-  const [comment, setComment] = useState('');
+  const form = useEditForm(userCreate, undefined);
   const realms = useCall(accessRealms, {}).data ?? [];
   const isPve = realm === 'pve';
   return (
@@ -36,10 +36,9 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       onClose={onClose}
       onSubmit={async () => {
         await api.call(userCreate, {
+          ...form.values,
           userid: `${name.trim()}@${realm}`,
           ...(isPve ? { password: password.password } : {}),
-          ...(groups.trim() ? { groups: groups.trim() } : {}),
-          ...(comment.trim() ? { comment: comment.trim() } : {}),
         });
         await invalidate(userList, groupList);
       }}
@@ -69,13 +68,12 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       {isPve ? <PasswordFields value={password} onChange={setPassword} /> : null}
       <TextField
         id="user-groups"
+        {...form.text('groups')}
         name={['groups', 'access.noGroup']}
         help={t('access.groupsHelp')}
         label={t('access.groups')}
-        value={groups}
-        onChange={setGroups}
       />
-      <TextField id="user-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField id="user-comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }
@@ -118,32 +116,22 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
 
 export function AddGroupDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [groupid, setGroupid] = useState('');
-  const [comment, setComment] = useState('');
+  const form = useEditForm(groupCreate, undefined);
+  const { groupid = '' } = form.values;
   return (
     <FormDialog
       title={t('access.addGroup')}
       submit={t('access.add')}
       rules={rulesOf(groupCreate)}
-      ready={groupid.trim() !== ''}
+      ready={groupid !== ''}
       onClose={onClose}
       onSubmit={async () => {
-        await api.call(groupCreate, {
-          groupid: groupid.trim(),
-          ...(comment.trim() ? { comment: comment.trim() } : {}),
-        });
+        await api.call(groupCreate, { ...form.values, groupid });
         await invalidate(groupList);
       }}
     >
-      <TextField
-        id="group-id"
-        name="groupid"
-        label={t('access.group')}
-        required
-        value={groupid}
-        onChange={setGroupid}
-      />
-      <TextField id="group-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField id="group-id" label={t('access.group')} required {...form.text('groupid')} />
+      <TextField id="group-comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -10,6 +10,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
@@ -21,16 +22,13 @@ const otherDirectory = 'other';
 export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose: () => void }) {
   const t = useT();
   const known = useCall(acmeDirectories, {}).data ?? [];
-  const [name, setName] = useState(isFirst ? defaultAcmeAccount : '');
-  const [contact, setContact] = useState('');
+  const form = useEditForm(acmeAccountRegister, undefined, { name: isFirst ? defaultAcmeAccount : '' });
+  const { name = '', contact = '', 'eab-kid': kid = '', 'eab-hmac-key': hmacKey = '' } = form.values;
   const [chosen, setChosen] = useState<string>();
-  const [ownUrl, setOwnUrl] = useState('');
   const [loaded, setLoaded] = useState<{ directory: string; meta: ResultOf<typeof acmeMeta> }>();
   const [accepted, setAccepted] = useState(false);
-  const [kid, setKid] = useState('');
-  const [hmacKey, setHmacKey] = useState('');
   const choice = chosen ?? known[0]?.url ?? otherDirectory;
-  const directory = choice === otherDirectory ? ownUrl.trim() : choice;
+  const directory = choice === otherDirectory ? (form.values.directory ?? '') : choice;
   const meta = loaded?.directory === directory ? loaded.meta : undefined;
   const terms = meta?.termsOfService;
   const needsBinding = meta?.externalAccountRequired === 1;
@@ -42,11 +40,11 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       return stayOpen;
     }
     const upid = await api.call(acmeAccountRegister, {
-      name: name.trim(),
-      contact: contact.trim(),
+      name,
+      contact,
       directory,
       ...(terms === undefined ? {} : { tos_url: terms }),
-      ...(needsBinding ? { 'eab-kid': kid.trim(), 'eab-hmac-key': hmacKey.trim() } : {}),
+      ...(needsBinding ? { 'eab-kid': kid, 'eab-hmac-key': hmacKey.trim() } : {}),
     });
     await waitForTaskSuccess(upid);
     return invalidate(acmeAccountList);
@@ -60,14 +58,8 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       onClose={onClose}
       onSubmit={submit}
     >
-      <TextField id="acme-name" label={t('column.name')} required mono value={name} onChange={setName} />
-      <TextField
-        id="acme-contact"
-        label={t('certs.contact')}
-        required
-        value={contact}
-        onChange={setContact}
-      />
+      <TextField id="acme-name" label={t('column.name')} required mono {...form.text('name')} />
+      <TextField id="acme-contact" label={t('certs.contact')} required {...form.text('contact')} />
       <SelectField
         id="acme-directory"
         label={t('certs.authority')}
@@ -79,35 +71,17 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
         ]}
       />
       {choice === otherDirectory ? (
-        <TextField
-          id="acme-url"
-          name="directory"
-          label={t('certs.directory')}
-          required
-          mono
-          value={ownUrl}
-          onChange={setOwnUrl}
-        />
+        <TextField id="acme-url" label={t('certs.directory')} required mono {...form.text('directory')} />
       ) : null}
       {needsBinding ? (
         <>
-          <TextField
-            id="acme-kid"
-            name="eab-kid"
-            label={t('certs.eabKid')}
-            required
-            mono
-            value={kid}
-            onChange={setKid}
-          />
+          <TextField id="acme-kid" label={t('certs.eabKid')} required mono {...form.text('eab-kid')} />
           <TextField
             id="acme-hmac-key"
-            name="eab-hmac-key"
             label={t('certs.eabKey')}
             type="password"
             required
-            value={hmacKey}
-            onChange={setHmacKey}
+            {...form.text('eab-hmac-key')}
           />
         </>
       ) : null}

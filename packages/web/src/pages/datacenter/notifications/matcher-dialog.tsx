@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { ChecksField } from '../../../forms/checks-field.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { schemaProblem } from '../../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -11,7 +12,7 @@ import { isSame } from '../changed-values.ts';
 import { RuleEditor } from './rule-editor.tsx';
 import { isRuleComplete, ruleOptions, rulesOf } from './rules.ts';
 import { WithStored } from './stored-options.tsx';
-import { changeOf, type Options, targetsOf } from './targets.ts';
+import { type Options, targetsOf } from './targets.ts';
 
 export function MatcherDialog({ name, onClose }: { name: string | undefined; onClose: () => void }) {
   const t = useT();
@@ -26,12 +27,11 @@ export function MatcherDialog({ name, onClose }: { name: string | undefined; onC
 
 function Form(props: { stored: Options; onClose: () => void }) {
   const t = useT();
-  // The digest has to be the one that the form started from.
   const [stored] = useState(props.stored);
   const isNew = stored.name === undefined;
   const { data: targets = [] } = useCall(notificationTargets, {});
-  const [name, setName] = useState(String(stored.name ?? ''));
-  const [comment, setComment] = useState(String(stored.comment ?? ''));
+  const form = useEditForm(matchers.update, stored);
+  const name = form.text('name').value;
   const [enabled, setEnabled] = useState(!stored.disable);
   const [target, setTarget] = useState(targetsOf(stored));
   const [rules, setRules] = useState(() => rulesOf(stored));
@@ -42,10 +42,10 @@ function Form(props: { stored: Options; onClose: () => void }) {
     const options = {
       ...(keepsRules ? {} : ruleOptions(rules)),
       target,
-      comment,
       disable: enabled ? '' : true,
     };
-    await api.call(isNew ? matchers.create : matchers.update, { ...changeOf(options, stored), name });
+    if (isNew) await api.call(matchers.create, { ...form.valuesWith(options), name });
+    else await api.call(matchers.update, { ...form.changesWith(options), name });
     await invalidate(matchers.list);
   };
   return (
@@ -63,8 +63,7 @@ function Form(props: { stored: Options; onClose: () => void }) {
           id="name"
           label={t('column.name')}
           required
-          value={name}
-          onChange={setName}
+          {...form.text('name')}
         />
       ) : null}
       <fieldset className="ry-form-rows">
@@ -78,7 +77,7 @@ function Form(props: { stored: Options; onClose: () => void }) {
         chosen={target}
         onChange={setTarget}
       />
-      <TextField id="comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
       <CheckField id="enabled" label={t('access.enabled')} value={enabled} onChange={setEnabled} />
     </FormDialog>
   );

@@ -6,6 +6,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -104,11 +105,15 @@ function AliasDialog({
   onClose: () => void;
 }) {
   const t = useT();
-  const [name, setName] = useState(alias?.name ?? '');
-  const [cidr, setCidr] = useState(alias?.cidr ?? '');
-  const [comment, setComment] = useState(alias?.comment ?? '');
+  // An update replaces the alias, so its saved values are sent again.
+  const form = useEditForm(target.calls.aliases.create, undefined, {
+    name: alias?.name ?? '',
+    cidr: alias?.cidr ?? '',
+    comment: alias?.comment ?? '',
+  });
+  const { name = '', cidr = '' } = form.values;
   const save = () => {
-    const fields = { ...target.path, cidr, ...(comment.trim() ? { comment: comment.trim() } : {}) };
+    const fields = { ...form.values, ...target.path, cidr };
     if (!alias)
       return commitFirewallChange(target, api.call(target.calls.aliases.create, { ...fields, name }));
     const { digest } = alias;
@@ -129,22 +134,14 @@ function AliasDialog({
     >
       <TextField
         id="name"
+        {...form.text('name')}
         name={['name', 'rename']}
         label={t('column.name')}
         required
         mono
-        value={name}
-        onChange={(value) => setName(value.trim())}
       />
-      <TextField
-        id="cidr"
-        label={t('firewall.address')}
-        required
-        mono
-        value={cidr}
-        onChange={(value) => setCidr(value.trim())}
-      />
-      <TextField id="comment" label={t('firewall.comment')} value={comment} onChange={setComment} />
+      <TextField id="cidr" label={t('firewall.address')} required mono {...form.text('cidr')} />
+      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -1,12 +1,11 @@
 import { textOf } from '@ryokan/api/errors.ts';
-import type { ParamsOf } from '@ryokan/api/method.ts';
 import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
-import { useState } from 'react';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -23,32 +22,17 @@ interface Props {
   readonly onClose: () => void;
 }
 
-const texts = [
-  'macro',
-  'iface',
-  'source',
-  'dest',
-  'proto',
-  'dport',
-  'sport',
-  'icmp-type',
-  'log',
-  'comment',
-] as const;
-type TextKey = (typeof texts)[number];
-
-/** Form state. An empty string means that the field is not set. */
-type Draft = Record<TextKey, string> & { type: Rule['type']; action: string; enable: boolean };
-
-function draftOf({ target, rule, group }: Props): Draft {
-  const fields = Object.fromEntries(texts.map((key) => [key, rule?.[key] ?? ''])) as Record<TextKey, string>;
-  return {
-    ...fields,
-    type: rule?.type ?? (group ? 'group' : target.level === 'vnet' ? 'forward' : 'in'),
-    action: rule?.action ?? (group ? '' : 'ACCEPT'),
-    enable: rule ? Boolean(rule.enable) : true,
-  };
-}
+type TextKey =
+  | 'macro'
+  | 'iface'
+  | 'source'
+  | 'dest'
+  | 'proto'
+  | 'dport'
+  | 'sport'
+  | 'icmp-type'
+  | 'log'
+  | 'comment';
 
 function unusedFields(macro = '', proto = ''): readonly TextKey[] {
   if (macro !== '') return ['proto', 'dport', 'sport', 'icmp-type'];
@@ -59,9 +43,9 @@ function unusedFields(macro = '', proto = ''): readonly TextKey[] {
  * Returns the fields that are neither shown nor submitted. A stored rule may use one nevertheless, such as a port
  * that narrows its macro. That field stays, because the rule would match other packets without it.
  */
-function hiddenFields(draft: Draft, rule: Rule | undefined): readonly TextKey[] {
+function hiddenFields(macro: string, proto: string, rule: Rule | undefined): readonly TextKey[] {
   const kept = unusedFields(rule?.macro, rule?.proto).filter((key) => rule?.[key] !== undefined);
-  return unusedFields(draft.macro, draft.proto).filter((key) => !kept.includes(key));
+  return unusedFields(macro, proto).filter((key) => !kept.includes(key));
 }
 
 const plain = (values: readonly string[]): Choice[] => values.map((value) => ({ value, label: value }));
@@ -69,14 +53,31 @@ const plain = (values: readonly string[]): Choice[] => values.map((value) => ({ 
 export default function RuleDialog(props: Props) {
   const t = useT();
   const { target, group, rule, onClose } = props;
-  const [draft, setDraft] = useState(() => draftOf(props));
-  const set = (fields: Partial<Draft>) => setDraft((before) => ({ ...before, ...fields }));
-  const text = (key: TextKey) => ({
-    id: key,
-    value: draft[key],
-    onChange: (value: string) => set({ [key]: value }),
-  });
   const isVnet = target.level === 'vnet';
+  const { create, update } = target.calls.rules;
+  const defaults = {
+    type: group ? 'group' : isVnet ? 'forward' : 'in',
+    action: group ? '' : 'ACCEPT',
+    enable: rule ? 0 : 1,
+  };
+  const form = useEditForm(update, rule, defaults);
+  const text = (key: TextKey) => ({ id: key, ...form.text(key) });
+  const action = form.text('action').value;
+  const hidden = hiddenFields(text('macro').value, text('proto').value, rule);
+  const save = () => {
+    const cleared = Object.fromEntries(hidden.map((key) => [key, '']));
+    const required = {
+      ...target.path,
+      action,
+      type: form.text('type').value as 'in' | 'out' | 'forward' | 'group',
+    };
+    return commitFirewallChange(
+      target,
+      rule
+        ? api.call(update, { ...form.changesWith(cleared), ...required, pos: rule.pos })
+        : api.call(create, { ...form.valuesWith(cleared), ...required }),
+    );
+  };
   const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group });
   const title = rule
     ? t('firewall.ruleTitle', { pos: rule.pos })
@@ -85,24 +86,18 @@ export default function RuleDialog(props: Props) {
     <FormDialog
       title={title}
       submit={t('action.save')}
-      rules={rulesOf(target.calls.rules.create)}
-      ready={draft.action !== ''}
+      rules={rulesOf(create)}
+      ready={action !== ''}
       onClose={onClose}
-      onSubmit={() => save(target, draft, rule)}
+      onSubmit={save}
     >
-      <CheckField
-        id="enable"
-        label={t('firewall.enabled')}
-        value={draft.enable}
-        onChange={(enable) => set({ enable })}
-      />
+      <CheckField id="enable" label={t('firewall.enabled')} {...form.flag('enable')} />
       {group ? (
         <SelectField
           id="action"
           label={t('firewall.group')}
           required
-          value={draft.action}
-          onChange={(action) => set({ action })}
+          {...form.text('action')}
           choices={[{ value: '', label: '' }, ...plain((groups.data ?? []).map((entry) => entry.group))]}
           help={groups.data?.length === 0 ? t('firewall.groupNone') : undefined}
           problem={groups.error ? localized(textOf(groups.error)) : undefined}
@@ -112,8 +107,7 @@ export default function RuleDialog(props: Props) {
           <SelectField
             id="type"
             label={t('firewall.direction')}
-            value={draft.type}
-            onChange={(type) => set({ type })}
+            {...form.text('type')}
             choices={[
               { value: 'in', label: t('firewall.in') },
               { value: 'out', label: t('firewall.out') },
@@ -123,8 +117,7 @@ export default function RuleDialog(props: Props) {
           <SelectField
             id="action"
             label={t('firewall.verdict')}
-            value={draft.action}
-            onChange={(action) => set({ action })}
+            {...form.text('action')}
             choices={plain(['ACCEPT', 'DROP', ...(isVnet ? [] : ['REJECT'])])}
           />
         </>
@@ -134,7 +127,7 @@ export default function RuleDialog(props: Props) {
       ) : target.level === 'group' || isVnet ? null : (
         <TextField label={t('firewall.iface')} mono {...text('iface')} />
       )}
-      {group ? null : <PacketMatchFields hidden={hiddenFields(draft, rule)} text={text} />}
+      {group ? null : <PacketMatchFields hidden={hidden} text={text} />}
       <TextField label={t('firewall.comment')} {...text('comment')} />
     </FormDialog>
   );
@@ -196,43 +189,5 @@ function PacketMatchFields(props: {
         {...text('log')}
       />
     </>
-  );
-}
-
-/**
- * Returns the non-empty fields, except those that the form currently hides, such as the ports when a macro or
- * ICMP is selected.
- */
-function submittedFields(draft: Draft, rule: Rule | undefined): Partial<Record<TextKey, string>> {
-  const hidden = hiddenFields(draft, rule);
-  return Object.fromEntries(
-    texts.flatMap((key) => {
-      const value = draft[key].trim();
-      return value === '' || hidden.includes(key) ? [] : [[key, value]];
-    }),
-  );
-}
-
-type RuleType = 'in' | 'out' | 'forward' | 'group';
-
-async function save(target: FirewallTarget, draft: Draft, rule: Rule | undefined): Promise<void> {
-  const fields = submittedFields(draft, rule);
-  const all = {
-    ...target.path,
-    ...fields,
-    type: draft.type as RuleType,
-    action: draft.action,
-    enable: draft.enable ? 1 : 0,
-  } as ParamsOf<FirewallTarget['calls']['rules']['create']>;
-  if (!rule) return commitFirewallChange(target, api.call(target.calls.rules.create, all));
-  const cleared = texts.filter((key) => rule[key] !== undefined && fields[key] === undefined);
-  await commitFirewallChange(
-    target,
-    api.call(target.calls.rules.update, {
-      ...all,
-      pos: rule.pos,
-      ...(rule.digest ? { digest: rule.digest } : {}),
-      ...(cleared.length > 0 ? { delete: cleared.join(',') } : {}),
-    }),
   );
 }

@@ -6,6 +6,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -148,8 +149,8 @@ function Dialog({ target, open, onClose }: { target: FirewallTarget; open: Open;
 
 function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () => void }) {
   const t = useT();
-  const [name, setName] = useState('');
-  const [comment, setComment] = useState('');
+  const form = useEditForm(target.calls.ipset.create, undefined);
+  const { name = '' } = form.values;
   return (
     <FormDialog
       title={t('firewall.addSet')}
@@ -160,23 +161,12 @@ function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () =>
       onSubmit={() =>
         commitFirewallChange(
           target,
-          api.call(target.calls.ipset.create, {
-            ...target.path,
-            name,
-            ...(comment.trim() ? { comment: comment.trim() } : {}),
-          }),
+          api.call(target.calls.ipset.create, { ...form.values, ...target.path, name }),
         )
       }
     >
-      <TextField
-        id="name"
-        label={t('column.name')}
-        required
-        mono
-        value={name}
-        onChange={(value) => setName(value.trim())}
-      />
-      <TextField id="comment" label={t('firewall.comment')} value={comment} onChange={setComment} />
+      <TextField id="name" label={t('column.name')} required mono {...form.text('name')} />
+      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }
@@ -191,9 +181,8 @@ function MemberDialog({
   onClose: () => void;
 }) {
   const t = useT();
-  const [cidr, setCidr] = useState('');
-  const [nomatch, setNomatch] = useState(false);
-  const [comment, setComment] = useState('');
+  const form = useEditForm(target.calls.ipset.add, undefined, { nomatch: false });
+  const { cidr = '' } = form.values;
   return (
     <FormDialog
       title={t('firewall.setTitle', { name: set })}
@@ -204,26 +193,13 @@ function MemberDialog({
       onSubmit={() =>
         commitFirewallChange(
           target,
-          api.call(target.calls.ipset.add, {
-            ...target.path,
-            name: set,
-            cidr,
-            nomatch,
-            ...(comment.trim() ? { comment: comment.trim() } : {}),
-          }),
+          api.call(target.calls.ipset.add, { ...form.values, ...target.path, name: set, cidr }),
         )
       }
     >
-      <TextField
-        id="cidr"
-        label={t('firewall.addressOrAlias')}
-        required
-        mono
-        value={cidr}
-        onChange={(value) => setCidr(value.trim())}
-      />
-      <CheckField id="nomatch" label={t('firewall.except')} value={nomatch} onChange={setNomatch} />
-      <TextField id="comment" label={t('firewall.comment')} value={comment} onChange={setComment} />
+      <TextField id="cidr" label={t('firewall.addressOrAlias')} required mono {...form.text('cidr')} />
+      <CheckField id="nomatch" label={t('firewall.except')} {...form.flag('nomatch')} />
+      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -2,6 +2,7 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -62,26 +63,23 @@ export function InterfaceDialog(props: {
   const typeText = useInterfaceType();
   const { node, type, entry, interfaces } = props;
   const [iface, setIface] = useState(() => entry?.iface ?? freeName(type, interfaces));
-  const [entered, setValues] = useState(
-    () =>
-      Object.fromEntries(texts.map((key) => [key, String(entry?.[key] ?? '').trim()])) as Record<
-        TextKey,
-        string
-      >,
-  );
+  const form = useEditForm(nodeNetworkSet, entry && { ...entry, comments: entry.comments?.trim() }, {
+    autostart: !entry,
+  });
+  const entered = Object.fromEntries(texts.map((key) => [key, form.text(key).value])) as Record<
+    TextKey,
+    string
+  >;
   // A name such as `eno1.20` implies the VLAN ID, and the server refuses any other.
   const idInName = type === 'vlan' ? /\.(\d+)$/.exec(iface)?.[1] : undefined;
   const values = idInName && !entry ? { ...entered, 'vlan-id': idInName } : entered;
   const [dhcp, setDhcp] = useState(entry?.method === 'dhcp');
   const [auto6, setAuto6] = useState(entry?.method6 === 'auto');
-  const [aware, setAware] = useState(Boolean(entry?.bridge_vlan_aware));
-  const [autostart, setAutostart] = useState(entry ? Boolean(entry.autostart) : true);
   const others = interfaces.map((other) => other.iface).filter((name) => name !== iface);
   const text = (key: TextKey) => ({
     id: key,
-    name: key,
+    ...form.text(key),
     value: isAutomatic(key) ? '' : values[key],
-    onChange: (value: string) => setValues((before) => ({ ...before, [key]: value })),
   });
   const isAutomatic = (key: TextKey) =>
     (dhcp && /^(cidr|gateway)$/.test(key)) || (auto6 && /^(cidr|gateway)6$/.test(key));
@@ -96,8 +94,8 @@ export function InterfaceDialog(props: {
         : entry?.method6 === 'auto' && !values.cidr6
           ? { method6: 'manual' }
           : {}),
-      ...(type === 'bridge' ? { bridge_vlan_aware: aware } : {}),
-      autostart,
+      ...(type === 'bridge' ? { bridge_vlan_aware: form.flag('bridge_vlan_aware').value } : {}),
+      autostart: form.flag('autostart').value,
     };
     const params = { node, iface, type, ...fields } as unknown as ParamsOf<typeof nodeNetworkCreate>;
     const more = removed.length > 0 ? { delete: removed.join(',') } : {};
@@ -139,8 +137,7 @@ export function InterfaceDialog(props: {
             id="aware"
             label={t('hostNetwork.vlanAware')}
             help={t('hostNetwork.vlanAwareHelp')}
-            value={aware}
-            onChange={setAware}
+            {...form.flag('bridge_vlan_aware')}
           />
         </>
       ) : null}
@@ -208,12 +205,7 @@ export function InterfaceDialog(props: {
       <TextField {...text('gateway6')} label={t('hostNetwork.gateway6')} mono disabled={auto6} />
       <NumberField {...text('mtu')} label="MTU" placeholder="1500" min={1280} max={65_520} />
       <TextField {...text('comments')} label={t('hostNetwork.comment')} />
-      <CheckField
-        id="autostart"
-        label={t('hostNetwork.autostart')}
-        value={autostart}
-        onChange={setAutostart}
-      />
+      <CheckField id="autostart" label={t('hostNetwork.autostart')} {...form.flag('autostart')} />
     </FormDialog>
   );
 }

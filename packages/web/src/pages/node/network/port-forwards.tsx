@@ -14,6 +14,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -106,22 +107,17 @@ function AddDialog({
   onClose: () => void;
 }) {
   const t = useT();
-  const [chosen, setChosen] = useState<string>();
-  const [guestPort, setGuestPort] = useState('22');
-  const [port, setPort] = useState('');
-  const [proto, setProto] = useState('tcp');
-  const vmid = chosen ?? guests[0]?.value ?? '';
+  const form = useEditForm(portForwardAdd, undefined, {
+    vmid: guests[0]?.value ?? '',
+    'guest-port': 22,
+    proto: 'tcp',
+  });
+  const [vmid, guestPort] = [form.text('vmid').value, form.text('guest-port').value];
   const check = (text: string) =>
     /^[1-9]\d*$/.test(text) && Number(text) < 65_536 ? undefined : t('portForward.badPort');
   const save = () =>
     api
-      .call(portForwardAdd, {
-        node,
-        vmid: Number(vmid),
-        'guest-port': Number(guestPort),
-        proto: protocolOf(proto),
-        ...(port.trim() ? { port: Number(port) } : {}),
-      })
+      .call(portForwardAdd, { ...form.values, node, vmid: Number(vmid), 'guest-port': Number(guestPort) })
       .then(refresh);
   return (
     <FormDialog
@@ -131,35 +127,26 @@ function AddDialog({
       onClose={onClose}
       onSubmit={save}
     >
-      <SelectField
-        id="vmid"
-        label={t('portForward.guest')}
-        choices={guests}
-        value={vmid}
-        onChange={setChosen}
-      />
+      <SelectField id="vmid" label={t('portForward.guest')} choices={guests} {...form.text('vmid')} />
       <TextField
         id="guest-port"
         label={t('portForward.guestPort')}
         required
         check={check}
-        value={guestPort}
-        onChange={setGuestPort}
+        {...form.text('guest-port')}
       />
       <TextField
         id="port"
         label={t('portForward.port')}
         help={t('portForward.portHelp')}
         check={check}
-        value={port}
-        onChange={setPort}
+        {...form.text('port')}
       />
       <SelectField
         id="proto"
         label={t('portForward.protocol')}
         choices={['tcp', 'udp'].map((value) => ({ value, label: value.toUpperCase() }))}
-        value={proto}
-        onChange={setProto}
+        {...form.text('proto')}
       />
       <p className="ry-subtle">{t('portForward.exposure')}</p>
     </FormDialog>

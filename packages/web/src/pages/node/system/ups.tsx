@@ -9,6 +9,7 @@ import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Facts } from '../../../components/facts.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -60,10 +61,9 @@ export function UpsDialog(props: {
   onClose: () => void;
 }) {
   const t = useT();
-  // The digest must belong to the values that the form started with.
-  const [{ ups, digest }] = useState(props.present);
+  const form = useEditForm(nodeConfigSet, props.present);
   const [values, setValues] = useState<Record<string, string>>(() => {
-    const result = readPropertyString(upsFields, ups ?? '');
+    const result = readPropertyString(upsFields, form.text('ups').value);
     const saved = { source: '', ...upsDefaults, ...(result.errors ? {} : result.value) };
     return Object.fromEntries(Object.entries(saved).map(([key, value]) => [key, String(value)]));
   });
@@ -73,7 +73,7 @@ export function UpsDialog(props: {
     onChange: (value: string) => setValues({ ...values, [key]: value.trim() }),
   });
   const pairs = Object.entries(values).flatMap(([key, value]) => (value === '' ? [] : `${key}=${value}`));
-  const change = values.source ? { ups: pairs.join(',') } : { delete: 'ups' };
+  const changes = form.changesWith({ ups: values.source ? pairs.join(',') : '' });
   return (
     <FormDialog
       title={t('system.edit', { title: t('system.ups') })}
@@ -82,7 +82,7 @@ export function UpsDialog(props: {
       onClose={props.onClose}
       onSubmit={() =>
         api
-          .call(nodeConfigSet, { node: props.node, ...change, ...(digest ? { digest } : {}) })
+          .call(nodeConfigSet, { ...changes, node: props.node })
           .finally(() => invalidate(nodeConfigGet, nodeUps))
       }
     >
