@@ -17,6 +17,7 @@ import { changeReplicationState } from '../replication/job-state.ts';
 import { isFirstRun, type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
 import { syncReplica } from '../replication/run.ts';
 import { hasReplicableVolumes, replicaContents } from '../replication/source/volumes.ts';
+import { catchUp } from '../transfer/catch-up.ts';
 import { mapName } from './name-mapping.ts';
 import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
 
@@ -96,15 +97,13 @@ export async function updateReplica({ services, guest, replica, task }: Outgoing
 
 /** If a run takes longer than this, another one follows, so that little is left for the migration itself. */
 const catchUpThresholdMs = 3000;
-const maxCatchUpRuns = 4;
 
 /** Updates the replica until few changes are left. */
 export async function catchUpReplica(migration: OutgoingMigration): Promise<void> {
-  for (let runs = 1; runs <= maxCatchUpRuns; runs++) {
-    const begin = performance.now();
+  await catchUp(catchUpThresholdMs, async () => {
     await updateReplica(migration);
-    if (performance.now() - begin < catchUpThresholdMs || !migration.guest.isRunning()) return;
-  }
+    return migration.guest.isRunning();
+  });
 }
 
 /**

@@ -17,6 +17,7 @@ import { shutdownTimeoutOf } from '../../guests/startup-order.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import { usedVolumes } from '../../placement/lxc/volumes.ts';
 import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import { catchUp } from '../../transfer/catch-up.ts';
 import { streamAddressOf } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
@@ -41,7 +42,6 @@ import { type MovingTree, planContainerMigration } from './plan.ts';
  * downtime.
  */
 const resyncThresholdMs = 10_000;
-const maxSyncPasses = 4;
 
 export async function sendContainer(migration: OutgoingMigration): Promise<void> {
   const { services, guest, request, replica, target, task } = migration;
@@ -112,12 +112,12 @@ async function sendWhileRunning(sending: SendContext): Promise<void> {
   const { services, guest, volumes, task } = sending;
   const mounted = volumes.filter(({ key }) => lxcVolumeKeys.some((mount) => mount === key));
   if (mounted.length === 0) return;
-  for (let copies = 1; copies <= maxSyncPasses; copies++) {
+  await catchUp(resyncThresholdMs, async () => {
     const begin = performance.now();
     for (const volume of mounted) {
       const monitor = monitorProcess(services.paths, guest.vmid);
       // The container has exited on its own.
-      if (!monitor) return;
+      if (!monitor) return false;
       const place = { namespace: monitor.pid, folder: stagePath(volume.key) };
       // Flush before syncing. A change made in memory gets its mtime at writeback. Until that writeback,
       // further changes do not update the mtime.
@@ -130,8 +130,8 @@ async function sendWhileRunning(sending: SendContext): Promise<void> {
         'migration.copiedRunning',
       )`copied the files of the running container in ${Math.round(elapsedMs / 1000)} s`,
     );
-    if (elapsedMs < resyncThresholdMs) return;
-  }
+    return true;
+  });
 }
 
 async function sendStopped(sending: SendContext, since: number): Promise<void> {
