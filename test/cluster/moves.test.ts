@@ -12,6 +12,7 @@ import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { backupGate } from '../support/node/backup-gate.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
 
@@ -52,13 +53,6 @@ async function waitForGuestsOn(
   });
 }
 
-/** Waits until the backup of a VM has started. */
-async function waitForBackupStart(at: string, vmid: number): Promise<void> {
-  const config = () => get<{ lock?: string }>(at, `/nodes/${at}/qemu/${vmid}/config`);
-  const isLocked = async () => (await config()).lock === 'backup';
-  await waitFor(isLocked, { timeout: 30, every: 200, what: 'the lock of the backup' });
-}
-
 beforeAll(async () => {
   await lab('up');
   chmodSync(shared, 0o755);
@@ -96,11 +90,12 @@ test("copies a backup to another node's storage and blocks migration until it fi
   }
   const imageOf = (vmid: number) => join(shared, `images/${vmid}/vm-${vmid}-disk-0.raw`);
   await run('dd', ['if=/dev/urandom', `of=${imageOf(1400)}`, 'conv=notrunc', 'bs=1M', 'count=12']);
-  const target = ['--storage', 'backups', '--copy-to', 'away', '--bwlimit', '2000'];
+  const gate = backupGate(shared);
+  const target = ['--storage', 'backups', '--copy-to', 'away', '--script', gate.script];
   const backup = node('pve1').cli(['vzdump', '1400', ...target]);
-  await waitForBackupStart('pve1', 1400);
+  await gate.reached();
   const migrate = ['qm', 'migrate', '1400', 'pve2', '--online', '1'];
-  await expect(node('pve1').cli(migrate)).rejects.toThrow(/locked \(backup\)/);
+  await expect(node('pve1').cli(migrate).finally(gate.open)).rejects.toThrow(/locked \(backup\)/);
   expect(await backup).toContain('Backup job finished successfully');
   const [volid = ''] = /away:backup\S+/.exec(await node('pve2').cli(['pvesm', 'list', 'away'])) ?? [];
   await node('pve2').cli(['qmrestore', volid, '1409', '--storage', 'shared', '--unique', '1']);
@@ -124,12 +119,13 @@ test('HA migrates guests on request, evacuates a node for maintenance and moves 
   await node('pve1').cli(['qm', 'migrate', '1401', 'pve3', '--online', '1']);
   await waitForGuestsOn({ 1400: 'pve1', 1401: 'pve3' });
   // A guest that is being backed up is migrated after the backup finishes.
-  const disk = join(shared, 'images/1401/vm-1401-disk-0.raw');
-  await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=10']);
-  const backup = node('pve3').cli(['vzdump', '1401', '--storage', 'local', '--bwlimit', '1500']);
-  await waitForBackupStart('pve3', 1401);
+  const gate = backupGate(shared);
+  const backup = node('pve3').cli(['vzdump', '1401', '--storage', 'local', '--script', gate.script]);
+  await gate.reached();
   const maintenance = ['ha-manager', 'crm-command', 'node-maintenance'];
-  await node('pve2').cli([...maintenance, 'enable', 'pve3']);
+  await node('pve2')
+    .cli([...maintenance, 'enable', 'pve3'])
+    .finally(gate.open);
   await waitFor(
     async () =>
       (await get<Resource[]>('pve2', '/cluster/resources')).every(

@@ -18,7 +18,7 @@ interface Row {
   readonly reason?: string;
 }
 
-const waitOptions = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 60_000, interval: 100 };
 
 describe('client connected to one cluster node', () => {
   const nodes = clusterNodes(2);

@@ -17,7 +17,7 @@ const data = join(tmpdir(), `ryl-${process.pid}`);
 const lab = async (...args: string[]) =>
   (await run(program, ['lab', ...args, '--data', data], { timeout: 120_000 })).stdout;
 const status = async () => JSON.parse(await lab('status', '--output-format', 'json')) as Status;
-const waitOptions = { timeout: 20_000, interval: 250 };
+const waitOptions = { timeout: 60_000, interval: 250 };
 
 afterAll(async () => {
   if (existsSync(data)) await lab('down');

@@ -115,7 +115,9 @@ test('writes to the replica while the guest runs, and keeps it valid if the migr
         'json',
       ),
     );
-  const upid = (await tasks(first)).find((task) => task.upid.includes('migrate'))?.upid;
+  // Reading the name of the log takes no time, while a command could outlast the migration on a busy machine.
+  const logs = readdirSync(join(first.data, 'log/tasks'), { recursive: true, encoding: 'utf8' });
+  const upid = /UPID:\S+:qmigrate:100:root@pam:/.exec(logs.join(' '))?.[0];
   await first.cli('pvesh', 'delete', `/nodes/pve1/tasks/${upid}`);
   expect(await failed).toBe('failed');
   await vi.waitFor(async () => expect(await tasks(second)).toEqual([]), waitOptions);

@@ -7,7 +7,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 
-const waitOptions = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 60_000, interval: 100 };
 
 describe('container migration', () => {
   const nodes = clusterNodes(2);

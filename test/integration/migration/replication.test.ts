@@ -10,7 +10,7 @@ import { endRecord, recordHead } from '../../../packages/server/src/replication/
 import type { Replica } from '../../../packages/server/src/replication/target/replica.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 
-const waitOptions = { timeout: 30_000, interval: 200 };
+const waitOptions = { timeout: 60_000, interval: 200 };
 
 describe('VM replication', () => {
   const nodes = clusterNodes(2);

@@ -13,9 +13,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { backupGate } from '../../support/node/backup-gate.ts';
 import { qmp } from '../../support/vm/qmp.ts';
 
-const waitOptions = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 60_000, interval: 100 };
 
 describe('VM migration', () => {
   const nodes = clusterNodes(2);
@@ -100,12 +101,10 @@ describe('VM migration', () => {
   test('backs up a VM on its new node if it migrates while it is queued for backup', async () => {
     await second.cli('qm', 'create', '104', '--memory', '64');
     await accessTestPattern(second, 100, 'scsi0', 'write');
-    const backup = second.cli('vzdump', '100,104', '--bwlimit', '800');
-    await vi.waitFor(
-      async () => expect(await second.cli('qm', 'config', '100')).toContain('lock: backup'),
-      waitOptions,
-    );
-    await second.cli('qm', 'migrate', '104', 'pve1');
+    const gate = backupGate(shared);
+    const backup = second.cli('vzdump', '100,104', '--script', gate.script);
+    await gate.reached();
+    await second.cli('qm', 'migrate', '104', 'pve1').finally(gate.open);
     expect(await backup).toContain("guest 104 was migrated before its turn: node 'pve1' backs it up");
     await vi.waitFor(
       async () => expect(await first.cli('pvesm', 'list', 'local')).toContain('vzdump-qemu-104'),

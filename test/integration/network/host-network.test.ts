@@ -31,6 +31,8 @@ const node = '198.51.100.10';
 let machine: NetworkMachine;
 let admin: ApiSession;
 let original: string;
+/** The time of a trial includes loading, so the first test adds what that takes on this machine. */
+let shortTrialSeconds = 5;
 
 beforeAll(async () => {
   machine = await NetworkMachine.create({ ...onePort, packages: ['isc-dhcp-client'] });
@@ -45,7 +47,7 @@ afterAll(async () => {
 const setBridge = (fields: Record<string, string | number>) =>
   admin.call('PUT', `${path}/vmbr0`, { type: 'bridge', ...fields });
 const apply = (more = {}) =>
-  admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': 5, ...more });
+  admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': shortTrialSeconds, ...more });
 const change = () => admin.get<Change>(`${path}/pending-change`);
 /** Appends the state of the trial to a timeout message. */
 const withTrialState = (what: string) => () =>
@@ -87,8 +89,10 @@ test('shows a change as a diff, applies it, and keeps it once confirmed by an un
     '+\taddress 2001:db8::10/64',
   ]);
   expect(problems).toEqual([]);
-  const upid = await apply({ 'revert-after': 30 });
+  const begin = performance.now();
+  const upid = await apply({ 'revert-after': 45 });
   await waitForPhase('waiting');
+  shortTrialSeconds = Math.min(25, 4 + Math.ceil((performance.now() - begin) / 1000));
   expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
   expect(await machine.inside.run('ip', 'address', 'show', 'vmbr0')).toContain('2001:db8::10/64');
   expect(await machine.outside.pings('198.51.100.20')).toBe(true);
@@ -128,7 +132,7 @@ test('reverts the removal of the bridge port even if the daemon is killed', asyn
 
 test('refuses to confirm a change with an unreachable gateway', async () => {
   await setBridge({ gateway: '198.51.100.99' });
-  const upid = await apply({ 'revert-after': 10 });
+  const upid = await apply({ 'revert-after': 45 });
   await waitForPhase('waiting');
   await expect(confirmNetworkChange(admin)).rejects.toThrow(/no longer respond.*198\.51\.100\.99/);
   await admin.call('DELETE', `${path}/pending-change`);
