@@ -64,7 +64,7 @@ const plainTexts: ReadonlySet<string> = new Set([
   ...['dumpdir', 'exclude-path', 'pipe', 'script', 'tmpdir'],
   ...['node-list', 'statusfilter', 'typefilter', 'userfilter'],
   ...['auth-id', 'method', 'path-group', 'search', 'service', 'share'],
-  ...['addresses', 'expire', 'unmet-options', 'unused-options'],
+  ...['addresses', 'expire', 'guest', 'unmet-options', 'unused-options'],
 ]);
 
 /**

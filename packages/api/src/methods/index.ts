@@ -76,6 +76,7 @@ export * from './qemu/qemu-firmware.ts';
 export * from './migration/qemu-migration.ts';
 export * from './qemu/qemu-snapshots.ts';
 export * from './migration/remote-migration.ts';
+export * from './migration/import-assistant.ts';
 export * from './migration/replication.ts';
 export * from './qemu/spice.ts';
 export * from './storage/set-aside.ts';

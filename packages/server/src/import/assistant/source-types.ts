@@ -1,0 +1,5 @@
+/** The implementations of the source types. */
+import type { ImportSourceSettings } from '@ryokan/api/methods/migration/import-assistant.ts';
+import type { SourceType } from './source.ts';
+
+export const sourceTypes: Readonly<Partial<Record<ImportSourceSettings['type'], SourceType>>> = {};

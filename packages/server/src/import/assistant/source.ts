@@ -1,0 +1,167 @@
+/**
+ * The interface between the import assistant and a platform that it imports guests from. It deliberately has no way
+ * to delete a guest or a disk.
+ *
+ * Everything that a source returns is untrusted: the assistant validates it, and alone writes to this node.
+ *
+ * The code of a `RyokanError` decides what happens next. Only 'unavailable', which means a broken or overloaded
+ * connection, is retried. Use 'failed' for a wrong password, so that the account is not locked by retries.
+ */
+import type { ImportSourceSettings } from '@ryokan/api/methods/migration/import-assistant.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
+
+/** A paused guest is 'on'. The assistant never treats 'unknown' as 'off'. */
+export type PowerState = 'on' | 'off' | 'unknown';
+
+export interface SourceGuest {
+  /** Stable and unique within the source, such as a VMID, an object ID or a relative path. */
+  readonly id: string;
+  readonly name: string;
+  readonly type: GuestType;
+  readonly power: PowerState;
+  /** The VMID to keep, if it is free here. */
+  readonly vmid?: number | undefined;
+  readonly host?: string | undefined;
+  /** Total size of the disks in bytes. */
+  readonly size?: number | undefined;
+}
+
+export interface SourceNote {
+  /** 'omitted' names something that does not carry over. A 'blocker' prevents the import. */
+  readonly level: 'info' | 'warning' | 'omitted' | 'blocker';
+  /** Config key or device name. */
+  readonly key?: string | undefined;
+  readonly message: AnyText;
+}
+
+/** A disk, EFI or TPM state, or container volume whose data is copied. */
+export interface SourceVolume {
+  /** Config key, such as `scsi0`, `efidisk0`, `rootfs` or `mp0`. */
+  readonly key: string;
+  /** Name of the storage or datastore at the source, for the storage mapping. */
+  readonly storage: string;
+  /** Size in bytes, or 0 for a container volume without a limit. */
+  readonly size: number;
+  /** Allocated bytes, if known. */
+  readonly used?: number | undefined;
+}
+
+export interface SourceNic {
+  /** Config key, such as `net0`. */
+  readonly key: string;
+  /** Name of the bridge or port group at the source, for the network mapping. */
+  readonly network: string;
+}
+
+export interface GuestDescription extends SourceGuest {
+  /**
+   * The current config in the syntax of Proxmox VE, without snapshots and pending changes. The assistant replaces the
+   * volume ID of each key in `volumes`, so any valid ID will do, and sets the bridge of each key in `nics`. It creates
+   * an `efidisk0`, `tpmstate0` or cloud-init drive anew unless `volumes` has it. It removes whatever refers to the
+   * source host, such as `args`, devices, bind mounts and ISO images, and reports that itself.
+   */
+  readonly config: ConfigProperties;
+  readonly volumes: readonly SourceVolume[];
+  readonly nics: readonly SourceNic[];
+  /** Content of the guest's firewall file. */
+  readonly firewall?: string | undefined;
+  /** The snippets that the config refers to, by their volume ID at the source. */
+  readonly snippets?: readonly { readonly volid: string; readonly content: Buffer }[] | undefined;
+  readonly notes: readonly SourceNote[];
+}
+
+export interface ByteRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The content of a disk as the guest sees it. */
+export interface DiskReader {
+  /** Exact size in bytes. */
+  readonly size: number;
+  /** Changes whenever the content may have changed. A partial copy is resumed only while it is the same. */
+  readonly version: string;
+  /**
+   * Streams exactly the given range, with backpressure. A number stands for that many zero bytes. A buffer has to
+   * stay valid only until the next item is requested. The caller may stop early.
+   */
+  read(range: ByteRange): AsyncIterable<Buffer | number>;
+  /** Returns the sorted ranges that may hold data. Everything else is zeros. */
+  allocatedRanges?(): Promise<readonly ByteRange[]>;
+  /** Returns the SHA-256 of all `size` bytes in hex, computed at the source. */
+  checksum?(): Promise<string>;
+  close(): Promise<void>;
+}
+
+/** A state of all volumes of a guest that does not change while it is read. */
+export interface SourceView {
+  openDisk(key: string): Promise<DiskReader>;
+  /**
+   * Streams one container volume as an uncompressed tar archive, with paths relative to the root of that volume and
+   * numeric owners as the container sees them. Must throw at the end unless the archive is complete.
+   */
+  readFiles?(key: string): AsyncIterable<Buffer>;
+}
+
+export interface ViewRequest {
+  /** Matches `[a-z][a-z0-9]{1,23}`. Name snapshots and mounts after it, so that `releaseView` finds them. */
+  readonly name: string;
+  /** True if the guest may be running. The source throws 'unsupported' if it cannot read the guest that way. */
+  readonly live: boolean;
+}
+
+/** The autostart and HA settings of a guest, in a format of the source's choice. The assistant stores them. */
+export type AutostartState = Readonly<Record<string, string>>;
+
+/** `guest` is always a `SourceGuest.id`. It comes from the user, so the source must validate it. */
+export interface ImportSource {
+  list(): Promise<SourceGuest[]>;
+  describe(guest: string): Promise<GuestDescription>;
+  /** Changes nothing. Returns a blocker for each privilege that the account lacks for a cutover. */
+  checkPermissions(guest: string): Promise<SourceNote[]>;
+  /**
+   * Reads the beginning of a volume without changing anything, and throws if it is unreadable. Returns the speed if
+   * it has read enough to tell, and a note if the volume can be read only after the shutdown.
+   */
+  probe(guest: string, key: string): Promise<{ bytesPerSecond?: number; note?: SourceNote }>;
+  powerState(guest: string): Promise<PowerState>;
+  /** Absent if the source cannot control its guests, as with a folder. The user then confirms that they are off. */
+  readonly control?: SourceControl;
+  openView(guest: string, request: ViewRequest): Promise<SourceView>;
+  /** Removes what `openView` has created under this name, even halfway or in another process. Idempotent. */
+  releaseView(guest: string, name: string): Promise<void>;
+  /** Returns a file of /etc/pve, such as `user.cfg`, or undefined if it does not exist. */
+  readClusterFile?(name: string): Promise<string | undefined>;
+  close(): Promise<void>;
+}
+
+/** All methods are idempotent. */
+export interface SourceControl {
+  readAutostart(guest: string): Promise<AutostartState>;
+  /** Prevents HA and the next boot of the host from starting the guest. */
+  disableAutostart(guest: string): Promise<void>;
+  restoreAutostart(guest: string, state: AutostartState): Promise<void>;
+  /** Requests a clean shutdown and never forces it. The assistant polls `powerState` afterwards. */
+  shutDown(guest: string): Promise<void>;
+  start(guest: string): Promise<void>;
+}
+
+export interface SourceContext {
+  readonly services: GuestServices;
+  /** Aborts every call and stream of the source. */
+  readonly signal: AbortSignal;
+}
+
+/** A type of source. source-types.ts lists them. */
+export interface SourceType {
+  /** For the type `esxi`, `id` is the storage ID and `settings` has only the type. */
+  open(id: string, settings: ImportSourceSettings, context: SourceContext): Promise<ImportSource>;
+  /** Returns the values to pin, without sending credentials. */
+  identify?(
+    settings: Pick<ImportSourceSettings, 'port' | 'ssh-port'> & { readonly server: string },
+    context: SourceContext,
+  ): Promise<Pick<ImportSourceSettings, 'fingerprint' | 'host-key'>>;
+}
