@@ -57,6 +57,8 @@ export const references: Readonly<Record<string, Reference>> = {
   'bulk:vms': { own: '200', foreign: ['100'] },
   pool: { own: 'mine', foreign: ['theirs'] },
   'storage:pool': notOwned,
+  // These methods need privileges on all storages.
+  'san:storage': notOwned,
   'pools:network': { foreign: ['vnet/localnetwork/vmbr8'] },
   // A label of the address, which gives no access to the guest.
   'cluster.sdn.ips:vmid': notOwned,
@@ -235,6 +237,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'administrators of storages; folders are judged in node-folders.test.ts':
     'content-dirs is_mountpoint prune-backups type export share vgname thinpool portal options subdir data-pool ' +
     'namespace datastore bucket endpoint region prefix proxy encryption-key master-pubkey immutable-days monhost keyring blocksize mountpoint on-volume-remove',
+  'the SAN, which administrators of all storages connect':
+    'portals subsysnqn wwid erase no-path-retry overrides',
   'a Ceph pool or file system, for those who may change the whole datacenter':
     'crush_rule erasure-coding target_size fs-name',
   'administrators of the node: its disks, and never one in use':

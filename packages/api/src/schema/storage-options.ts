@@ -41,6 +41,13 @@ function portalProblem(text: string): Text | undefined {
   return isValid ? undefined : notValid(msg('format.portal')`server address with an optional port`);
 }
 
+/** The kernel resolves no names when it reconnects, and a link-local address would need an interface. */
+function nvmePortalProblem(text: string): Text | undefined {
+  const [, ipv6, ipv4 = ''] = /^(?:\[(?!fe[89ab].:)([^\]]+)\]|([^:]+))(?::\d+)?$/i.exec(text) ?? [];
+  const problem = portalProblem(text) ?? (ipv6 ? checkFormat('ipv6', ipv6) : checkFormat('ipv4', ipv4));
+  return problem === undefined ? undefined : notValid(msg('format.ipAddress')`IP address`);
+}
+
 /** Validates a block size such as `16k`. It must be a power of two from 512 bytes to 16 MiB. */
 function blockSizeProblem(text: string): Text | undefined {
   const [, digits, unit = ''] = /^([1-9]\d{0,7})([kKmM]?)$/.exec(text) ?? [];
@@ -56,6 +63,7 @@ const patternCheck =
 
 defineFormat('pve-storage-path', storagePathProblem);
 defineFormat('pve-storage-portal-dns', portalProblem);
+defineFormat('pve-storage-nvme-portal', nvmePortalProblem);
 defineFormat('pve-storage-zfs-blocksize', blockSizeProblem);
 defineFormat('pve-storage-options', patternCheck(/^\S+$/, msg('format.mountOptions')`list of mount options`));
 defineFormat(
@@ -274,6 +282,25 @@ export const storageServerOptions = {
         'Keyring or key of the Ceph user. Stored separately. Default: a new key for the managed cluster, otherwise the one in /etc/ceph.',
     }),
   ),
+  'managed-multipath': Optional(
+    Type.Boolean({
+      default: false,
+      description: 'Create a multipath device for every LUN of the target. Requires multipath-tools.',
+    }),
+  ),
+  portals: Optional(
+    Format('pve-storage-nvme-portal-list', {
+      description: 'Comma-separated IP addresses of the NVMe subsystem. The default port is 4420.',
+    }),
+  ),
+  'fast-io-fail-tmo': Optional(
+    Type.Integer({
+      minimum: -1,
+      maximum: 86_400,
+      default: 120,
+      description: 'Seconds for which I/O waits without a path before it fails; -1: forever.',
+    }),
+  ),
   krbd: Optional(
     Type.Boolean({
       default: false,
@@ -323,7 +350,7 @@ export const storageFixedOptions = {
     Format('pve-volume-id', {
       maxLength: 255,
       description:
-        'Disk of an iSCSI storage with the volume group (LVM). The nodes log in to it first. On an empty disk, the group is created.',
+        'Disk of an iSCSI or NVMe storage with the volume group (LVM). The nodes log in to it first. On an empty disk, the group is created.',
     }),
   ),
   thinpool: Optional(Format('pve-storage-vgname', { description: 'The thin pool in the volume group.' })),
@@ -331,6 +358,13 @@ export const storageFixedOptions = {
   bucket: name('The bucket (S3).'),
   portal: Optional(
     Format('pve-storage-portal-dns', { description: 'iSCSI portal: address with an optional port.' }),
+  ),
+  subsysnqn: Optional(
+    Type.String({
+      pattern: 'nqn\\.[A-Za-z0-9_.:/-]+',
+      maxLength: 223,
+      description: 'NVMe subsystem: `nqn.2014-08.org.example:disks`.',
+    }),
   ),
   target: name('iSCSI target: `iqn.2003-01.org.example:disks`.'),
   path: Optional(

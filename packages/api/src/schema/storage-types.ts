@@ -159,7 +159,15 @@ export const storageTypes = {
     content: ['images'],
     defaultContent: ['images'],
     required: ['portal', 'target'],
-    options: [],
+    options: ['managed-multipath'],
+    shared: true,
+  },
+  nvmeof: {
+    title: 'NVMe/TCP',
+    content: ['images'],
+    defaultContent: ['images'],
+    required: ['portals', 'subsysnqn'],
+    options: ['fast-io-fail-tmo'],
     shared: true,
   },
   iscsidirect: {

@@ -6,7 +6,7 @@
  * - `100/vm-100-disk-0.qcow2`: image in its owner's directory (file-based storages)
  * - `100/base-100-disk-0.qcow2/101/vm-101-disk-0.qcow2`: linked clone, prefixed with its base image
  * - `vm-100-disk-0`, `base-100-disk-0/vm-101-disk-0`: the same on storages with flat names (LVM, ZFS, RBD)
- * - `lun1`, `0.0.1.scsi-3600140…`: LUN of an iSCSI target, which no guest owns
+ * - `lun1`, `0.0.1.scsi-3600140…`, `nvme-uuid.…`: LUN of a SAN, which no guest owns
  * - `iso/x.iso`, `vztmpl/x.tar.zst`, `backup/vzdump-…`, `snippets/x.yaml`, `import/x.qcow2`: plain files
  * - `backup/vm/100/2026-01-31T23:59:59Z`: deduplicated backup, with the time in UTC
  *
@@ -159,10 +159,11 @@ export function tryParseVolumeName(name: string): VolumeName | undefined {
 }
 
 /**
- * Matches `lun1` and `0.0.1.scsi-3600140…`. The second form consists of the SCSI channel, target ID and LUN,
+ * Matches `lun1`, `nvme-WWID` and `0.0.1.scsi-3600140…`. The last form consists of the SCSI channel, target ID and LUN,
  * followed by the disk's persistent device name.
  */
-const lunPattern = /^(?:lun\d{1,5}|\d{1,5}\.\d{1,5}\.\d{1,5}\.[A-Za-z0-9][A-Za-z0-9_.:+=-]{0,200})$/;
+const lunPattern =
+  /^(?:lun\d{1,5}|(?:\d{1,5}\.\d{1,5}\.\d{1,5}\.|nvme-)[A-Za-z0-9][A-Za-z0-9_.:+=-]{0,200})$/;
 
 /** Formats the volume name of an image. This is the inverse of `parseVolumeName`. */
 export function formatImageName(image: ImageLocation, base?: ImageLocation): string {

@@ -122,6 +122,26 @@ export const scanIscsi = defineMethod({
   },
 });
 
+export const scanNvme = defineMethod({
+  id: 'nodes.scan.nvmeof',
+  verb: 'GET',
+  path: `${base}/nvmeof`,
+  description: 'Subsystems of an NVMe over TCP portal.',
+  params: Type.Object({
+    node: Node(),
+    portal: Format('pve-storage-portal-dns', { description: 'Address with an optional port.' }),
+  }),
+  returns: Type.Array(
+    Type.Object({
+      subsysnqn: Type.String(),
+      portals: Type.String({ description: 'Comma-separated portals of the subsystem.' }),
+    }),
+  ),
+  permission: allocatePermission,
+  proxyTo: 'node',
+  cli: { command: 'pvesm scan nvmeof', args: ['portal'], columns: ['subsysnqn', 'portals'] },
+});
+
 export const scanLvm = defineMethod({
   id: 'nodes.scan.lvm',
   verb: 'GET',
