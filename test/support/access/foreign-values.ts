@@ -218,6 +218,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'api-path-prefix organization token otel-headers otel-path otel-resource-attributes',
   'a batch of root@pam, whose commands are authorized one by one': 'commands',
   'root@pam creates OSDs': 'db_dev wal_dev crush-device-class',
+  'root@pam adopts guests and imports settings': 'hosts-are-off only',
   'root@pam runs the self-test': 'checks presets storages',
   'root@pam enters whole documents': 'config',
   'root@pam sends volumes as streams': 'snapshot base host',

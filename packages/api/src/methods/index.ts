@@ -44,6 +44,7 @@ export * from './ha/ha-status.ts';
 export * from './lxc/lxc.ts';
 export * from './lxc/lxc-consoles.ts';
 export * from './lxc/lxc-copy.ts';
+export * from './migration/adoption.ts';
 export * from './migration/lxc-migration.ts';
 export * from './lxc/lxc-snapshots.ts';
 export * from './lxc/lxc-volumes.ts';

@@ -122,6 +122,7 @@ export const frame = {
   'task.cephdestroymds': 'Ceph metadata server {{id}} – Destroy',
   'task.diskinit': '{{id}} – Initialize disk',
   'task.imgreclaim': '{{id}} – Reclaim space',
+  'task.guestadopt': 'Adopt guests',
   'task.imgrecover': '{{id}} – Add set-aside volume',
   'task.lvmcreate': '{{id}} – Create volume group',
   'task.lvmremove': '{{id}} – Remove volume group',
