@@ -36,7 +36,7 @@ export async function readAddressTables(host: NatHost): Promise<AddressTables> {
 
 /** Returns the most likely address first. A stopped guest has only its static addresses. */
 export async function findGuestAddresses(
-  services: Pick<GuestServices, 'store' | 'paths'>,
+  services: Pick<GuestServices, 'store' | 'paths' | 'log'>,
   vmid: number,
 ): Promise<GuestAddress[]> {
   const guest = loadGuest(services, vmid);
@@ -52,8 +52,7 @@ export async function findGuestAddresses(
   for (const { bridge } of devices) if (bridge && !leases.has(bridge)) leases.set(bridge, allocated);
   const known = addressesIn({ ...tables, leases }, devices);
   if (known.some(({ address }) => !address.includes(':'))) return known;
-  // The other sources remain useful if nft fails.
-  const senders = (await arpSenders().catch(() => undefined)) ?? [];
+  const senders = (await arpSenders(services.log)) ?? [];
   const seen = devices.flatMap(({ key, bridge, mac }): GuestAddress[] => {
     const ports = (['tap', 'veth'] as const).map((kind) =>
       portName(kind, vmid, Number(key.slice('net'.length))),
@@ -79,7 +78,7 @@ export async function watchGuestAddresses(
       bridge !== undefined && bridge !== nat && isBridge(bridge) && addresses.length === 0,
   );
   if (!isNeeded) return;
-  await recordArpSenders().catch((error: unknown) =>
+  await recordArpSenders(services.log).catch((error: unknown) =>
     services.log.warn({ err: error, vmid }, 'the ARP requests of guests are not recorded'),
   );
 }

@@ -95,8 +95,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
     async run({ iface = 'vmbr0', cidr }, task) {
       const request = { name: iface, ...(cidr === undefined ? {} : { cidr }) };
-      const { bridge } = await withNatLock(services, () => createNatBridge(services, request, task));
-      task.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
+      await withNatLock(services, () => createNatBridge(services, request, task));
     },
   });
   table.onTask(nodeNatBridgeRemove, {
