@@ -10,7 +10,7 @@ import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
 import { complete } from './completion.ts';
 import { commandNames, expandAbbreviations, unknownCommand } from './discovery/command-names.ts';
 import { helpTopic, isHelp, showHelp } from './discovery/show-help.ts';
-import { errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
+import { ApiError, errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
 import { synopsis } from './help.ts';
 import { type LocalCommand, specOf } from './local-command.ts';
 import type { CliMethod } from './manifest.ts';
@@ -123,10 +123,24 @@ async function runCommand(
   const parsed = parseArguments(found.spec, argv);
   if (parsed.options.help === '1') return showHelp(system, group, found.spec.words.split(' ').slice(1), true);
   const session = openSession(system, parsed, !borderlessGroups.has(group) && found.local?.plain !== true);
-  if (found.method) return runMethod(session, found.method, parsed);
-  if (!found.local) throw new Error(`command '${found.spec.words}' has nothing to run`);
-  assertRequiredParams(found.spec, parsed);
-  return found.local.run(session, parsed);
+  try {
+    if (found.method) return await runMethod(session, found.method, parsed);
+    if (!found.local) throw new Error(`command '${found.spec.words}' has nothing to run`);
+    assertRequiredParams(found.spec, parsed);
+    return await found.local.run(session, parsed);
+  } catch (error) {
+    throw withDisplayNameHint(error, found.spec, parsed);
+  }
+}
+
+/** Points to `--display-name` if the API has refused a guest name with characters outside ASCII. */
+function withDisplayNameHint(error: unknown, spec: CommandSpec, { params }: ParsedArguments): unknown {
+  if (!(error instanceof ApiError) || !('display-name' in spec.params)) return error;
+  const { status, message, errors } = error;
+  const key = ['name', 'hostname'].find((name) => name in errors && /\P{ASCII}/u.test(String(params[name])));
+  if (key === undefined) return error;
+  const hint = 'Use a host name such as web-1 here, and --display-name for a name in any language.';
+  return new ApiError(status, message, { ...errors, [key]: `${errors[key]?.trimEnd()}\n${hint}` });
 }
 
 function openSession(system: System, parsed: ParsedArguments, border: boolean): Session {

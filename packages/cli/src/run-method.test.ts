@@ -1,3 +1,4 @@
+import { quotaSet } from '@ryokan/api/methods/access/quotas.ts';
 import { recoveryKeyCreate } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { cephSetupPlan } from '@ryokan/api/methods/ceph/setup.ts';
 import { sdnDryRun } from '@ryokan/api/methods/sdn/apply.ts';
@@ -47,4 +48,20 @@ it.each([
     stdoutIsTerminal,
   });
   expect(out.includes('NEW-KEY')).toBe(isCreated);
+});
+
+it.each<[string, number[]]>([
+  ['2027-03-31', [new Date(2027, 2, 31, 23, 59, 59).getTime() / 1000]],
+  ['2027-03-31 18:00', [new Date(2027, 2, 31, 18).getTime() / 1000]],
+  ['1000', [1000]],
+  ['2027-02-30', []],
+  ['30d', []],
+])('pveum quota set --end %s sends %j', async (end, expected) => {
+  daemon.handle = () => ({ body: { data: null } });
+  const { code } = await runTest(['pveum', 'quota', 'set', 'a', '--end', end], {
+    socket: daemon.socket,
+    manifest: () => buildCliManifest([quotaSet], '1.0').manifest,
+  });
+  expect(daemon.received.map(({ params }) => Number(params.get('end')))).toEqual(expected);
+  expect(code).toBe(expected.length > 0 ? 0 : 2);
 });

@@ -1,5 +1,6 @@
 /** Calls an API method with the parsed parameters and prints the response. */
 import { resolve } from 'node:path';
+import { parseLocalTime } from '@ryokan/api/methods/node/local-time.ts';
 import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
@@ -105,6 +106,8 @@ export async function readParams(
     if (typeof value === 'string' && !['', '-'].includes(value) && !/^[^/]+:/.test(value))
       params[name] = resolve(value);
   }
+  if (['pveum quota set', 'pveum pool provision'].includes(spec.words) && typeof params.end === 'string')
+    params.end = readEndDate(spec, params.end);
   const keys = params.sshkeys;
   // The API expects percent-encoded keys, but users pass the path of a key file.
   if (typeof keys === 'string' && spec.params.sshkeys?.format === 'urlencoded') {
@@ -118,6 +121,15 @@ export async function readParams(
     if (typeof value === 'string') params[name] = readKey(session, spec, name, value);
   }
   return params;
+}
+
+/** Returns seconds since the epoch. A date without a time includes that whole day. */
+function readEndDate({ words }: CommandSpec, text: string): string {
+  if (/^\d+$/.test(text)) return text;
+  const seconds = parseLocalTime(text.includes(':') ? text : `${text} 23:59:59`);
+  if (seconds === undefined)
+    throw new UsageError(`--end: '${text}' is not a date such as 2027-03-31 or '2027-03-31 18:00'`, words);
+  return String(seconds);
 }
 
 const pathParams: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,7 @@
-/** Text output of `ryokan network status`. */
+/** Text output of `ryokan network status` and of the firewall status of a guest. */
+
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import type { Presenter } from './presenters.ts';
 import { isRecord } from './render.ts';
 import { printable } from './width.ts';
@@ -31,3 +34,24 @@ function trialLines(trial: unknown): string[] {
     .map(({ target }) => `  ${cellText(target)} does not respond\n`);
   return [`A change is on trial for another ${cellText(trial.remaining)} s: ${last}\n`, ...unreachable];
 }
+
+export const firewallStatus: Presenter = (data) => {
+  if (!isRecord(data)) return undefined;
+  const { datacenter, guest, enforcement, cards, problems, notes } = data as ResultOf<
+    typeof guestFirewall.status
+  >;
+  const lines = [`datacenter: ${datacenter}`, `guest: ${guest}`, `cards: ${cards.join(', ') || 'none'}`];
+  if (enforcement) {
+    const { state, devices, policy_in, policy_out, affected } = enforcement;
+    lines.unshift(`state: ${state}`);
+    lines.push(...devices.map((device) => `${device.name}: ${device.state}`));
+    lines.push(`policy_in: ${policy_in}`, `policy_out: ${policy_out}`);
+    const others = [
+      ...(affected?.nodes ?? []).map((node) => `node ${node}`),
+      ...(affected?.guests ?? []).map((vmid) => `guest ${vmid}`),
+    ];
+    if (others.length > 0) lines.push(`note: the datacenter firewall would also filter ${others.join(', ')}`);
+  }
+  lines.push(...problems.map((text) => `problem: ${text}`), ...notes.map((text) => `note: ${text}`));
+  return lines.map((line) => `${printable(line)}\n`).join('');
+};

@@ -19,3 +19,23 @@ it.each([
   const context = { session: { output: {} } } as PresenterContext;
   expect(presenterOf(command)?.(data, context)).toBe(`status: ${state}\n`);
 });
+
+it.each(['qm', 'pct'])('%s firewall status prints lines instead of JSON', (program) => {
+  const devices = [{ name: 'net0', state: 'off' }];
+  const enforcement = { state: 'inactive', devices, policy_in: 'DROP', policy_out: 'ACCEPT' };
+  const data = { datacenter: 1, guest: 0, enforcement, cards: [], problems: ['no alias'], notes: [] };
+  expect(presenterOf(`${program} firewall status`)?.(data, {} as PresenterContext)).toBe(
+    'state: inactive\ndatacenter: 1\nguest: 0\ncards: none\nnet0: off\npolicy_in: DROP\npolicy_out: ACCEPT\nproblem: no alias\n',
+  );
+});
+
+it('pveum quota list prints a row for each limit, and the end as a date', () => {
+  const data = [
+    { poolid: 'a', limits: { disk: 9 }, used: { disk: 2.5 }, left: { disk: 6.5 } },
+    { poolid: 'b', limits: {}, used: {}, left: {}, 'effective-end': new Date(2027, 2, 31).getTime() / 1000 },
+  ];
+  const context = { session: { output: { human: true } } } as PresenterContext;
+  expect(presenterOf('pveum quota list')?.(data, context)).toMatch(
+    /a +disk \(GiB\) +2.5 +9 +6.5\s+b +2027-03-31/,
+  );
+});

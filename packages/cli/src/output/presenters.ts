@@ -8,7 +8,8 @@ import type { CliMethod } from '../manifest.ts';
 import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
 import { cleanableList } from './cleanup-presenter.ts';
-import { networkStatus } from './network-presenters.ts';
+import { firewallStatus, networkStatus } from './network-presenters.ts';
+import { quotaTable } from './quota-presenter.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
 import { scriptPresenters } from './script-presenters.ts';
@@ -263,6 +264,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'qm pending': pendingLines,
   'qm cloudinit pending': pendingLines,
   'qm status': guestStatus,
+  'qm firewall status': firewallStatus,
   'qm listsnapshot': snapshotTree,
   'qm guest exec-status': asJson,
   'qm guest passwd': agentResponse,
@@ -270,6 +272,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pct config': configLines,
   'pct pending': pendingLines,
   'pct status': guestStatus,
+  'pct firewall status': firewallStatus,
   'pct listsnapshot': snapshotTree,
   'pvesm status': plainList(storageColumns, (row) => text(row.storage)),
   'pvesm list': plainList(volumeColumns, (row) => text(row.volid)),
@@ -293,6 +296,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'ryokan sdn diff': sdnDiff,
   'ryokan sdn status': sdnStatus,
   'pveum user permissions': permissionTable,
+  'pveum quota list': quotaTable,
   'pveum why': explanation,
 };
 

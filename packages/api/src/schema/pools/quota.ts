@@ -22,7 +22,7 @@ export const quotaEnd = Type.Optional(
     minimum: 1,
     maximum: 253_402_300_799,
     description:
-      'End date in seconds since the epoch. Guests are then shut down and cannot start. Nothing is deleted.',
+      'End date in seconds since the epoch; pveum also accepts a date such as 2027-03-31. Guests are then shut down and cannot start. Nothing is deleted.',
   }),
 );
 

@@ -3,8 +3,8 @@ import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { LaunchedGuest, launchOptions } from '@ryokan/api/methods/guests/launch.ts';
-import type { ParsedArguments } from '../../arguments.ts';
-import { exitCode, LocalError } from '../../errors.ts';
+import type { ParamValues, ParsedArguments } from '../../arguments.ts';
+import { ApiError, exitCode, LocalError } from '../../errors.ts';
 import { type LocalCommand, singleParam, specOf } from '../../local-command.ts';
 import { machineReadableText } from '../../output/render.ts';
 import { readParams } from '../../run-method.ts';
@@ -21,6 +21,7 @@ const launchPath = (session: Session, parsed: ParsedArguments): string =>
 async function defaultLogin(
   { system, api }: Session,
   note: (text: string) => void,
+  beforeNewKey: () => Promise<void>,
 ): Promise<{ keys: string[]; ssh: string }> {
   const { HOME = '/root', SUDO_USER } = system.env;
   const account = system
@@ -37,10 +38,18 @@ async function defaultLogin(
   if (keys.length > 0) return { keys, ssh: 'ssh' };
   const path = `${HOME}/.ssh/ryokan`;
   if (system.readText(`${path}.pub`) === undefined) {
+    await beforeNewKey();
     await generateKey(path);
     note(`You have no SSH key, so ${path} was created.\n`);
   }
   return { keys: [path].flatMap(publicKey), ssh: `${SUDO_USER ? 'sudo ' : ''}ssh -i ${path}` };
+}
+
+/** Rejects if the launch would be refused for another reason than the missing key. */
+async function assertLaunchable({ api }: Session, path: string, params: ParamValues): Promise<void> {
+  await api.call('POST', path, { ...params, 'dry-run': '1' }).catch((error: unknown) => {
+    if (!(error instanceof ApiError && 'ssh-public-keys' in error.errors)) throw error;
+  });
 }
 
 async function generateKey(path: string): Promise<void> {
@@ -114,9 +123,11 @@ const launch: LocalCommand = {
       ...params
     } = await readParams(session, specOf(session.manifest, launch), parsed);
     const note = output.quiet ? () => {} : system.err;
-    const login = params['ssh-public-keys'] === undefined ? await defaultLogin(session, note) : undefined;
-    if (login) params['ssh-public-keys'] = [...new Set(login.keys)].join('\n');
     const path = launchPath(session, parsed);
+    const check = () => assertLaunchable(session, path, params);
+    const login =
+      params['ssh-public-keys'] === undefined ? await defaultLogin(session, note, check) : undefined;
+    if (login) params['ssh-public-keys'] = [...new Set(login.keys)].join('\n');
     const upid = String((await session.api.call('POST', path, params)).data);
     if (session.rawOptions.detach === '1') {
       system.out(`${upid}\n`);
