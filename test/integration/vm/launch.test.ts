@@ -56,6 +56,7 @@ test('creates a key, the NAT bridge and linked clones with one command', async (
   const words = 'launch debian-13 web --count 2 --memory 64 --disk 1 --timeout 0 --forward-ssh'.split(' ');
   const { stdout, stderr } = await run(join(projectRoot, 'ryokan'), words, { env, timeout: 300_000 });
   expect(stderr).toContain('.ssh/ryokan was created');
+  expect(stderr.match(/DHCP range/g)).toHaveLength(1);
   expect(stdout).toMatch(/# web-2, also at port \d+/);
   expect(await config(101)).toMatchObject({
     name: 'web-2',
@@ -125,6 +126,15 @@ test('finds an address that the guest has used only with other hosts of the LAN'
   expect(await result()).toMatchObject([{ state: 'running', command: 'ssh root@192.0.2.7' }]);
 });
 
+test('reports that no port is forwarded to a guest outside the NAT bridge', async () => {
+  const params = { ...request, image: busyboxTemplate, bridge: 'vmbr5', 'forward-ssh': 1 };
+  const { log } = await lab.admin.waitForTask(
+    String(await lab.admin.call('POST', at('/launch'), params)),
+    300,
+  );
+  expect(log.join()).toContain("no port is forwarded to 'box'");
+});
+
 test('gives a member a container that can reboot at its quota and stops at the end date', async () => {
   const { admin, node } = lab;
   await lab.create(310, { unprivileged: 1, ostype: 'alpine', memory: 64 });
@@ -147,4 +157,25 @@ test('gives a member a container that can reboot at its quota and stops at the e
     .poll(() => lab.status(vmid), { timeout: 60_000, interval: 1000 })
     .toMatchObject({ status: 'stopped' });
   await expect(lab.power(vmid, 'start')).rejects.toThrow('end date');
+});
+
+test('adds a key that was saved after the class setup, but not to a running container', async () => {
+  const { admin } = lab;
+  await admin.call('POST', '/access/groups', { groupid: 'late' });
+  await admin.call('POST', '/access/users', { userid: 'ann@pve', groups: 'late' });
+  const provision = () =>
+    admin.run('POST', '/cluster/member-pools', { poolid: 'late', group: 'late', templates: '310' }, 300);
+  await provision();
+  const [pool] = await admin.get<{ members: { vmid: number }[] }[]>('/pools', { poolid: 'late/ann' });
+  const vmid = pool?.members[0]?.vmid ?? 0;
+  await lab.power(vmid, 'start');
+  await lab.inside(vmid, 'echo used >/etc/machine-id');
+  await admin.call('POST', '/access/users/ann@pve/ssh-keys', { 'ssh-public-keys': key });
+  await expect(provision()).rejects.toThrow('while it is running');
+  await lab.power(vmid, 'stop');
+  await provision();
+  await lab.power(vmid, 'start');
+  expect(
+    await lab.inside(vmid, 'read id </etc/machine-id; read key </root/.ssh/authorized_keys; echo $id $key'),
+  ).toBe(`used ${key}`);
 });

@@ -91,3 +91,14 @@ function typeOfKey(key: string): string {
     return '';
   }
 }
+
+/** Adds `keys` to the URL-encoded option `sshkeys` of a VM. Returns undefined if the option has all of them. */
+export function mergeSshKeys(option: string | undefined, keys: readonly string[]): string | undefined {
+  const present = new Set(
+    decodeURIComponent(option ?? '')
+      .split('\n')
+      .filter(Boolean),
+  );
+  const merged = new Set([...present, ...keys]);
+  return merged.size > present.size ? encodeURIComponent([...merged].join('\n')) : undefined;
+}

@@ -1,13 +1,13 @@
-/** Creates one guest of a launch, ready to be started. */
-import { textOf } from '@ryokan/api/errors.ts';
+/** Creates one guest of a launch or a class. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcConfigSet, lxcCreate, lxcDestroy, lxcResize } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuConfigSetAsync, qemuDestroy, qemuResize } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { RawParams } from '@ryokan/api/validate.ts';
-import { isLinkable } from '../guests/core/copy/clone.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { lockOf } from '../guests/core/guest-store.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
@@ -59,30 +59,51 @@ export function createFromArchive(
   });
 }
 
+interface CloneRequest {
+  readonly template: Guest;
+  readonly pool: string | undefined;
+  readonly storage?: string | undefined;
+  readonly full?: boolean | undefined;
+  /** True for a cached image, which every user may clone. */
+  readonly isPublic?: boolean;
+}
+
+/** Creates a linked clone if possible. The steps of `task` must run on the template's node. */
 export async function createFromTemplate(
   services: GuestServices,
-  plan: LaunchPlan,
-  template: number,
-  { vmid, name, displayName }: NewGuest,
+  { template, pool, storage, full, isPublic }: CloneRequest,
+  { vmid, name }: NewGuest,
   task: LaunchTask,
 ): Promise<void> {
-  const { clone, nameKey, destroy } = methods[plan.offer.type];
-  const isFree = () => lockOf(services, template) !== 'backup';
-  if (!isFree()) task.log(msg('launch.waitingForBackup')`waiting for the backup of template ${template}`);
+  const { clone, nameKey } = methods[template.driver.type];
+  const isFree = () => lockOf(services, template.vmid) !== 'backup';
+  if (!isFree())
+    task.log(msg('launch.waitingForBackup')`waiting for the backup of template ${template.vmid}`);
   await waitUntil(isFree, { intervalMs: 1000, signal: task.signal });
-  const full = await needsFullClone(services, plan, loadGuest(services, template));
-  await task.step(
-    clone,
-    {
-      vmid: template,
-      newid: vmid,
-      [nameKey]: name,
-      pool: plan.pool,
-      full,
-      storage: full ? plan.storage : undefined,
-    },
-    { publicTemplate: plan.offer.source.kind === 'cloud' ? template : undefined },
-  );
+  const send = (kind: RawParams) =>
+    task.step(
+      clone,
+      { vmid: template.vmid, newid: vmid, [nameKey]: name, pool, ...kind },
+      { publicTemplate: isPublic ? template.vmid : undefined },
+    );
+  const changesStorage =
+    storage !== undefined && template.disks().some(({ volid }) => parseVolumeId(volid).storage !== storage);
+  if (full || changesStorage) return send({ full: true, storage });
+  // Only the template's node can tell whether its volumes support linked clones.
+  await send({ full: false }).catch((error: unknown) => {
+    if (error instanceof RyokanError && error.code === 'unsupported') return send({ full: true, storage });
+    throw error;
+  });
+}
+
+/** Gives a new clone the size, network and login of the launch, and removes the clone if that fails. */
+export async function configureClone(
+  services: GuestServices,
+  plan: LaunchPlan,
+  { vmid, displayName }: NewGuest,
+  task: LaunchTask,
+): Promise<void> {
+  const { destroy } = methods[plan.offer.type];
   try {
     await configure(services, plan, loadGuest(services, vmid), displayName, task);
   } catch (error) {
@@ -97,19 +118,6 @@ export async function createFromTemplate(
       );
     throw error;
   }
-}
-
-async function needsFullClone(
-  services: GuestServices,
-  { request, storage }: LaunchPlan,
-  template: Guest,
-): Promise<boolean> {
-  for (const disk of template.disks()) {
-    const own = parseVolumeId(disk.volid).storage;
-    if (own !== (storage ?? own)) return true;
-    if (!(await isLinkable(services, template.driver, disk))) return true;
-  }
-  return request.full === true;
 }
 
 async function configure(
@@ -130,7 +138,12 @@ async function configure(
   if (Object.values(values).some((value) => value !== undefined))
     await task.step(methods[type].set, { vmid, ...values });
   if (type === 'lxc' && plan.setsLogin)
-    await setContainerLogin(services, vmid, { sshKeys: plan.keys, password: plan.request.password }, task);
+    await setContainerLogin(
+      services,
+      vmid,
+      { sshKeys: plan.keys, password: plan.request.password, origin: 'new' },
+      task,
+    );
   const disks = guest.disks();
   const order = ['rootfs', ...(guest.config.properties.boot?.split(/[=;,]/) ?? [])];
   const [disk = disks[0]] = order.flatMap((key) => disks.filter((candidate) => candidate.key === key));
@@ -141,13 +154,10 @@ async function configure(
 function vmValues(plan: LaunchPlan, { config: { properties } }: Guest): RawParams {
   const { source } = plan.offer;
   const image = source.kind === 'cloud' ? source.image : undefined;
-  const keys = new Set(
-    `${decodeURIComponent(properties.sshkeys ?? '')}\n${plan.keys ?? ''}`.split('\n').filter(Boolean),
-  );
   const login = {
     ciuser: plan.request.user ?? image?.user,
     cipassword: plan.request.password,
-    sshkeys: plan.keys && encodeURIComponent([...keys].join('\n')),
+    sshkeys: plan.keys && mergeSshKeys(properties.sshkeys, plan.keys.split('\n')),
     ipconfig0: properties.ipconfig0 ?? 'ip=dhcp',
   };
   return {

@@ -13,7 +13,7 @@ import { watchGuestAddresses } from '../guests/network/addresses.ts';
 import { addPortForward } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { natBridge } from '../network/nat-bridge.ts';
-import { createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
+import { configureClone, createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
 import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
 import { recordLaunchedGuest, sshPort } from './results.ts';
@@ -72,7 +72,16 @@ async function prepareSource(
   const place = { storage: plan.storage ?? '', refresh: plan.request.refresh === true };
   const template =
     source.kind === 'template' ? source.vmid : await ensureImageTemplate(services, source.image, place, task);
-  return (guest) => createFromTemplate(services, plan, template, guest, task);
+  const clone = {
+    pool: plan.pool,
+    storage: plan.storage,
+    full: plan.request.full,
+    isPublic: source.kind === 'cloud',
+  };
+  return async (guest) => {
+    await createFromTemplate(services, { ...clone, template: loadGuest(services, template) }, guest, task);
+    await configureClone(services, plan, guest, task);
+  };
 }
 
 async function downloadArchive(

@@ -13,6 +13,6 @@ export interface StepOptions {
 }
 
 export interface LaunchTask extends TaskContext {
-  /** Runs a method of this node with the permissions of the task's user. A step that fails is rolled back. */
+  /** Runs a method on the new guest's node with the permissions of the task's user. A step that fails is rolled back. */
   step(method: Method, params: RawParams, options?: StepOptions): Promise<void>;
 }

@@ -22,6 +22,8 @@ export const quotaDocuments = {
         owner: Optional(Type.String()),
         /** The VMID of the owner's clone of each template. */
         clones: Optional(Type.Record(Type.String(), Type.Number())),
+        /** The clones that have received the owner's SSH keys. */
+        clonesWithKeys: Optional(Type.Array(Type.Number())),
       }),
     ),
     onDamage: 'refuse',

@@ -4,9 +4,10 @@ import { readUserConfig } from '../../access/access-documents.ts';
 import { changeAcl } from '../../access/acl.ts';
 import { privilegesOnPath } from '../../access/permissions.ts';
 import { addToPool, createPool } from '../../access/pools.ts';
+import { addSshKeys } from '../../access/ssh-keys.ts';
 import { ClusterClient, type Transport } from '../../cluster/rpc/cluster-client.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { registerGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { claimGuest, registerGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import { readQuotas, updateQuota } from '../../guests/core/quota/quotas.ts';
 import { withGuestHooks } from '../../guests/transaction-hooks.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
@@ -23,6 +24,7 @@ async function setUp(users: readonly string[]) {
     'template: 1\nnet0: virtio,bridge=vmbr0,tag=5\nscsi0: local:900/base-900-disk-0.raw,size=1G\n';
   await registerGuest(store, 'qemu', 'pve1', 900, template, root);
   const failingPools = new Set<string>();
+  const api = { refusesKeys: false, linksClones: true, sentKeys: [] as string[] };
   const transport: Transport = async (node, { path, params }) => {
     const values = new Map(Object.entries(params ?? {}));
     const value = (name: string) => String(values.get(name) ?? '');
@@ -33,10 +35,16 @@ async function setUp(users: readonly string[]) {
       const flags = { propagate: value('propagate') !== 'false', remove: value('delete') === 'true' };
       return changeAcl(store, { path: value('path'), roles: list('roles'), ...subjects, ...flags }, root);
     }
+    if (path.endsWith('/config')) {
+      if (api.refusesKeys) throw new RyokanError('locked', 'the VM is locked');
+      return api.sentKeys.push(decodeURIComponent(value('sshkeys')));
+    }
     if (!path.endsWith('/clone')) return { status: 'stopped', exitstatus: 'OK' };
     const [vmid, pool] = [Number(value('newid')), value('pool')];
+    if (!api.linksClones && value('full') !== 'true')
+      throw new RyokanError('unsupported', 'no linked clones');
     if (failingPools.has(pool)) throw new RyokanError('no-space', 'the storage is full');
-    await registerGuest(store, 'qemu', node, vmid, 'cores: 1\n', root, { pool });
+    await registerGuest(store, 'qemu', node, vmid, 'sshkeys: teacher\n', root, { pool });
     await addToPool(store, pool, vmid, root);
     return 'UPID:pve1:00000001:00000001:00000001:qmclone:900:root@pam:';
   };
@@ -49,7 +57,7 @@ async function setUp(users: readonly string[]) {
   const privileges = (user: string, path: string) => [
     ...privilegesOnPath(readUserConfig(store), user, path).set,
   ];
-  return { store, run, privileges, failingPools };
+  return { store, run, privileges, failingPools, api };
 }
 
 const first = { group: 'students', templates: '900', guests: 2 };
@@ -94,4 +102,33 @@ test('lets members use the storage and only the VLAN of the template', async () 
   expect(privileges('ann@pve', '/storage/local')).toContain('Datastore.AllocateSpace');
   expect(privileges('ann@pve', '/sdn/zones/localnetwork/vmbr0/5')).toContain('SDN.Use');
   expect(privileges('ann@pve', '/sdn/zones/localnetwork/vmbr0')).toEqual([]);
+});
+
+test('creates a full clone if the storage has no linked clones', async () => {
+  const { store, run, api } = await setUp(['ann@pve']);
+  api.linksClones = false;
+  await run(first);
+  expect(usedVmids(store).has(100)).toBe(true);
+});
+
+test('retries the SSH keys until the clone has received them, and keeps its other keys', async () => {
+  const { store, run, api } = await setUp(['ann@pve']);
+  const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl ann';
+  await addSshKeys(store, 'ann@pve', key, 'ann@pve');
+  api.refusesKeys = true;
+  await expect(run(first)).rejects.toThrow('1 of 1 pools');
+  api.refusesKeys = false;
+  await run({});
+  await run({});
+  expect(api.sentKeys).toEqual([`teacher\n${key}`]);
+});
+
+test('reports the unfinished clone of an earlier run, and creates no second one', async () => {
+  const { store, run, failingPools } = await setUp(['ann@pve']);
+  failingPools.add('class/ann');
+  await expect(run(first)).rejects.toThrow('1 of 1 pools');
+  failingPools.clear();
+  await claimGuest(store, 'qemu', 'pve1', 100, root, 'clone', 'class/ann');
+  await expect(run({})).rejects.toThrow('1 of 1 pools');
+  expect([...usedVmids(store)].sort()).toEqual([100, 900]);
 });

@@ -1,10 +1,9 @@
 /** Clones templates for the members of a group, and lets the members clone them. */
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { aclUpdate } from '@ryokan/api/methods/access/access-rules.ts';
 import { poolUpdate } from '@ryokan/api/methods/access/pools.ts';
-import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
-import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import { privilegesOnPath } from '../../access/permissions.ts';
@@ -20,8 +19,10 @@ import { chargedGuest, UsageView } from '../../guests/core/quota/usage.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { createFromTemplate } from '../create.ts';
 import { allCachedImages } from '../images/cache.ts';
 import { setContainerLogin } from '../lxc/login.ts';
+import type { LaunchTask } from '../steps.ts';
 
 export interface Provisioning {
   readonly services: GuestServices;
@@ -29,6 +30,8 @@ export interface Provisioning {
   readonly client: ClusterClient;
   readonly task: TaskContext;
 }
+
+type Clone = Pick<Guest, 'vmid' | 'node' | 'driver' | 'config'> & { readonly isNew: boolean };
 
 const maxVmidAttempts = 20;
 
@@ -70,44 +73,50 @@ export async function grantTemplateUse(
     await client.send(services.settings.node, aclUpdate, { path, roles, groups: group, propagate: false });
 }
 
-/** Does nothing if the member still has the clone of an earlier run. */
+/** If the member still has the clone of an earlier run, only adds the SSH keys that it has not received. */
 export async function cloneForMember(
   run: Provisioning,
   template: Guest,
   pool: string,
   user: string,
 ): Promise<void> {
-  const { services, client, task } = run;
+  const { services, task } = run;
   const { store } = services;
-  if (await hasClone(run, template, pool)) return;
+  const earlier = await findClone(run, template, pool);
+  if (earlier !== undefined)
+    return provideSshKeys(run, { ...loadGuest(services, earlier), isNew: false }, pool, user);
+  const name = cloneName(template, pool);
   const tried: number[] = [];
   for (;;) {
     const vmid = await unusedVmid(services, new Set([...usedVmids(store), ...tried]));
     // Recorded first, so that an interruption does not lead to a second clone.
     await updateQuota(store, pool, task.user, (quota) => {
       const others = Object.entries(quota.clones ?? {}).filter(([, other]) => other !== vmid);
-      return { ...quota, clones: { ...Object.fromEntries(others), [template.vmid]: vmid } };
+      const clonesWithKeys = quota.clonesWithKeys?.filter((other) => other !== vmid);
+      return { ...quota, clonesWithKeys, clones: { ...Object.fromEntries(others), [template.vmid]: vmid } };
     });
     try {
-      await client.waitForTask(await startClone(client, template, vmid, pool), task.warn);
+      await createFromTemplate(services, { template, pool }, { vmid, name }, stepsOn(run, template.node));
     } catch (error) {
       if (error instanceof RyokanError && error.code === 'exists' && tried.push(vmid) < maxVmidAttempts)
         continue;
       throw error;
     }
-    return addSshKeys(run, template, vmid, user);
+    // The config of a clone on another node may not have arrived here yet.
+    return provideSshKeys(run, { ...template, vmid, isNew: true }, pool, user);
   }
 }
 
-async function hasClone(
+async function findClone(
   { services: { store, settings }, client }: Provisioning,
   template: Guest,
   pool: string,
-): Promise<boolean> {
+): Promise<number | undefined> {
   const vmid = readQuotas(store).get(pool)?.clones?.[template.vmid];
   const clone = vmid === undefined ? undefined : chargedGuest(store, vmid);
-  if (vmid === undefined || !clone) return false;
-  if (clone.record.pool !== pool) return new UsageView(store, []).members.get(vmid) === pool;
+  if (vmid === undefined || !clone) return undefined;
+  if (clone.record.pool !== pool)
+    return new UsageView(store, []).members.get(vmid) === pool ? vmid : undefined;
   if (isUnfinished(clone.file))
     throw new RyokanError(
       'state',
@@ -117,52 +126,69 @@ async function hasClone(
     );
   // The clone task was interrupted just before its last step.
   await client.send(settings.node, poolUpdate, { poolid: pool, vms: String(vmid) });
-  return true;
+  return vmid;
 }
 
-/** Creates a linked clone if the storage supports that. */
-function startClone(
-  client: ClusterClient,
-  { node, vmid, driver, config }: Guest,
-  newid: number,
-  pool: string,
-): Promise<string> {
+const stepsOn = ({ client, task }: Provisioning, node: string): LaunchTask => ({
+  ...task,
+  async step(method, values) {
+    const params: Record<string, unknown> = { ...values, node };
+    const result = await client.send(node, method, params);
+    if (method.task) await client.waitForTask(String(result), task.warn);
+  },
+});
+
+function cloneName({ vmid, config }: Guest, pool: string): string {
   const [label = ''] = (config.properties.name ?? config.properties.hostname ?? String(vmid)).split('.');
-  const name = `${label.slice(0, 30)}-${pool.split('/').at(-1)}`.slice(0, 63).replace(/-{1,63}$/, '');
-  const send = (full: boolean) =>
-    driver.type === 'qemu'
-      ? client.send(node, qemuClone, { node, vmid, newid, pool, full, name })
-      : client.send(node, lxcClone, { node, vmid, newid, pool, full, hostname: name });
-  return send(false).catch((error: unknown) => {
-    if (error instanceof RyokanError && error.code === 'unsupported') return send(true);
-    throw error;
-  });
+  return `${label.slice(0, 30)}-${pool.split('/').at(-1)}`.slice(0, 63).replace(/-{1,63}$/, '');
 }
 
-async function addSshKeys(
-  { services, client, task }: Provisioning,
-  { node, driver, config }: Guest,
-  vmid: number,
+/** A clone receives keys only once, so that a key which the member has removed from it does not return. */
+async function provideSshKeys(run: Provisioning, clone: Clone, pool: string, user: string): Promise<void> {
+  const { store } = run.services;
+  const { vmid, node } = clone;
+  const keys = savedSshKeys(store, user);
+  if (keys.length === 0 || readQuotas(store).get(pool)?.clonesWithKeys?.includes(vmid)) return;
+  // The member has converted the clone, and its volumes may be the base of other guests.
+  if (!clone.isNew && clone.config.properties.template === '1') return;
+  if (clone.driver.type === 'qemu') {
+    const sshkeys = mergeSshKeys(clone.config.properties.sshkeys, keys);
+    if (sshkeys !== undefined) await run.client.send(node, qemuConfigSet, { node, vmid, sshkeys });
+  } else if (!(await addContainerKeys(run, clone, user, keys.join('\n')))) return;
+  await updateQuota(store, pool, run.task.user, (quota) => ({
+    ...quota,
+    clonesWithKeys: [...(quota.clonesWithKeys ?? []), vmid],
+  }));
+}
+
+/** Warns and returns false if the container cannot receive the keys now. */
+async function addContainerKeys(
+  { services, task }: Provisioning,
+  { vmid, node, config, isNew }: Clone,
   user: string,
-): Promise<void> {
-  const keys = savedSshKeys(services.store, user);
-  if (keys.length === 0) return;
-  if (driver.type === 'lxc') {
-    // The same conditions as for a launch by the member. Root in a privileged container can become root on the node.
-    const mayLogIn =
-      config.properties.unprivileged === '1' &&
-      privilegesOnPath(readUserConfig(services.store), user, `/vms/${vmid}`).set.has('VM.Config.Options');
-    if (mayLogIn && node === services.settings.node)
-      return setContainerLogin(services, vmid, { sshKeys: keys.join('\n'), password: undefined }, task);
-    return task.warn(
+  sshKeys: string,
+): Promise<boolean> {
+  // The same conditions as for a launch by the member. Root in a privileged container can become root on the node.
+  const mayLogIn =
+    config.properties.unprivileged === '1' &&
+    privilegesOnPath(readUserConfig(services.store), user, `/vms/${vmid}`).set.has('VM.Config.Options');
+  if (!mayLogIn || node !== services.settings.node) {
+    task.warn(
       msg(
         'quota.keysNotSet',
       )`CT ${vmid} keeps the login of its template. The SSH keys of ${user} are added only to an unprivileged container on this node, with the privilege VM.Config.Options`,
     );
+    return false;
   }
-  const present = decodeURIComponent(config.properties.sshkeys ?? '')
-    .split('\n')
-    .filter(Boolean);
-  const sshkeys = encodeURIComponent([...new Set([...present, ...keys])].join('\n'));
-  await client.send(node, qemuConfigSet, { node, vmid, sshkeys });
+  try {
+    await setContainerLogin(services, vmid, isNew ? { sshKeys, origin: 'new' } : { sshKeys }, task);
+  } catch (error) {
+    await task.rollBack();
+    if (!(error instanceof RyokanError && ['state', 'locked'].includes(error.code))) throw error;
+    task.warn(textOf(error));
+    return false;
+  }
+  // The member may start the container before this task ends, so its undos must not remain.
+  task.keep();
+  return true;
 }

@@ -2,6 +2,7 @@
 import { Button } from '@patternfly/react-core';
 import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
+import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useGuestConfig } from '../../api/hooks.ts';
@@ -78,13 +79,9 @@ function MissingKeys({ guest }: { guest: Guest }) {
   const [isAdded, setAdded] = useState(false);
   if (isAdded) return <p role="status">{t('quotas.keysAdded')}</p>;
   if (!config || !Object.values(config).some((value) => /vm-\d+-cloudinit/.test(String(value)))) return null;
-  const present = decodeURIComponent(String(config.sshkeys ?? ''))
-    .split('\n')
-    .filter(Boolean);
-  const missing = saved.filter((key) => !present.includes(key));
-  if (missing.length === 0 || !canOnGuest(can, guest, 'VM.Config.Cloudinit')) return null;
+  const sshkeys = mergeSshKeys(String(config.sshkeys ?? ''), saved);
+  if (sshkeys === undefined || !canOnGuest(can, guest, 'VM.Config.Cloudinit')) return null;
   const add = async () => {
-    const sshkeys = encodeURIComponent([...present, ...missing].join('\n'));
     await api.call(qemuConfigSet, { node: guest.node, vmid: guest.vmid, sshkeys, digest: config.digest });
     setAdded(true);
   };

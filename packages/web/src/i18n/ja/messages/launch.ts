@@ -32,6 +32,8 @@ export const launch = {
     'このノードには使用できるブリッジがありません。ブリッジとその SDN.Use を管理者に依頼してください。',
   'launch.waitingForBackup': 'テンプレート {0} のバックアップの完了を待っています',
   'launch.cloneKept': '作成途中のゲスト {0} を削除できませんでした: {1}',
+  'launch.loginWhileRunning':
+    '実行中の CT {0} には SSH 鍵を追加できません。シャットダウンしてから、もう一度実行してください',
   'launch.notForwarded': '「{0}」には NAT ブリッジ上の SSH サーバがないため、ポートは転送されません',
   'launch.keysNotSet':
     'テンプレートが対応していないか権限がないため、SSH 鍵は追加されません。テンプレートのログイン情報を使用してください。',
