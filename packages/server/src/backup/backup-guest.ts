@@ -11,7 +11,6 @@ import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
-import { whileRestarting } from '../guests/core/quota/reserve.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
@@ -67,21 +66,16 @@ export async function backupGuest(
       facts = { ...facts, ...(await plannedBackup(services, guest, settings, begin)) };
     await hook('backup-start', facts);
     const pause = guestPause(services, guest, pauseHooks(hook, facts, log), log);
-    const backUp = async (): Promise<CreatedBackup> => {
-      try {
-        const volid = await makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
-        // A script may rely on the guest being stopped in `backup-end`, for example to copy its bind mounts.
-        if (settings.script === undefined) await pause.end();
-        const backup: CreatedBackup =
-          volid === undefined ? {} : await completeBackup(services, facts, settings, volid, log);
-        if (backup.target !== undefined) facts = { ...facts, ...hookFiles(backup.target) };
-        await hook('backup-end', facts);
-        return backup;
-      } finally {
-        await pause.end();
-      }
-    };
-    created = await (settings.mode === 'stop' ? whileRestarting(services, vmid, backUp) : backUp());
+    try {
+      const volid = await makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
+      // A script may rely on the guest being stopped in `backup-end`, for example to copy its bind mounts.
+      if (settings.script === undefined) await pause.end();
+      created = volid === undefined ? {} : await completeBackup(services, facts, settings, volid, log);
+      if (created.target !== undefined) facts = { ...facts, ...hookFiles(created.target) };
+      await hook('backup-end', facts);
+    } finally {
+      await pause.end();
+    }
   } catch (error) {
     own.line('ERROR', `Backup of ${label} ${vmid} failed - ${messageOf(error)}`);
     // A failed backup has no log next to the archives, because retention would never remove it.

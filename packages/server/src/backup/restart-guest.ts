@@ -4,7 +4,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { updateRecord } from '../guests/core/quota/reserve.ts';
+import { holdRunningShare } from '../guests/core/quota/restart.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -32,10 +32,6 @@ export async function restartAfterBackup(
     const { isRunning, start } = guestDrivers[type].lifecycle;
     if (isRunning(services.paths, vmid)) return;
     await releaseGuest(services, vmid);
-    // The guest was running before the backup, so no quota may keep it stopped, even if the worker has died.
-    await updateRecord(services.store, vmid, () => ({ running: true }), { recordsFact: true }).catch(
-      (error: unknown) => services.log.debug({ err: error, vmid }, 'the usage record was not updated'),
-    );
     await start(services, lock, {}, context);
   });
 }
@@ -55,10 +51,12 @@ export function guestPause(
   task: TaskContext,
 ): GuestPause {
   let isShutDown = false;
+  let releaseShare = () => {};
   return {
     hooks,
     async shutDown(guest, timeoutSeconds) {
       await hooks.beforePause();
+      releaseShare = holdRunningShare(services, vmid, { wasRunning: true });
       task.undo(restartAfterBackupUndo, { vmid });
       isShutDown = true;
       await guest.shutdown({ timeout: timeoutSeconds });
@@ -72,6 +70,8 @@ export function guestPause(
         task.log(msg('backup.startsAgain')`starting the guest again`);
         await restartAfterBackup(services, vmid, task);
       }
+      // The task may continue with other guests for hours. After a failed start, the undo still needs the share.
+      if (mustRestart) releaseShare();
       await hooks.afterResume();
     },
   };

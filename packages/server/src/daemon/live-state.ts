@@ -10,6 +10,7 @@ import { readUserConfig, userCfg } from '../access/access-documents.ts';
 import { nodeOption } from '../config-store/documents/datacenter-options.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { Outages } from '../guests/core/outages.ts';
+import { holdRunningShare } from '../guests/core/quota/restart.ts';
 import { AllGuests } from '../guests/core/running-guests.ts';
 import { GuestAddresses, type InterfaceAddresses } from '../guests/guest-addresses.ts';
 import { GuestIndex } from '../guests/guest-index.ts';
@@ -188,12 +189,15 @@ export function createLiveState(services: Services, events: EventHub): LiveState
 
 /** No user waits for this task, so its failure is an outage. */
 async function startAfterReboot(
-  { tasks, settings, paths }: Services,
+  { tasks, settings, paths, store, locks }: Services,
   outages: Outages,
   vmid: number,
 ): Promise<void> {
   const start = async () => {
-    const task = await tasks.wait(await tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam'));
+    const upid = await tasks.start(lxcStart, { node: settings.node, vmid }, 'root@pam');
+    // The task can outlive this daemon.
+    holdRunningShare({ store, locks }, vmid, { upid });
+    const task = await tasks.wait(upid);
     return taskOutcome(task.status) === 'failed' ? (textIn(task, 'status') ?? '') : undefined;
   };
   const failure = await start().catch((error: unknown) => textOf(error));

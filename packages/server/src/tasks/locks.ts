@@ -33,6 +33,13 @@ export interface Locks {
   holder(name: string): string | undefined;
   /** Returns whether a running task has reserved the lock. */
   isReserved?(name: string): boolean;
+  /**
+   * Sets a mark, which blocks nothing and can have several owners, and returns a function that removes it early.
+   * It belongs to the task `upid`, by default the current one, and lasts until that task has ended and its undos have
+   * run, even if its worker dies. A mark of the daemon ends with the daemon's process.
+   */
+  mark?(name: string, upid?: string): () => void;
+  isMarked?(name: string): boolean;
 }
 
 /** Take this lock only through `guestLock` (guests/core/guest-lock.ts). */

@@ -278,6 +278,12 @@ export class NodeDb {
     this.sql<[string]>('DELETE FROM locks WHERE owner = ?').run(owner);
   }
 
+  lockNames(prefix: string): string[] {
+    return this.sql<[string], [string]>('SELECT name FROM locks WHERE name GLOB ?')
+      .all(`${prefix}*`)
+      .map(([name]) => name);
+  }
+
   lockHolder(name: string): LockOwner | undefined {
     const row = this.sql<[string], [string, number, number]>(
       'SELECT owner, pid, pstart FROM locks WHERE name = ?',

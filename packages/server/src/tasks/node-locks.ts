@@ -1,4 +1,6 @@
 /** Implements the locks of locks.ts on top of node.db. */
+
+import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../host/every.ts';
@@ -6,6 +8,7 @@ import { isAlive, processStat } from '../host/process/procfs.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { LockOptions, Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
+import { deferredPrefix } from './undo.ts';
 
 /**
  * A waiter polls with exponential backoff between these delays, because SQLite cannot wake another process.
@@ -25,6 +28,7 @@ const wantedRow = (name: string): string => `${name}:wanted`;
 const reservedRow = (name: string): string => `${name}:reserved`;
 /** A waiter holds this row while a reservation delays it, so that it goes before the next reservation. */
 const queuedRow = (name: string): string => `${name}:queued`;
+const markPrefix = (name: string): string => `${name}:mark:`;
 /** Maximum wait for a reservation. Merging a large snapshot takes many minutes. */
 const reservationTimeoutMs = 3600_000;
 
@@ -40,15 +44,13 @@ export class NodeLocks implements Locks {
   ) {}
 
   async with<T>(name: string, work: () => Promise<T>, options: LockOptions = {}): Promise<T> {
-    // Each call gets a unique owner ID, so that calls in the same process also exclude each other.
-    const owner = `${this.owner()}#${++this.counter}`;
-    const me = { owner, pid: process.pid, pstart: processStat(process.pid)?.startTime ?? 0 };
+    const me = this.newOwner();
     if (options.reserves) return this.whileReserved(name, me, work, options);
     await this.acquire(name, me, options);
     try {
       return await (options.onWanted ? this.inBackground(name, me, work, options.onWanted) : work());
     } finally {
-      this.db.unlock(name, owner);
+      this.db.unlock(name, me.owner);
     }
   }
 
@@ -59,6 +61,37 @@ export class NodeLocks implements Locks {
 
   isReserved(name: string): boolean {
     return this.livingHolder(reservedRow(name)) !== undefined;
+  }
+
+  mark(name: string, upid?: string): () => void {
+    for (const row of this.db.lockNames(markPrefix(name))) {
+      const holder = this.db.lockHolder(row);
+      if (holder && !this.isUnfinished(holder)) this.db.unlock(row, holder.owner);
+    }
+    const [row, me] = [markPrefix(name) + randomUUID(), this.newOwner(upid)];
+    this.db.lock(row, me);
+    return () => this.db.unlock(row, me.owner);
+  }
+
+  isMarked(name: string): boolean {
+    return this.db.lockNames(markPrefix(name)).some((row) => {
+      const holder = this.db.lockHolder(row);
+      return holder !== undefined && this.isUnfinished(holder);
+    });
+  }
+
+  private isUnfinished(holder: LockOwner): boolean {
+    const upid = taskOf(holder);
+    if (upid === 'daemon') return isAlive(holder.pid, holder.pstart);
+    const task = this.db.task(upid);
+    if (task && task.endtime === undefined) return true;
+    return this.db.newestUndo(deferredPrefix + upid) !== undefined;
+  }
+
+  /** Each call gets a unique owner ID, so that calls in the same process also exclude each other. */
+  private newOwner(task = this.owner()): LockOwner {
+    const owner = `${task}#${++this.counter}`;
+    return { owner, pid: process.pid, pstart: processStat(process.pid)?.startTime ?? 0 };
   }
 
   /** Returns the owner of the reservation that `me` has to wait for. */

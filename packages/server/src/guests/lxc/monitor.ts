@@ -15,7 +15,7 @@ import { waitForExit } from '../../host/process/terminate.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { handleExitOutsideTask } from '../core/on-exit.ts';
 import { isSameBoot, type Outages } from '../core/outages.ts';
-import { whileRestarting } from '../core/quota/reserve.ts';
+import { holdRunningShare } from '../core/quota/restart.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 import {
@@ -138,14 +138,17 @@ export class LxcMonitor {
       if (exitReason === undefined) this.noteCrash(vmid);
     }
     this.onChange(vmid);
-    const cleanUp = () =>
-      handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
-        if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid, wasUnwatched);
-      });
+    const reboots = exitReason === 'reboot' && guest !== undefined;
     try {
-      if (exitReason === 'reboot' && guest)
-        await whileRestarting(this.services, vmid, () => cleanUp().then(() => this.onReboot(vmid)));
-      else await cleanUp();
+      const releaseShare = reboots ? holdRunningShare(this.services, vmid) : undefined;
+      try {
+        await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs, async () => {
+          if (guest || isSameBoot(paths)) this.noteUnplannedExit(vmid, wasUnwatched);
+        });
+        if (reboots) await this.onReboot(vmid);
+      } finally {
+        releaseShare?.();
+      }
     } catch (error) {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');
     }

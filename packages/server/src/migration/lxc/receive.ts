@@ -11,6 +11,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { handOver } from '../../guests/core/ownership.ts';
+import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { withTreeReceiver } from '../../guests/lxc/copy/tree-transfer.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
@@ -169,6 +170,7 @@ async function startOnTarget(
 ): Promise<void> {
   const { vmid, file } = origin;
   const { store, settings } = services;
+  holdRunningShare(services, vmid, { wasRunning: true });
   task.undo(finishContainerUndo, { vmid });
   try {
     await startContainer(services, lock, { skiplock: true }, task);

@@ -8,6 +8,7 @@ import { lxcVolumesSent } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { flushTree, type SentTree } from '../../guests/lxc/copy/rsync.ts';
 import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
@@ -56,6 +57,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
     })),
   );
   const volids = volumes.map(({ volid }) => volid);
+  if (running) holdRunningShare(services, vmid, { wasRunning: true });
   task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: volids.join(' ') });
   const origin = await lockForMigration(services, 'lxc', vmid, task.user);
   const offer: ContainerOffer = {

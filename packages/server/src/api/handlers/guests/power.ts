@@ -8,7 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestDriver, StartOptions } from '../../../guests/core/driver.ts';
 import { assertLocalGuestUnlocked, type GuestType } from '../../../guests/core/guest-store.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
-import { whileRestarting } from '../../../guests/core/quota/reserve.ts';
+import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
 import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { type LockedGuest, withLockedGuest } from '../../../guests/guest.ts';
@@ -72,11 +72,11 @@ function handlersOf(table: HandlerTable, services: Services, { type, config, lif
       checkUnlocked(params, call);
       lifecycle.assertRunning(services, params.vmid);
     },
-    run: ({ vmid, timeout }, task) =>
-      whileRestarting(services, vmid, async () => {
-        await withGuest(vmid, task, (guest) => guest.shutdown({ timeout }));
-        await withGuest(vmid, task, (guest) => guest.start());
-      }),
+    async run({ vmid, timeout }, task) {
+      holdRunningShare(services, vmid, { wasRunning: lifecycle.isRunning(services.paths, vmid) });
+      await withGuest(vmid, task, (guest) => guest.shutdown({ timeout }));
+      await withGuest(vmid, task, (guest) => guest.start());
+    },
   });
 }
 

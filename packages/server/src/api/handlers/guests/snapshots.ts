@@ -21,7 +21,7 @@ import {
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
-import { whileRestarting } from '../../../guests/core/quota/reserve.ts';
+import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
 import { expiryMark } from '../../../guests/core/snapshots/marks.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
 import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
@@ -102,13 +102,12 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       // If the snapshot includes memory, always resume the guest from it. A start by HA would boot it instead.
       const hasMemory = snapshots.supportsMemory && section().vmstate !== undefined;
       if (!hasMemory && !start) return rollbackGuest(services, driver, vmid, snapname, task);
-      await whileRestarting(services, vmid, async () => {
-        await rollbackGuest(services, driver, vmid, snapname, task);
-        if (!hasMemory && (await startThroughHa(services.store, vmid, task))) return;
-        await withLockedGuest(services, { type, vmid }, task, async (guest) => {
-          await requestHaStart(services.store, vmid, task);
-          await guest.start({ fromSnapshot: section(), syncTime });
-        });
+      holdRunningShare(services, vmid, { wasRunning: driver.lifecycle.isRunning(services.paths, vmid) });
+      await rollbackGuest(services, driver, vmid, snapname, task);
+      if (!hasMemory && (await startThroughHa(services.store, vmid, task))) return;
+      await withLockedGuest(services, { type, vmid }, task, async (guest) => {
+        await requestHaStart(services.store, vmid, task);
+        await guest.start({ fromSnapshot: section(), syncTime });
       });
     },
   });

@@ -47,7 +47,7 @@ async function setUp(quota: PoolQuota, engine = new MemoryStore()): Promise<Conf
 
 test('stores nothing without quotas', async () => {
   const store = await setUp({});
-  await reserveStart(store, 100);
+  await reserveStart(testServices({ store }), 100);
   await claimGuest(store, 'qemu', 'pve1', 103, author, 'create', 'a');
   expect([...store.list('quota'), ...store.list(quotasPath)]).toEqual([]);
 });
@@ -115,17 +115,17 @@ test('checks the request to HA, but not the start by HA', async () => {
   await write(store, 'ha/resources.cfg', 'vm: 100\n');
   await expect(write(store, 'ha/resources.cfg', 'vm: 100\n\nvm: 101\n')).rejects.toThrow('running guests');
   await updateQuota(store, 'a', author, () => ({ limits: { 'running-cpus': 0 } }));
-  await reserveStart(store, 100);
+  await reserveStart(testServices({ store }), 100);
 });
 
-test('releases what a dead worker has reserved, but keeps the share of a guest in a backup', async () => {
+test('releases what a dead worker has reserved, even if it has left a config lock', async () => {
   const store = await setUp({ limits: { disk: 9 } });
   await reserveDiskSpace(store, 100, 1024 ** 3);
-  for (const vmid of [100, 101]) await reserveStart(store, vmid);
+  for (const vmid of [100, 101]) await reserveStart(testServices({ store }), vmid);
   await put(store, 101, `${base(101)}lock: backup\n`);
   await expect(reserveDiskSpace(store, 101, 1024 ** 3)).rejects.toThrow('disk space');
   await settleIdleGuests(testServices({ store }), () => false);
-  expect(used(store)).toMatchObject({ disk: 8, 'running-cpus': 2 });
+  expect(used(store)).toMatchObject({ disk: 8, 'running-cpus': 0 });
 });
 
 test('refuses a loose volume beyond the limit as an unused disk, also in a rescan', async () => {
@@ -162,7 +162,7 @@ test('counts a disk whose options merely contain the text of a CD-ROM drive', as
 
 test('checks the running limits for a new config only if the guest restarts with it', async () => {
   const store = await setUp({ limits: { 'running-cpus': 2 } });
-  await reserveStart(store, 100);
+  await reserveStart(testServices({ store }), 100);
   await reserveConfig(store, 100, { cores: '4' });
   await expect(reserveConfig(store, 100, { cores: '4' }, { restarts: true })).rejects.toThrow(
     'running guests',
@@ -205,7 +205,7 @@ test.each([1, 2, 3, 4, 5])(
         await put(store, vmid, `cores: ${1 + Math.floor(random() * 4)}\n`);
         await Promise.allSettled([
           addToPool(store, 'a', vmid, author),
-          reserveStart(store, vmid),
+          reserveStart(testServices({ store }), vmid),
           put(store, vmid, 'cores: 5\n'),
         ]);
       }),

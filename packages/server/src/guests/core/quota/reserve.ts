@@ -10,6 +10,7 @@ import { type ConfigProperties, newConfigFile } from '../config/config-file.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { chargedGib, footprintOf, statedSizes } from './footprint.ts';
 import { hasQuotas, readQuotas } from './quotas.ts';
+import { isRestarting } from './restart.ts';
 import { type ChargedGuest, chargedGuest, recordText, type UsageRecord, UsageView } from './usage.ts';
 
 /** `edit` returns the fields to change. */
@@ -98,9 +99,14 @@ export async function allocateWithinQuota(
 }
 
 /** Counts the guest as running. A start with `skiplock`, as in a migration, does not call this. */
-export async function reserveStart(store: ConfigStore, vmid: number): Promise<void> {
+export async function reserveStart(
+  services: Pick<GuestServices, 'store' | 'locks'>,
+  vmid: number,
+): Promise<void> {
+  const { store } = services;
+  if (!hasQuotas(store)) return;
   try {
-    await updateRecord(store, vmid, () => ({ running: true }));
+    await updateRecord(store, vmid, () => ({ running: true }), { recordsFact: isRestarting(services, vmid) });
   } catch (error) {
     // Without quorum or on a full disk, only a guest that could exceed a limit has to wait.
     const isUnwritable = error instanceof RyokanError && ['unavailable', 'no-space'].includes(error.code);
@@ -109,23 +115,3 @@ export async function reserveStart(store: ConfigStore, vmid: number): Promise<vo
     if (!isUnwritable || new UsageView(store, [vmid]).poolsOf(vmid).some(limitsRunning)) throw error;
   }
 }
-
-const restartLockName = (vmid: number): string => `restart-${vmid}`;
-
-export const isRestarting = (
-  { store, locks }: Pick<GuestServices, 'store' | 'locks'>,
-  vmid: number,
-): boolean => hasQuotas(store) && locks.holder(restartLockName(vmid)) !== undefined;
-
-/**
- * Keeps counting a guest as running while `restart` stops and starts it, so that the start adds nothing. The lock is
- * only a mark that ends with its process, so nobody waits for it.
- */
-export const whileRestarting = <T>(
-  services: Pick<GuestServices, 'store' | 'locks'>,
-  vmid: number,
-  restart: () => Promise<T>,
-): Promise<T> =>
-  hasQuotas(services.store) && !isRestarting(services, vmid)
-    ? services.locks.with(restartLockName(vmid), restart)
-    : restart();

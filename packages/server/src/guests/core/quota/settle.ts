@@ -5,7 +5,8 @@ import type { GuestServices } from '../guest-services.ts';
 import { guestOwner, usedVmids } from '../guest-store.ts';
 import { isUnfinished, statedSizes } from './footprint.ts';
 import { hasQuotas } from './quotas.ts';
-import { isRestarting, recordVolumeSize, updateRecord } from './reserve.ts';
+import { recordVolumeSize, updateRecord } from './reserve.ts';
+import { isRestarting } from './restart.ts';
 import { type ChargedGuest, chargedGuest, recordText, type UsageRecord, UsageView } from './usage.ts';
 
 type IsRunning = (vmid: number) => boolean;
@@ -20,15 +21,15 @@ function settled(
   isRunning: IsRunning,
 ): UsageRecord {
   const { file, record } = guest;
-  const { lock } = file.properties;
-  if (guest.node !== settings.node || isUnfinished(file) || lock === 'rollback') return record;
-  // These operations stop or start a guest only temporarily.
-  const isInTransit = lock === 'backup' || lock === 'migrate' || isRestarting({ store, locks }, vmid);
+  if (guest.node !== settings.node || isUnfinished(file)) return record;
+  const running = isRunning(vmid) || isRestarting({ locks }, vmid) || undefined;
+  // The undo that completes an interrupted rollback still needs the reservation.
+  if (file.properties.lock === 'rollback') return { ...record, running };
   const unsized = unsizedVolumes(guest);
   return {
     ...record,
     pool: record.pool && new UsageView(store, []).members.has(vmid) ? undefined : record.pool,
-    running: isInTransit ? record.running : isRunning(vmid) || undefined,
+    running,
     sizes: Object.fromEntries(
       Object.entries(record.sizes ?? {}).filter(([volid]) => unsized.includes(volid)),
     ),

@@ -19,7 +19,8 @@ import {
   withoutConfigLock,
 } from '../guest-store.ts';
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
-import { isRestarting, reserveConfig } from '../quota/reserve.ts';
+import { reserveConfig } from '../quota/reserve.ts';
+import { isRestarting } from '../quota/restart.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';

@@ -55,7 +55,7 @@ export async function startContainer(
 ): Promise<void> {
   assertContainerStartable(services, vmid, options.skiplock === true);
   await claimForStart(services, containerConfigRules, vmid, options.withoutQuorum === true);
-  if (!options.skiplock) await reserveStart(services.store, vmid);
+  if (!options.skiplock) await reserveStart(services, vmid);
   await services.beforeStart(vmid, context);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.

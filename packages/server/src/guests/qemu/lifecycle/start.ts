@@ -92,7 +92,7 @@ export async function startVm(
   assertVmStartable(services, vmid, options.skiplock === true);
   const { incoming } = options;
   if (!incoming) await claimForStart(services, vmConfigRules, vmid, options.withoutQuorum === true);
-  if (!incoming && !options.skiplock) await reserveStart(services.store, vmid);
+  if (!incoming && !options.skiplock) await reserveStart(services, vmid);
   if (!incoming) await services.beforeStart(vmid, context);
   // The two steps above can change the config, so it is read after them.
   const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
