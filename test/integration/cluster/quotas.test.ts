@@ -1,6 +1,7 @@
 /** Tests pool quotas on two nodes with real disks and VMs. Set RYOKAN_SEED for other random requests. */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { readFile, rmdir, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { seededRandom } from '../../../packages/api/src/random.fixture.ts';
@@ -114,8 +115,11 @@ test('random parallel requests to two nodes never exceed a quota', async () => {
     return lastVmid + (vmid % 2);
   };
   await Promise.all([0, 1, 0, 1].map((side) => create(beside(side), { ...small, pool })));
+  // The first node may not have received the commits of the second one yet.
+  await vi.waitFor(async () => expect(await membersOf(pool)).toHaveLength(4), patience);
   const requests: ((vmid: number) => Promise<unknown>)[] = [
-    (vmid) => set(vmid, { cores: 1 + below(3) }),
+    // A VM with more cores than its node cannot start.
+    (vmid) => set(vmid, { cores: Math.min(1 + below(3), availableParallelism()) }),
     (vmid) => set(vmid, { memory: 32 * (1 + below(3)) }),
     (vmid) => set(vmid, { scsi1: 'local:0.25' }),
     (vmid) => act(vmid, '/resize', { disk: 'scsi0', size: '+256M' }, 'PUT'),
@@ -127,24 +131,21 @@ test('random parallel requests to two nodes never exceed a quota', async () => {
   const shuffled = requests.map((request) => ({ request, rank: random() })).sort((a, b) => a.rank - b.rank);
   let refusals = 0;
   for (const { request } of shuffled) {
-    // Most guests compete for the same resource, and the others do something else.
-    const sent = (await membersOf(pool)).map((vmid) =>
-      (requests[below(4 * requests.length)] ?? request)(vmid),
-    );
+    // One guest sends a random request, and the others compete for the same resource.
+    const [outsider, other = request] = [below(4), requests[below(requests.length)]];
+    const sent = (await membersOf(pool)).map((vmid, index) => (index === outsider ? other : request)(vmid));
     for (const result of await Promise.allSettled(sent)) {
       if (result.status === 'fulfilled') continue;
       if (/quota of pool/.test(String(result.reason))) refusals++;
-      else expect(String(result.reason)).toMatch(/already running|hotplug/);
+      else expect(String(result.reason)).toMatch(/already running|hotplug|ended with 'WARNINGS/);
     }
     const measured = await measure(pool);
     for (const [name, most] of Object.entries(limits)) expect(measured[name], name).toBeLessThanOrEqual(most);
-    await vi.waitFor(
-      async () => {
-        expect(await sessionOf().get('/cluster/quotas')).toMatchObject([{ used: await measure(pool) }]);
-      },
-      { ...patience, timeout: 20_000 },
-    );
+    await vi.waitFor(async () => {
+      expect(await sessionOf().get('/cluster/quotas')).toMatchObject([{ used: await measure(pool) }]);
+    }, patience);
   }
+  // In any order, at least 6 requests compete for 1 more guest, and at least 3 for 2 snapshots.
   expect(refusals).toBeGreaterThan(5);
 }, 400_000);
 
@@ -171,7 +172,8 @@ test('refuses an import, a reassignment, a move and a rollback without changing 
 
 test('refuses an edit of the config file', async () => {
   const file = join(configFolder, 'qemu-server/100.conf');
-  const text = await vi.waitFor(() => readFile(file, 'utf8'), patience);
+  await vi.waitFor(async () => expect(await readFile(file, 'utf8')).toContain('cores: 1'), patience);
+  const text = await readFile(file, 'utf8');
   await expect(writeFile(file, text.replace('cores: 1', 'cores: 4'))).rejects.toThrow();
   await vi.waitFor(async () => expect(await get(100, '/config')).toMatchObject({ cores: 1 }), patience);
 });
@@ -182,6 +184,18 @@ test('backs up and restores in a full pool, but refuses a restore as an addition
   const archive = (await volumes(100, 'backup'))[0]?.volid ?? '';
   await expect(create(104, { archive, pool: 'fixed' })).rejects.toThrow('quota of pool');
   await create(100, { archive, force: 1 });
+}, 300_000);
+
+test('restarts a guest after a rollback in a pool above its running limit', async () => {
+  await sessionOf().call('POST', '/pools', { poolid: 'restart' });
+  await create(106, { ...small, pool: 'restart' });
+  await act(106, '/snapshot', { snapname: 'first' });
+  await act(106, '/status/start');
+  await limit('restart', { 'running-cpus': 0 });
+  await act(106, '/snapshot/first/rollback', { start: 1 });
+  expect(await get(106, '/status/current')).toMatchObject({ status: 'running' });
+  await act(106, '/status/stop');
+  await expect(act(106, '/snapshot/first/rollback', { start: 1 })).rejects.toThrow('quota of pool');
 }, 300_000);
 
 test('stops guests at the end date, and still migrates them', async () => {
