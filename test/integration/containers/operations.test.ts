@@ -261,6 +261,16 @@ test('imports a Proxmox VE container config with pct, while qm rejects the same 
   );
 });
 
+test('repeats the shutdown signal if init has missed it', async () => {
+  const missOnce = `trap \\"trap 'exit 0' PWR\\" PWR; rm /etc/rc.local`;
+  await inside(`echo "${missOnce}" > /etc/rc.local`);
+  await lab.power(400, 'reboot', { timeout: 30 });
+  await inside('while [ -e /etc/rc.local ]; do sleep 0.1; done');
+  await lab.power(400, 'shutdown', { timeout: 60 });
+  expect((await state()).status).toBe('stopped');
+  await lab.power(400, 'start');
+});
+
 test('times out a shutdown that init ignores, and lets stop or forceStop terminate the container', async () => {
   await inside('echo "trap \'\' PWR TERM" > /etc/rc.local');
   await lab.power(400, 'reboot', { timeout: 30 });

@@ -1,5 +1,6 @@
 /** Stops and shuts down containers. */
 
+import { readFile } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -12,6 +13,7 @@ import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { endOutage } from '../../core/outages.ts';
 import { containerCgroup } from '../cgroup.ts';
+import { lxcRunPaths } from '../run-paths.ts';
 import { initProcess, isRunning, monitorProcess } from './process.ts';
 import { containerRuntime } from './runtime.ts';
 
@@ -20,6 +22,7 @@ const killTimeoutMs = 15_000;
 /** Exit code of lxc-stop if the container is not running. */
 const notRunningExitCode = 2;
 const defaultShutdownTimeoutSeconds = 60;
+const signalIntervalMs = 10_000;
 
 /** Returns the arguments that select a local container in LXC's tools. */
 export const lxcContainerArgs = (services: GuestServices, vmid: number): string[] => [
@@ -78,6 +81,38 @@ export async function kill(
   await handleGuestExit(services, containerRuntime, vmid, task);
 }
 
+/**
+ * Returns false if the container still runs after the timeout. The signal is repeated, because init drops one that it
+ * has no handler for: it may still be starting, or LXC took it for systemd while it briefly blocked all signals.
+ */
+async function signalUntilExit(
+  services: GuestServices,
+  vmid: number,
+  monitor: ProcessId,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  // Waiting here instead of in lxc-stop lets the task be canceled.
+  const send = () =>
+    run('lxc-stop', [...lxcContainerArgs(services, vmid), '--nokill', '--nowait'], {
+      okCodes: [0, notRunningExitCode],
+      timeout: killTimeoutMs,
+    });
+  // Applications have a configured signal, and many take a second one as an order to quit without cleaning up.
+  const mayRepeat = await readFile(lxcRunPaths(services.paths, vmid).config, 'utf8').then(
+    (config) => !/^lxc\.signal\.halt\b/m.test(config),
+    () => false,
+  );
+  await send();
+  const deadline = performance.now() + timeoutMs;
+  while (mayRepeat && deadline - performance.now() > signalIntervalMs) {
+    if (await waitForExit(monitor, signalIntervalMs, signal)) return true;
+    // lxc-stop can fail while the container exits.
+    await send().catch(() => {});
+  }
+  return waitForExit(monitor, Math.max(0, deadline - performance.now()), signal);
+}
+
 /** Shuts the container down by sending its init the appropriate signal. The caller must hold the guest lock. */
 export async function shutDown(
   services: GuestServices,
@@ -97,12 +132,7 @@ export async function shutDown(
     cgroup.thaw();
   }
   const timeout = options.timeout ?? defaultShutdownTimeoutSeconds;
-  // Let LXC choose the signal, but wait here instead of in lxc-stop, so that the task can be canceled.
-  await run('lxc-stop', [...lxcContainerArgs(services, vmid), '--nokill', '--nowait'], {
-    okCodes: [0, notRunningExitCode],
-    timeout: killTimeoutMs,
-  });
-  if (await waitForExit(monitor, timeout * 1000, task.signal))
+  if (await signalUntilExit(services, vmid, monitor, timeout * 1000, task.signal))
     return handleGuestExit(services, containerRuntime, vmid, task);
   if (options.forceStop) {
     task[options.warnIfForced ? 'warn' : 'log'](
