@@ -135,7 +135,9 @@ export class ContainerLab {
  */
 export async function openContainerLab(
   name: string,
-  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'env' | 'dataDir'> = { natBridge: true },
+  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'env' | 'dataDir' | 'args'> = {
+    natBridge: true,
+  },
 ): Promise<ContainerLab> {
   const node = await startNode({ ...options, name });
   const folder = join(node.dataDir, 'storage/template/cache');

@@ -1,5 +1,8 @@
 /** The implementations of the source types. */
 import type { ImportSourceSettings } from '@ryokan/api/methods/migration/import-assistant.ts';
+import { pveSourceType } from '../pve/source.ts';
 import type { SourceType } from './source.ts';
 
-export const sourceTypes: Readonly<Partial<Record<ImportSourceSettings['type'], SourceType>>> = {};
+export const sourceTypes: Readonly<Partial<Record<ImportSourceSettings['type'], SourceType>>> = {
+  pve: pveSourceType,
+};

@@ -38,6 +38,7 @@ import { notice } from './messages/notice.ts';
 import { notification } from './messages/notification.ts';
 import { parameter } from './messages/parameter.ts';
 import { pci } from './messages/pci.ts';
+import { pveSource } from './messages/pve-source.ts';
 import { qemu } from './messages/qemu.ts';
 import { quota } from './messages/quota.ts';
 import { reclaim } from './messages/reclaim.ts';
@@ -92,6 +93,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...notification,
   ...parameter,
   ...pci,
+  ...pveSource,
   ...qemu,
   ...sshKeys,
   ...storage,

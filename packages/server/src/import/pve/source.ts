@@ -1,0 +1,99 @@
+/** Proxmox VE 8 and 9 as a source of the import assistant. The API controls the guests, and SSH reads their data. */
+import { once } from 'node:events';
+import { isIP } from 'node:net';
+import { connect } from 'node:tls';
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ImportSourceSettings } from '@ryokan/api/methods/migration/import-assistant.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { explainConnectionError } from '../../host/net/egress-request.ts';
+import type { ImportSource, SourceType } from '../assistant/source.ts';
+import { type ApiLogin, PveApi, unreachableError } from './api.ts';
+import { checkPermissions, guestControl } from './control.ts';
+import { describeGuest } from './describe.ts';
+import { currentPower, findGuest, listGuests } from './guests.ts';
+import { ClusterReader } from './reader.ts';
+import { SshClient, type SshLogin, scanHostKey } from './ssh.ts';
+import { openView, probeVolume, releaseView } from './view.ts';
+
+const defaultApiPort = 8006;
+const defaultSshPort = 22;
+
+export const pveSourceType: SourceType = {
+  open: async (_id, settings, { services, signal }) => openPveSource(settings, services.paths.run, signal),
+  identify: async ({ server, port = defaultApiPort, 'ssh-port': sshPort = defaultSshPort }, { signal }) => ({
+    fingerprint: await scanCertificate(server, port, signal),
+    'host-key': await scanHostKey(server, sshPort, signal),
+  }),
+};
+
+/** Logs in on first use. */
+export function openPveSource(
+  settings: ImportSourceSettings,
+  scratchFolder: string,
+  signal: AbortSignal,
+): ImportSource {
+  const logins = loginsOf(settings);
+  const api = new PveApi(logins.api, signal);
+  const ssh = new SshClient(logins.ssh, scratchFolder, signal);
+  const reader = new ClusterReader(ssh);
+  const cluster = { api, reader };
+  return {
+    async list() {
+      const guests = await listGuests(api);
+      // Connecting a source lists its guests, and should reveal a wrong SSH key too.
+      await reader.logIn();
+      return guests;
+    },
+    describe: async (id) => describeGuest(cluster, await findGuest(api, id)),
+    checkPermissions: async (id) => checkPermissions(api, await findGuest(api, id)),
+    probe: async (id, key) => probeVolume(reader, await findGuest(api, id), key),
+    powerState: async (id) => currentPower(api, await findGuest(api, id)),
+    control: guestControl(api),
+    openView: async (id, request) => openView(cluster, await findGuest(api, id), request),
+    releaseView: async (id, name) => releaseView(cluster, await findGuest(api, id), name),
+    readClusterFile: (name) => reader.clusterFile(name),
+    close: () => ssh.close(),
+  };
+}
+
+function loginsOf(settings: ImportSourceSettings): { api: ApiLogin; ssh: SshLogin } {
+  const required = (name: 'server' | 'password' | 'host-key') => {
+    const value = settings[name];
+    if (value) return value;
+    throw new ParameterError({ [name]: msg('pveSource.required')`is required for Proxmox VE` });
+  };
+  const {
+    port = defaultApiPort,
+    'ssh-port': sshPort = defaultSshPort,
+    'ssh-key': key,
+    fingerprint,
+  } = settings;
+  const server = required('server');
+  const password = required('password');
+  const username = settings.username?.includes('@')
+    ? settings.username
+    : `${settings.username || 'root'}@pam`;
+  if (!key && username !== 'root@pam')
+    throw new ParameterError({
+      'ssh-key': msg(
+        'pveSource.keyRequired',
+      )`is required unless the user is root@pam, because the disks are read over SSH as root`,
+    });
+  return {
+    api: { server, port, username, password, fingerprint },
+    ssh: { server, port: sshPort, hostKey: required('host-key'), credential: key ? { key } : { password } },
+  };
+}
+
+async function scanCertificate(host: string, port: number, signal: AbortSignal): Promise<string> {
+  const socket = connect({ host, port, servername: isIP(host) ? '' : host, rejectUnauthorized: false });
+  socket.setTimeout(15_000, () => socket.destroy(new Error('ETIMEDOUT')));
+  try {
+    await once(socket, 'secureConnect', { signal });
+    return socket.getPeerCertificate().fingerprint256;
+  } catch (error) {
+    throw unreachableError(host, explainConnectionError(error));
+  } finally {
+    socket.destroy();
+  }
+}

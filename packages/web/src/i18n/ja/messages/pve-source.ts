@@ -1,0 +1,56 @@
+/** Japanese messages about importing guests from Proxmox VE. */
+export const pveSource = {
+  'pveSource.cloudInit':
+    'cloud-init がインポートした VM を新しいインスタンスとみなし、SSH ホスト鍵を再生成することがあります。',
+  'pveSource.enlarged': '圧縮なしでもファイルが収まるよう、ボリュームを {0} GiB にします。',
+  'pveSource.firewallCopied':
+    'データセンターの次のセキュリティグループ、エイリアス、IP セットは、ゲスト自身のファイアウォールに取り込まれます: {0}',
+  'pveSource.firewallOff':
+    'インポート元ではデータセンターのファイアウォールが無効なため、ゲストのルールは適用されていません。こちらでファイアウォールが有効な場合は適用されます。',
+  'pveSource.firewallUnresolved':
+    'ファイアウォールのルールが、完全にはインポートできない定義を使用しています。インポート後に確認してください: {0}',
+  'pveSource.ha':
+    'HA の設定はインポートされません。切り替え時に、インポート元の HA の状態を「ignored」にします。',
+  'pveSource.haBusy':
+    'インポート元の HA マネージャがまだ {0} を管理しています。インポート元で「ha-manager status」を確認してください。',
+  'pveSource.hibernated':
+    'VM は休止状態で、メモリの内容はインポートできません。先にインポート元で再開してください。',
+  'pveSource.inUse':
+    'ゲスト {0} がインポート元で起動またはロックされたため、コピーの整合性を保てません。インポートを再開してコピーし直してください。',
+  'pveSource.invalidResponse': 'インポート元から不正な応答が返されました: {0}',
+  'pveSource.keyRequired':
+    'ディスクは root として SSH で読み取るため、ユーザーが root@pam 以外の場合は必須です',
+  'pveSource.locked':
+    'ゲストはインポート元でロックされています ({0})。タスクの完了を待つか、インポート元でロックを解除してください。',
+  'pveSource.loginRejected':
+    '{0} が {1} のログインを拒否しました。ユーザー名とパスワードを確認して、接続し直してください。',
+  'pveSource.missing': '「{0}」はインポート元に存在しません。',
+  'pveSource.noAddress': '{0} にこのノードのアドレスが登録されていません',
+  'pveSource.noGuest': 'ゲスト「{0}」がインポート元に存在しないか、ユーザーに VM.Audit 権限がありません。',
+  'pveSource.noLiveView':
+    'インポート元で一時スナップショットを利用できないボリュームがあるため、リハーサルはこのゲストの停止中にのみ実行できます。',
+  'pveSource.noSsh': 'ポート {0} で SSH サーバが応答しません',
+  'pveSource.notStarted':
+    'ゲスト {0} がインポート元で起動していません。インポート元のタスクを確認してください。',
+  'pveSource.otherOwner':
+    'このボリュームはゲスト {0} のものです。インポート中にほかのゲストが書き込まないようにしてください。',
+  'pveSource.pending': '計画に含まれていない保留中の変更が、シャットダウン時に適用されることがあります: {0}',
+  'pveSource.privilege': 'インポート元のユーザーに、{1} に対する {0} 権限がありません。',
+  'pveSource.readFailed': 'インポート元から読み取れません: {0}',
+  'pveSource.requestFailed': 'インポート元で {0} が失敗しました: {1}',
+  'pveSource.required': 'Proxmox VE では必須です',
+  'pveSource.snapshots': 'スナップショットはインポート元に残ります: {0}',
+  'pveSource.sshRejected':
+    'root での SSH ログインが拒否されました ({0})。パスワードまたは SSH 鍵を確認して、接続し直してください。',
+  'pveSource.tooManyRules': 'ファイアウォールのルールが {0} 件を超えています',
+  'pveSource.twoFactor':
+    '{0} は二要素認証を使用しています。ユーザー名に API トークンの ID、パスワードにそのシークレットを入力し、SSH 鍵を追加してください。',
+  'pveSource.unexpectedOutput': 'SSH の出力が想定と異なります',
+  'pveSource.unreachable': '{0} への接続に失敗しました: {1}',
+  'pveSource.unused':
+    '未使用のボリューム「{0}」はインポート元に残ります。インポートするには、先にインポート元でゲストに接続してください。',
+  'pveSource.wrongCertificate':
+    '{0} の証明書が確認済みのものと異なります。フィンガープリントを確認して、接続し直してください。',
+  'pveSource.wrongHostKey':
+    '{0} またはゲストのノードの SSH ホスト鍵が、確認済みのものと異なります。フィンガープリントを確認して、接続し直してください。',
+};

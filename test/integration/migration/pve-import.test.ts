@@ -1,0 +1,186 @@
+import { randomBytes } from 'node:crypto';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type {
+  ImportGuestPlan,
+  ImportQueueEntry,
+} from '../../../packages/api/src/methods/migration/import-assistant.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
+import { type PveStandIn, startPveStandIn } from '../../support/import/pve-source.ts';
+import type { Parameters } from '../../support/node/http-client.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { inGuest } from '../../support/vm/serial-shell.ts';
+
+const mib = 1024 ** 2;
+
+describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
+  const base = '/nodes/pveto/import-assistant';
+  let pve: PveStandIn;
+  let source: ContainerLab;
+  let target: ContainerLab;
+
+  const vm = ({ node }: ContainerLab, vmid: number) => `${node.path}/qemu/${vmid}`;
+  const configOf = (lab: ContainerLab, vmid: number) =>
+    lab.admin.get<Record<string, string>>(`${vm(lab, vmid)}/config`);
+  const statusOf = async (lab: ContainerLab, vmid: number) =>
+    (await lab.admin.get<{ status: string }>(`${vm(lab, vmid)}/status/current`)).status;
+  const diskOf = async (lab: ContainerLab, vmid: number, key: string) =>
+    join(lab.node.dataDir, 'storage/images', (await configOf(lab, vmid))[key]?.split(/[:,]/)[1] ?? '');
+
+  /** The guest ignores a shutdown request until acpid has opened the power button. */
+  function waitForBoot({ node }: ContainerLab) {
+    const openFiles = () =>
+      inGuest(node.guestSocket(100, 'serial0'), 'ls -l /proc/$(pidof acpid)/fd', 10).catch(() => '');
+    return waitFor(async () => (await openFiles()).includes('event'), { timeout: 200, what: 'the boot' });
+  }
+  async function waitUntilDone(id: string): Promise<ImportQueueEntry> {
+    let entry: ImportQueueEntry | undefined;
+    const check = async () => {
+      entry = (await target.admin.get<ImportQueueEntry[]>(`${base}/queue`)).find((row) => row.id === id);
+      if (entry?.state === 'failed') throw new Error(`${entry.step}: ${entry.problem}`);
+      return entry?.state === 'done' && entry;
+    };
+    return waitFor(check, { timeout: 300, every: 500, what: () => JSON.stringify(entry) });
+  }
+  async function runImport(
+    action: string,
+    guest: number,
+    options: Parameters = {},
+  ): Promise<ImportQueueEntry> {
+    const [id = ''] = await target.admin.call<string[]>('POST', `${base}/queue`, {
+      source: 'old',
+      guest,
+      action,
+      ...options,
+    });
+    return waitUntilDone(id);
+  }
+  async function revert({ id }: ImportQueueEntry): Promise<void> {
+    await target.admin.call('POST', `${base}/queue/${id}/revert`, { confirm: 1 });
+    await waitUntilDone(id);
+  }
+
+  beforeAll(async () => {
+    pve = await startPveStandIn('pvefrom');
+    source = pve.lab;
+    target = await openContainerLab('pveto', {});
+    for (const { admin } of [source, target])
+      await admin.call('PUT', '/storage/local', { content: 'images,rootdir,vztmpl,snippets' });
+    await target.admin.call('PUT', `${base}/sources/old`, pve.settings);
+  }, 400_000);
+  afterAll(async () => {
+    await Promise.all([target?.close(), pve?.stop()]);
+  }, 120_000);
+
+  test('shows both fingerprints and refuses a wrong password', async () => {
+    const { type, server, port, fingerprint, 'ssh-port': sshPort, 'host-key': hostKey } = pve.settings;
+    expect(await target.admin.get(`${base}/identify`, { type, server, port, 'ssh-port': sshPort })).toEqual({
+      fingerprint,
+      'host-key': hostKey,
+    });
+    await expect(
+      target.admin.call('PUT', `${base}/sources/other`, { ...pve.settings, password: 'wrong' }),
+    ).rejects.toThrow('rejected the login');
+  });
+
+  test('moves a running container through a broken connection, and reverts it', async () => {
+    await source.create(200, { unprivileged: 1, onboot: 1, mp0: 'local:0.1,mp=/data,backup=0' });
+    await source.power(200, 'start');
+    await source.inside(
+      200,
+      'dd if=/dev/urandom of=/data/file bs=1M count=60 && busybox chown 33:34 /data/file',
+    );
+    const inspect = 'busybox md5sum /data/file; stat -c %u:%g /data/file';
+    const expected = await source.inside(200, inspect);
+    // Only the copy transfers this much over one connection.
+    pve.ssh.link.cutAt = 48 * mib;
+    const entry = await runImport('cutover', 200);
+    expect(pve.ssh.link.cutAt).toBe(Infinity);
+    expect(await target.inside(200, inspect)).toBe(expected);
+    expect(await target.config(200)).toMatchObject({ onboot: 1, unprivileged: 1 });
+    expect(await source.config(200)).toMatchObject({ onboot: 0 });
+    expect(await source.status(200)).toMatchObject({ status: 'stopped' });
+
+    await revert(entry);
+    expect(await target.status(200)).toMatchObject({ status: 'stopped' });
+    expect(await source.config(200)).toMatchObject({ onboot: 1 });
+    expect(await source.inside(200, inspect)).toBe(expected);
+    await target.node.cli('pct', 'unlock', '200');
+  });
+
+  test('copies a VM with its EFI and TPM state, firewall and snippet through a broken connection', async () => {
+    const snippets = (lab: ContainerLab) => join(lab.node.dataDir, 'storage/snippets');
+    await mkdir(snippets(source), { recursive: true });
+    await writeFile(join(snippets(source), 'user.yml'), '#cloud-config\n');
+    await source.admin.run('POST', `${source.node.path}/qemu`, {
+      vmid: 101,
+      bios: 'ovmf',
+      efidisk0: 'local:1,efitype=4m',
+      tpmstate0: 'local:1,version=v2.0',
+      scsi0: 'local:0.125,format=raw',
+      ide2: 'local:cloudinit',
+      cicustom: 'user=local:snippets/user.yml',
+    });
+    await writeFile(await diskOf(source, 101, 'scsi0'), randomBytes(96 * mib), { flag: 'r+' });
+    await writeFile(await diskOf(source, 101, 'tpmstate0'), randomBytes(4096), { flag: 'r+' });
+    await writeFile(
+      join(pve.configFolder, 'firewall/cluster.fw'),
+      '[ALIASES]\noffice 192.0.2.0/24\n[group web]\nIN ACCEPT -source office\n',
+    );
+    await writeFile(join(pve.configFolder, 'firewall/101.fw'), '[RULES]\nGROUP web\n');
+    const [plan] = await target.admin.get<ImportGuestPlan[]>(`${base}/sources/old/plan`, { guest: 101 });
+    expect(plan?.notes.filter(({ level }) => level === 'blocker' || level === 'omitted')).toEqual([]);
+
+    pve.ssh.link.cutAt = 80 * mib;
+    const { upid = '' } = await runImport('cutover', 101);
+    const log = await target.admin.get(`${target.node.path}/tasks/${encodeURIComponent(upid)}/log`);
+    expect(JSON.stringify(log)).toMatch(/scsi0: resuming after [1-9]/);
+    for (const key of ['scsi0', 'efidisk0', 'tpmstate0'])
+      await run('qemu-img', ['compare', await diskOf(source, 101, key), await diskOf(target, 101, key)]);
+    const { smbios1, cicustom = '' } = await configOf(target, 101);
+    expect(await configOf(source, 101)).toMatchObject({ smbios1 });
+    expect(await readFile(join(snippets(target), cicustom.replace(/.*\//, '')), 'utf8')).toBe(
+      '#cloud-config\n',
+    );
+    expect(await target.admin.get(`${vm(target, 101)}/firewall/rules`)).toMatchObject([
+      { action: 'ACCEPT', source: 'guest/dc-office' },
+    ]);
+  });
+
+  test('rehearses a VM while it runs, moves it, and reverts it', async () => {
+    const { disk } = await buildTinyGuest(testCacheDir());
+    const drive = `local:0,import-from=${disk},format=qcow2`;
+    await source.node.cli(
+      'qm',
+      'create',
+      '100',
+      '--memory',
+      '256',
+      '--serial0',
+      'socket',
+      '--virtio0',
+      drive,
+      '--boot',
+      'order=virtio0',
+    );
+    await source.admin.run('POST', `${vm(source, 100)}/status/start`);
+    const pid = await source.node.guestPid(100);
+    expect(await runImport('rehearsal', 100, { marker: 'ryokan-guest: ready', timeout: 240 })).toMatchObject({
+      booted: 1,
+      screenshot: 1,
+    });
+    expect(await source.node.guestPid(100)).toBe(pid);
+    expect(await source.admin.get(`${vm(source, 100)}/snapshot`)).toMatchObject([{ name: 'current' }]);
+
+    await waitForBoot(source);
+    const entry = await runImport('cutover', 100);
+    await waitForBoot(target);
+    expect(await statusOf(source, 100)).toBe('stopped');
+    await revert(entry);
+    expect([await statusOf(source, 100), await statusOf(target, 100)]).toEqual(['running', 'stopped']);
+  });
+});

@@ -1,0 +1,179 @@
+import { createHash, randomBytes } from 'node:crypto';
+import { chown, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { DiskReader } from '../../../packages/server/src/import/assistant/source.ts';
+import { ClusterReader } from '../../../packages/server/src/import/pve/reader.ts';
+import { SshClient, type SshLogin, scanHostKey } from '../../../packages/server/src/import/pve/ssh.ts';
+import { type PveSsh, startPveSsh } from '../../support/import/pve-ssh.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+const mib = 1024 ** 2;
+const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
+
+async function collect(pieces: AsyncIterable<Buffer | number>): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  for await (const piece of pieces) parts.push(typeof piece === 'number' ? Buffer.alloc(piece) : piece);
+  return Buffer.concat(parts);
+}
+const hashFrom = async (disk: DiskReader, offset = 0) =>
+  sha256(await collect(disk.read({ offset, length: disk.size - offset })));
+
+describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
+  const { signal } = new AbortController();
+  const content = Buffer.concat([randomBytes(3 * mib), Buffer.alloc(16 * mib), randomBytes(mib + 512)]);
+  const unprivileged = [{ container: 0, host: 100_000, count: 65_536 }];
+  const clients: SshClient[] = [];
+  let folder: string;
+  let ssh: PveSsh;
+  let hostKey: string;
+  let reader: ClusterReader;
+
+  const image = (name: string) => join(folder, 'images/100', name);
+  const volume = (name: string, node = 'one') => ({ node, volid: `local:100/${name}` });
+  function connect(changes: Partial<SshLogin> = {}): ClusterReader {
+    const login = {
+      server: '127.0.0.1',
+      port: ssh.link.port,
+      hostKey,
+      credential: { key: ssh.key },
+      ...changes,
+    };
+    const client = new SshClient(login, join(folder, 'run'), signal);
+    clients.push(client);
+    return new ClusterReader(client);
+  }
+
+  beforeAll(async () => {
+    folder = await mkdtemp('/tmp/ryread-');
+    for (const name of ['images/100/tree.subvol', 'nodes/two', 'run'])
+      await mkdir(join(folder, name), { recursive: true });
+    ssh = await startPveSsh(folder, folder);
+    const nodelist = { two: { ip: '127.0.0.1' }, three: { ip: '127.0.0.1' } };
+    await writeFile(join(folder, '.members'), JSON.stringify({ nodename: 'one', nodelist }));
+    await writeFile(join(folder, 'nodes/two/ssh_known_hosts'), `two ${ssh.publicHostKey}`);
+    await writeFile(image('disk.raw'), content);
+    await writeFile(image('tree.subvol/宿'), content.subarray(0, mib), { mode: 0o600 });
+    await chown(image('tree.subvol/宿'), 100_033, 100_034);
+    await run('mkfs.ext4', ['-q', '-O', 'mmp', '-d', image('tree.subvol'), image('tree.raw'), '16M']);
+    hostKey = await scanHostKey('127.0.0.1', ssh.link.port, signal);
+    reader = connect();
+  }, 180_000);
+  afterAll(async () => {
+    for (const client of clients) await client.close();
+    await ssh.stop();
+    await rm(folder, { recursive: true });
+  });
+
+  test('logs in with a password and keeps no credentials in files', async () => {
+    expect(await connect({ credential: { password: ssh.password } }).logIn()).toMatchObject({
+      nodename: 'one',
+    });
+    expect(await readdir(join(folder, 'run'))).toEqual([]);
+  });
+
+  test('tries a wrong password only once', async () => {
+    const before = ssh.link.connections;
+    const wrong = connect({ credential: { password: 'wrong' } });
+    const attempt = () =>
+      expect(wrong.clusterFile('user.cfg')).rejects.toMatchObject({
+        code: 'failed',
+        text: { id: 'pveSource.sshRejected' },
+      });
+    await Promise.all([attempt(), attempt()]);
+    await attempt();
+    expect(ssh.link.connections).toBe(before + 1);
+    expect(
+      await waitFor(() => ssh.log().match(/Failed password/g), { timeout: 30, what: 'the log' }),
+    ).toHaveLength(1);
+  });
+
+  test('refuses another host key, also on the way to another node', async () => {
+    const refusal = { code: 'failed', text: { id: 'pveSource.wrongHostKey' } };
+    await expect(connect({ hostKey: `SHA256:${'A'.repeat(43)}` }).logIn()).rejects.toMatchObject(refusal);
+    await expect(reader.openDisk(volume('disk.raw', 'three'), '')).rejects.toMatchObject(refusal);
+  });
+
+  test('distinguishes a missing file from an unreadable one', async () => {
+    expect(await reader.clusterFile('user.cfg')).toBeUndefined();
+    await expect(reader.clusterFile('nodes')).rejects.toThrow('Is a directory');
+    await expect(reader.openDisk(volume('gone.raw'), '')).rejects.toThrow('does not exist');
+  });
+
+  test.each(['raw', 'qcow2', 'vmdk'])(
+    'reads a %s disk on another node without transferring its zeros',
+    async (format) => {
+      const name = `it's a,b.${format}`;
+      await run('qemu-img', ['convert', '-f', 'raw', '-O', format, image('disk.raw'), image(name)]);
+      const disk = await reader.openDisk(volume(name, 'two'), '');
+      const before = ssh.link.received;
+      expect(await hashFrom(disk)).toBe(sha256(content));
+      expect(ssh.link.received - before).toBeLessThan(5 * mib);
+      expect(await hashFrom(disk, mib + 7)).toBe(sha256(content.subarray(mib + 7)));
+      expect(await disk.checksum?.()).toBe(sha256(content));
+    },
+  );
+
+  test('skips the holes of a huge disk without reading them', async () => {
+    await run('qemu-img', ['create', '-f', 'qcow2', image('huge.qcow2'), '2T']);
+    const disk = await reader.openDisk(volume('huge.qcow2'), '');
+    for await (const piece of disk.read({ offset: 0, length: disk.size })) expect(piece).toBe(2 * 1024 ** 4);
+  });
+
+  test('reads the snapshot of a linked clone, and changes the version after a write', async () => {
+    const path = image('clone.qcow2');
+    await run('qemu-img', ['create', '-f', 'qcow2', '-F', 'raw', '-b', '../100/disk.raw', path]);
+    await run('qemu-img', ['snapshot', '-c', 'before', path]);
+    const version = async () => {
+      const disk = await reader.openDisk(volume('clone.qcow2'), '');
+      await disk.close();
+      return disk.version;
+    };
+    const first = await version();
+    expect(await version()).toBe(first);
+    await run('qemu-io', ['-c', 'write -z 0 1M', path]);
+    expect(await version()).not.toBe(first);
+    expect(await hashFrom(await reader.openDisk({ ...volume('clone.qcow2'), snapshot: 'before' }, ''))).toBe(
+      sha256(content),
+    );
+  });
+
+  test('continues after a broken connection and after an abandoned read', async () => {
+    const disk = await reader.openDisk(volume('disk.raw'), '');
+    ssh.link.cutAt = mib;
+    await expect(hashFrom(disk)).rejects.toMatchObject({ code: 'unavailable' });
+    for await (const _piece of disk.read({ offset: 0, length: disk.size })) break;
+    expect(await hashFrom(disk, mib)).toBe(sha256(content.subarray(mib)));
+  });
+
+  test('fails instead of returning zeros when a disk ends early', async () => {
+    await writeFile(image('short.raw'), content);
+    const disk = await reader.openDisk(volume('short.raw'), '');
+    await truncate(image('short.raw'), mib);
+    await expect(hashFrom(disk)).rejects.toMatchObject({ code: 'failed' });
+  });
+
+  test.each(['tree.raw', 'tree.subvol'])(
+    'archives %s with the owners that the container sees',
+    async (name) => {
+      const before = sha256(await readFile(image('tree.raw')));
+      const inputFrom = reader.readFiles(volume(name), unprivileged);
+      expect((await run('tar', ['-tvif', '-', '--numeric-owner'], { inputFrom })).stdout).toMatch(
+        /-rw------- 33\/34 .* \.\/宿/,
+      );
+      expect(sha256(await readFile(image('tree.raw')))).toBe(before);
+    },
+  );
+
+  test('fails when an archive is cut off or a file is unreadable', async () => {
+    ssh.link.cutAt = mib / 2;
+    await expect(collect(reader.readFiles(volume('tree.raw'), []))).rejects.toMatchObject({
+      code: 'unavailable',
+    });
+    const isDetached = async () => (await run('losetup', ['-j', image('tree.raw')])).stdout === '';
+    await waitFor(isDetached, { timeout: 60, what: 'the removal of the loop device' });
+    await writeFile(image('tree.subvol/of-host'), 'x', { mode: 0o600 });
+    await expect(collect(reader.readFiles(volume('tree.subvol'), unprivileged))).rejects.toThrow('of-host');
+  });
+});

@@ -1,0 +1,146 @@
+/**
+ * The SSH side of a stand-in for Proxmox VE: Debian's sshd on loopback, in a mount namespace with its own /etc, and a
+ * replacement for PVE::Storage that knows the layout of a directory storage.
+ */
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { cachedAsset, testCacheDir } from '../images/asset-cache.ts';
+import { hostDebian } from '../images/debian-packages.ts';
+import { freePort } from '../node/node.ts';
+import { waitFor } from '../node/wait.ts';
+
+const storageModule = String.raw`package PVE::Storage;
+sub config { {} }
+sub storage_config { $_[1] eq 'local' or die "storage '$_[1]' does not exist\n"; +{ type => 'dir' } }
+sub parse_volname { ('images', $_[1] =~ s{.*/}{}r, (undef) x 4, $_[1] =~ /\.(qcow2|vmdk|subvol)$/ ? "$1" : 'raw') }
+sub path { $_[1] =~ s{^local:(?=\d)}{local:images/}r =~ s{^local:}{$ENV{STORAGE}/}r }
+sub map_volume { path(@_) }
+sub activate_volumes { print "activating\n"; -e path(0, $_) or die "volume '$_' does not exist\n" for @{ $_[1] } }
+sub deactivate_volumes { }
+sub volume_size_info { 0 }
+1;
+`;
+
+/** Unpacks the server instead of installing it, which would start a service on this machine. */
+const unpackSshd = () =>
+  cachedAsset(testCacheDir(), {
+    name: 'sshd',
+    inputs: { revision: 1, suite: hostDebian.suite },
+    async build(directory) {
+      const libraries = hostDebian.release === '12' ? ['libwrap0', 'libnsl2'] : ['libwrap0', 'libwtmpdb0'];
+      await run('apt-get', ['download', 'openssh-server', ...libraries], {
+        cwd: directory,
+        timeout: 120_000,
+      });
+      for (const file of await readdir(directory))
+        await run('dpkg-deb', ['-x', join(directory, file), directory]);
+    },
+  });
+
+export type PveSsh = Awaited<ReturnType<typeof startPveSsh>>;
+
+/** `configFolder` becomes /etc/pve, and `storageFolder` the storage `local`. */
+export async function startPveSsh(configFolder: string, storageFolder: string) {
+  const programs = await unpackSshd();
+  const etc = await mkdtemp('/tmp/ryssh-');
+  const directPort = await freePort();
+  const password = `it's "$x" ${randomUUID()}`;
+  const { stdout: hash } = await run('openssl', ['passwd', '-6', '-stdin'], { input: password });
+  const helpers = Object.entries({ SshdSessionPath: 'sshd-session', SshdAuthPath: 'sshd-auth' })
+    .map(([option, name]) => [option, join(programs, 'usr/lib/openssh', name)] as const)
+    .filter(([, path]) => existsSync(path));
+  const files = {
+    passwd: 'root:x:0:0::/etc/home:/bin/bash\nsshd:x:65534:65534::/run/sshd:/bin/false\n',
+    shadow: `root:${hash.trim()}:19000:0:99999:7:::\n`,
+    'home/.bashrc': 'echo Welcome\n',
+    'perl/PVE/Storage.pm': storageModule,
+    'perl/PVE/RPCEnvironment.pm': 'package PVE::RPCEnvironment; sub setup_default_cli_env { } 1;\n',
+    'ssh/ssh_config': `Port ${directPort}\nIdentityFile /etc/user-key\n`,
+    'ssh/sshd_config': [
+      ...[
+        `ListenAddress 127.0.0.1:${directPort}`,
+        'HostKey /etc/host-key',
+        'AuthorizedKeysFile /etc/user-key.pub',
+      ],
+      ...[
+        'PermitRootLogin yes',
+        'StrictModes no',
+        'KexAlgorithms curve25519-sha256',
+        `SetEnv STORAGE=${storageFolder}`,
+      ],
+      ...helpers.map((words) => words.join(' ')),
+      // Releases with these helpers block an address after a few failed logins.
+      helpers.length > 0 ? 'PerSourcePenalties no\n' : '',
+    ].join('\n'),
+  };
+  for (const [name, text] of Object.entries(files)) {
+    await mkdir(dirname(join(etc, name)), { recursive: true });
+    await writeFile(join(etc, name), text);
+  }
+  await symlink(configFolder, join(etc, 'pve'));
+  for (const name of ['host-key', 'user-key'])
+    await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', join(etc, name)]);
+
+  const script =
+    'mount --bind "$1" /etc && mount -t tmpfs run /run && mkdir -m 755 /run/sshd && exec "$2" -D -e';
+  const sshd = spawn('unshare', ['--mount', 'sh', '-c', script, 'sh', etc, join(programs, 'usr/sbin/sshd')], {
+    env: { PATH: process.env.PATH, LD_LIBRARY_PATH: join(programs, 'usr/lib/x86_64-linux-gnu') },
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const exited = once(sshd, 'exit');
+  let log = '';
+  sshd.stderr.on('data', (text: Buffer) => {
+    log += text.toString();
+  });
+  await waitFor(() => log.includes('Server listening'), { timeout: 60, what: () => `sshd: ${log}` });
+  const link = await openLink(directPort);
+  return {
+    link,
+    /** Bypasses `link`, for measurements. */
+    directPort,
+    etc,
+    password,
+    key: await readFile(join(etc, 'user-key'), 'utf8'),
+    publicHostKey: await readFile(join(etc, 'host-key.pub'), 'utf8'),
+    log: () => log,
+    async stop() {
+      link.close();
+      sshd.kill();
+      await exited;
+      await rm(etc, { recursive: true });
+    },
+  };
+}
+
+/** A TCP relay that breaks the first connection that has received `cutAt` bytes from the server. */
+async function openLink(target: number) {
+  const link = {
+    port: 0,
+    connections: 0,
+    received: 0,
+    cutAt: Infinity,
+    close: (): void => void server.close(),
+  };
+  const server = createServer({ noDelay: true }, (near) => {
+    link.connections++;
+    const far = connect({ port: target, host: '127.0.0.1', noDelay: true });
+    near.on('error', () => {}).on('close', () => far.destroy());
+    far.on('error', () => near.destroy());
+    far.on('data', (bytes: Buffer) => {
+      link.received += bytes.length;
+      if (far.bytesRead < link.cutAt) return;
+      link.cutAt = Infinity;
+      near.destroy();
+    });
+    near.pipe(far).pipe(near);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  link.port = (server.address() as AddressInfo).port;
+  return link;
+}
