@@ -32,7 +32,7 @@ export interface ImportChoices {
 }
 
 /** CPU type if none is specified. New guests get the same default. */
-const defaultCpu = 'x86-64-v2-AES';
+export const defaultCpu = 'x86-64-v2-AES';
 const gibibyte = 1024 ** 3;
 
 /** Returns the parameters for POST /nodes/{node}/qemu, except `node`. */

@@ -226,13 +226,24 @@ export const storageServerOptions = {
     }),
   ),
   port: Optional(
-    Type.Integer({ minimum: 1, maximum: 65_535, description: 'Port of the backup server. Default: 8007.' }),
+    Type.Integer({
+      minimum: 1,
+      maximum: 65_535,
+      description: 'Port of the server. Default: 8007, or 443 for ESXi.',
+    }),
   ),
   fingerprint: Optional(
     Type.String({
       pattern: '([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}',
       description:
         'SHA-256 fingerprint of the server certificate. Only required if the node does not trust the certificate.',
+    }),
+  ),
+  'skip-cert-verification': Optional(
+    Type.Boolean({
+      default: false,
+      description:
+        'Accept any certificate unless a fingerprint is set (ESXi). An attacker on the network can then read the password.',
     }),
   ),
   endpoint: Optional(

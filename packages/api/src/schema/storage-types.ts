@@ -178,6 +178,14 @@ export const storageTypes = {
     options: [],
     shared: true,
   },
+  esxi: {
+    title: 'VMware ESXi',
+    content: ['import'],
+    defaultContent: ['import'],
+    required: ['server', 'username'],
+    options: ['password', 'port', 'fingerprint', 'skip-cert-verification'],
+    shared: true,
+  },
 } as const satisfies Readonly<Record<string, StorageTypeInfo>>;
 
 export type StorageTypeName = keyof typeof storageTypes;

@@ -38,6 +38,7 @@ type Compression = 'gz' | 'lzo' | 'zst' | 'bz2';
 export type FileFormat =
   | 'iso'
   | 'snippet'
+  | 'vmx'
   | ImportFormat
   | 'tgz'
   | 'txz'
@@ -270,6 +271,17 @@ export function tryParseArchiveMember(volid: string): ArchiveMember | undefined 
   if (archive === undefined || member === undefined || !isPlainFileName(member)) return undefined;
   const format = importableFormat(member);
   return { archive, member, ...(format ? { format } : {}) };
+}
+
+/**
+ * Returns the format of a volume of an `esxi` storage, named `DATACENTER/DATASTORE/PATH`. `parseVolumeName` does not
+ * accept these names, so no other storage can take one for a path.
+ */
+export function vmwareFileFormat(name: string): 'vmx' | 'vmdk' | undefined {
+  const parts = name.split('/');
+  if (name.length > 1024 || parts.length < 3 || parts.some((part) => /^\.{0,2}$|\p{Cc}/u.test(part)))
+    return undefined;
+  return /\.vmt?x$/i.test(name) ? 'vmx' : /\.vmdk$/i.test(name) ? 'vmdk' : undefined;
 }
 
 /** Returns the importable disk format that matches the extension of `file`, if any. */

@@ -6,8 +6,8 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { child, children, childText, descendant, parseXml, type XmlElement } from '../storage/import/xml.ts';
 import type { OsHints } from './os-types.ts';
-import { child, children, childText, descendant, parseXml, type XmlElement } from './xml.ts';
 
 /**
  * Values of CIM_ResourceAllocationSettingData.ResourceType. The value for sound cards is specific to

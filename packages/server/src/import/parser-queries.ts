@@ -7,9 +7,9 @@ import { imageFormatOf, withImageBytes } from '../storage/images/untrusted-image
 import { checkArchive, openArchive } from '../storage/import/archive.ts';
 import { detectTruncation } from '../storage/import/image-end.ts';
 import { type ParserRequest, parserInput } from '../storage/import/parser-process.ts';
+import { maxDescriptorBytes } from '../storage/import/xml.ts';
 import { parseOvf } from './ovf.ts';
 import { recognizeMachine } from './recognize.ts';
-import { maxDescriptorBytes } from './xml.ts';
 
 export async function handleQuery(
   query: ParserRequest,

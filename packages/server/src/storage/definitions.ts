@@ -372,6 +372,7 @@ async function probeStorage(
   await withProbeHost(context, config.storage, secrets, async (host) => {
     const driver = type.create(config, host);
     await driver.activate();
+    await driver.checkCredentials?.();
     await driver.status();
   });
 }

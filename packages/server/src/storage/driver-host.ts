@@ -63,6 +63,7 @@ export function driverHost(
     exclusive: (name, work) => withClusterLock(store, `storage-${name}`, work, { node }),
     secret: (name) =>
       parseSecret(name, fresh[name] === undefined ? readSecret(store, storage, name)?.text : fresh[name]),
+    secretsRevision: () => secretsRevision({ store }, storage),
     retainedKey: (fingerprint) => store.get(retainedKeyPath(fingerprint))?.text,
   };
 }

@@ -2,11 +2,13 @@
  * Interface that every storage backend implements. Callers check a driver's capabilities instead of comparing
  * driver names. storage/testing/driver-conformance.ts runs the same tests against every driver.
  */
+
 import type { FileContent, FileFormat, ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type { ByteSink, SentState, StreamFormat } from './streams/format.ts';
+import type { VsphereClient } from './vmware/client.ts';
 
 /** Content types of the public API. `images` holds VM disks, and `rootdir` holds container disks. */
 export type ContentType = 'images' | 'rootdir' | 'iso' | 'vztmpl' | 'backup' | 'snippets' | 'import';
@@ -284,6 +286,10 @@ export interface StorageDriver {
   readonly capabilities: StorageCapabilities;
   /** Datastore for deduplicated backups. Absent if the storage does not support them. */
   readonly datastore?: Datastore;
+  /** Present if the volumes are the files of VMs on ESXi or vCenter. */
+  readonly vsphere?: VsphereClient;
+  /** Called before a definition is saved. Absent if `activate` already logs in. */
+  checkCredentials?(): Promise<void>;
   /**
    * Makes the backend usable on this node, for example by creating directories, mounting or importing a pool.
    * Idempotent.
@@ -421,6 +427,8 @@ export interface DriverHost {
   readonly stateFolder?: string;
   /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
+  /** Returns a number that changes whenever a secret of the storage is set. */
+  secretsRevision?(): number;
   /** Returns the key file with this fingerprint, if any storage has ever had it as its `encryption-key`. */
   retainedKey?(fingerprint: string): string | undefined;
 }

@@ -1,4 +1,5 @@
 /** Registry of storage types. No other module refers to specific drivers. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   storageTypes as facts,
@@ -15,6 +16,7 @@ import { createPbsDriver, createS3Driver } from './drivers/backup-only.ts';
 import { createBtrfsDriver } from './drivers/btrfs/btrfs.ts';
 import { createDirDriver } from './drivers/dir/dir.ts';
 import { DirLayout } from './drivers/dir/dir-layout.ts';
+import { createEsxiDriver } from './drivers/esxi.ts';
 import { createIscsiDriver } from './drivers/iscsi.ts';
 import { createIscsiDirectDriver } from './drivers/iscsi-direct.ts';
 import { createLvmDriver } from './drivers/lvm/lvm.ts';
@@ -72,6 +74,7 @@ const types: Record<string, StorageType> = {
     ...typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
     createOnNetwork: createNetworkDirDriver,
   },
+  esxi: typeOf('esxi', createEsxiDriver),
   iscsi: typeOf('iscsi', createIscsiDriver),
   iscsidirect: typeOf('iscsidirect', createIscsiDirectDriver),
   lvm: typeOf('lvm', createLvmDriver),

@@ -27,7 +27,7 @@ const ImportWarning = Type.Object({
 /** Preview of the VM that importing a file would create. */
 const ImportMetadata = Type.Object({
   type: Type.Literal('vm'),
-  source: Type.String({ description: 'Type of the source: ova, ovf or disk.' }),
+  source: Type.String({ description: 'Type of the source: ova, ovf, disk or esxi.' }),
   'create-args': Type.Object({}, { additionalProperties: true }),
   disks: Type.Record(Type.String(), Type.Union([ImportDisk, Type.Literal(1)]), {
     description: 'Disks by configuration key; 1 for a state volume that is created empty.',

@@ -11,7 +11,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type ImportableFormat,
   isDiskImageName,
+  parseVolumeId,
   tryParseArchiveMember,
+  vmwareFileFormat,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
@@ -34,6 +36,8 @@ import {
 import { usableBytes } from '../../storage/uploads/sparse-output.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import type { VsphereClient } from '../../storage/vmware/client.ts';
+import { openEsxiDisk } from '../../storage/vmware/served-disk.ts';
 import { canSkipZeros } from '../../storage/volumes.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
@@ -154,6 +158,8 @@ async function resolveSource(
 ): Promise<Origin | PublishedFile> {
   const { source } = request;
   if (source.startsWith('/')) return hostSource(request, context);
+  const { vsphere } = await services.storage.driver(parseVolumeId(source).storage);
+  if (vsphere) return esxiOrigin(services, vsphere, request, context);
   const inside = tryParseArchiveMember(source);
   const volume = await services.storage.info(inside?.archive ?? source);
   if (inside) return memberOf(await services.storage.path(inside.archive), inside.member, source, context);
@@ -211,6 +217,33 @@ async function untrustedOrigin(
       const folder = stagingPath(paths.run);
       context.undo(stagedFileUndo, { path: folder });
       await withImageServer(image, folder, context.signal, work);
+    },
+  };
+}
+
+async function esxiOrigin(
+  { paths }: GuestServices,
+  client: VsphereClient,
+  request: ImportRequest,
+  context: ChangeContext,
+): Promise<Origin> {
+  const { name } = parseVolumeId(request.source);
+  if (vmwareFileFormat(name) !== 'vmdk' || (request.sourceFormat ?? 'vmdk') !== 'vmdk')
+    throw notImportableError(request);
+  const disk = await openEsxiDisk(client, name, context.signal);
+  if (disk.runningVm !== undefined)
+    context.warn(
+      msg(
+        'vmware.running',
+      )`The VM '${disk.runningVm}' is not shut down at the source, so the copy may be inconsistent. Shut it down and import it again`,
+    );
+  return {
+    // ESXi does not tell which parts of a file are allocated, and a thin disk may be larger than the whole storage.
+    size: { virtual: disk.size, data: 0 },
+    async read(work) {
+      const folder = stagingPath(paths.run);
+      context.undo(stagedFileUndo, { path: folder });
+      await disk.serve(folder, work);
     },
   };
 }

@@ -13,6 +13,7 @@ import {
   parseVolumeName,
   tryParseArchiveMember,
   tryParseVolumeName,
+  vmwareFileFormat,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
@@ -238,6 +239,9 @@ function authorizeVolume(
 function authorizeSourceVolume(services: GuestServices, caller: Caller, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
   authorizeSetAsideUse(services, caller, tryParseArchiveMember(volid)?.archive ?? volid);
+  // A linked clone in VMDK format has a similar name, and needs the permissions for its guest.
+  if (vmwareFileFormat(name) && !tryParseVolumeName(name))
+    return authorizeVolumeRead(caller, { storage, content: 'import' });
   const volume = parseVolumeName(name);
   const content = volume.kind === 'image' ? 'images' : volume.content;
   authorizeVolumeRead(caller, {

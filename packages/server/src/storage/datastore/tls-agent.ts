@@ -1,4 +1,4 @@
-/** Opens TLS connections to a backup server or an S3 service, directly or through an HTTP proxy. */
+/** Opens TLS connections to a backup server, an S3 service or ESXi, directly or through an HTTP proxy. */
 import { request } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
 import { isIP } from 'node:net';
@@ -11,6 +11,8 @@ export interface TlsServer {
   readonly port: number;
   /** SHA-256 fingerprint of the server certificate. If omitted, the certificate must be trusted by this host. */
   readonly fingerprint?: string | undefined;
+  /** Accepts any certificate. */
+  readonly skipVerification?: boolean | undefined;
   /** URL of an HTTP proxy. */
   readonly proxy?: string | undefined;
 }
@@ -64,7 +66,7 @@ export class TlsAgent extends Agent {
     // Accept a certificate that is trusted by this host or that matches the configured fingerprint. The
     // official Proxmox Backup client uses the same rule.
     const found = socket.getPeerCertificate().fingerprint256?.toLowerCase() ?? '';
-    if (!socket.authorized && found !== fingerprint?.toLowerCase()) {
+    if (!this.target.skipVerification && !socket.authorized && found !== fingerprint?.toLowerCase()) {
       socket.destroy();
       throw new CertificateError(
         fingerprint === undefined

@@ -1,6 +1,7 @@
 /**
  * Japanese translations of server and API messages, with one file per message ID prefix. See ../messages.ts.
  */
+
 import { access } from './messages/access.ts';
 import { api } from './messages/api.ts';
 import { approval } from './messages/approval.ts';
@@ -59,6 +60,7 @@ import { templates } from './messages/templates.ts';
 import { updates } from './messages/updates.ts';
 import { upload } from './messages/upload.ts';
 import { ups } from './messages/ups.ts';
+import { vmware } from './messages/vmware.ts';
 
 export const messages: Readonly<Record<string, string>> = {
   ...access,
@@ -119,4 +121,5 @@ export const messages: Readonly<Record<string, string>> = {
   ...replication,
   ...selftest,
   ...upload,
+  ...vmware,
 };

@@ -1,5 +1,5 @@
 /**
- * Parses OVF descriptors into an element tree. The parser is strict and knows only the five predefined XML
+ * Parses OVF descriptors and vSphere responses into an element tree. The parser is strict and knows only the five predefined XML
  * entities. It also rejects document type declarations and limits the document size, nesting depth and number
  * of elements. Namespace prefixes are stripped, because the OVF names used here do not collide.
  */
@@ -21,7 +21,6 @@ export interface XmlElement {
 /** Maximum descriptor size. Real descriptors are about 20 KiB. */
 export const maxDescriptorBytes = 1024 * 1024;
 const maxDepth = 100;
-const maxElements = 20_000;
 const maxAttributes = 100;
 
 interface OpenElement {
@@ -35,14 +34,17 @@ interface OpenElement {
  * Parses a document and returns its root element. Throws RyokanError 'unsupported' with the line number of
  * the problem.
  */
-export function parseXml(source: string): XmlElement {
+export function parseXml(
+  source: string,
+  { maxLength = maxDescriptorBytes, maxElements = 20_000 } = {},
+): XmlElement {
   const parser = new SaxesParser();
   const invalidError = (problem: AnyText) =>
     new RyokanError(
       'unsupported',
       msg('import.invalidOvf')`The OVF descriptor is invalid in line ${parser.line}: ${problem}`,
     );
-  if (source.length > maxDescriptorBytes) throw invalidError(msg('import.ovfTooLong')`it is too long`);
+  if (source.length > maxLength) throw invalidError(msg('import.ovfTooLong')`it is too long`);
   const open: OpenElement[] = [];
   let root: XmlElement | undefined;
   let elements = 0;
