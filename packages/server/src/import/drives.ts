@@ -10,7 +10,7 @@ import type { Warnings } from './warnings.ts';
 type Bus = 'ide' | 'sata' | 'scsi' | 'virtio';
 
 /** Number of slots on each bus. */
-const slotCounts: Readonly<Record<Bus, number>> = { ide: 4, sata: 6, scsi: 31, virtio: 16 };
+export const slotCounts: Readonly<Record<Bus, number>> = { ide: 4, sata: 6, scsi: 31, virtio: 16 };
 
 interface Controller {
   readonly bus: Bus;

@@ -34,7 +34,7 @@ function modelOf({ subType }: OvfItem, key: string, warnings: Warnings): string 
     if (/^pcnet|^am79c/.test(kind)) return 'pcnet';
     if (/^8254|^e1000/.test(kind)) return 'e1000';
     if (/^virtio/.test(kind)) return 'virtio';
-    const numbered = ovirtModels[kind];
+    const numbered = Object.hasOwn(ovirtModels, kind) && ovirtModels[kind];
     if (numbered) return numbered;
   }
   if (subType !== '') warnings.add('device-replaced', key, `${subType} → e1000`);

@@ -13,6 +13,7 @@ import { isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
+import { describeEsxiVolume } from '../../../import/vmware/esxi-vm.ts';
 import type { Services } from '../../../node/services.ts';
 import { detectIsoSystem } from '../../../storage/images/iso-system.ts';
 import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/volume-access.ts';
@@ -26,6 +27,8 @@ export function storageImportHandlers(table: HandlerTable, services: Services): 
     authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
     authorizeVolumeRead(call, { ...volume, storage });
+    const { vsphere } = await manager.driver(storage);
+    if (vsphere) return describeEsxiVolume(vsphere, volid, call.signal);
     if (volume.content !== 'import' && !(volume.content === 'iso' && isDiskImageName(volid))) {
       throw new RyokanError(
         'unsupported',

@@ -1,0 +1,89 @@
+/** The source type `vmx`: a directory with VMX and VMDK files, such as a mounted NFS datastore. */
+import { readdir } from 'node:fs/promises';
+import { basename, dirname, join, normalize, parse } from 'node:path';
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { printable } from '../../storage/vmware/dictionary.ts';
+import { missingFile } from '../../storage/vmware/files.ts';
+import { folderFiles } from '../../storage/vmware/folder-files.ts';
+import type { ImportSource, PowerState, SourceGuest, SourceType } from '../assistant/source.ts';
+import { describeVm } from './description.ts';
+import { probeDisk, viewOf } from './view.ts';
+import { loadVm, readVmx } from './vm.ts';
+
+const maxDepth = 4;
+const vmxName = /\.vmt?x$/i;
+/** File servers keep old copies of the VMs in directories such as `.snapshot` and `#recycle`. */
+const ignoredName = /^[.#@]|^(?:lost\+found|System Volume Information|\$RECYCLE\.BIN)$/i;
+
+async function* findVmxFiles(root: string, folder = '', depth = 0): AsyncGenerator<string> {
+  for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
+    if (ignoredName.test(entry.name)) continue;
+    const path = join(folder, entry.name);
+    if (entry.isFile() && vmxName.test(path)) yield path;
+    else if (entry.isDirectory() && depth < maxDepth) yield* findVmxFiles(root, path, depth + 1);
+  }
+}
+
+export function openFolderSource(root: string, signal: AbortSignal): ImportSource {
+  const files = folderFiles(root, signal);
+  /** Accepts only one spelling of a path, because the assistant identifies a guest by it. */
+  const checked = (id: string): string => {
+    if (!vmxName.test(id) || normalize(`/${id}`) !== `/${id}`) throw missingFile(id);
+    return id;
+  };
+  const lockOf = async (id: string) => {
+    await files.open(checked(id));
+    return (await readdir(join(root, dirname(id)))).find(
+      (name) => name === `${basename(id)}.lck` || name.startsWith('.lck-'),
+    );
+  };
+  // The absence of a lock proves nothing: the directory may be a copy of a VM that is still running.
+  const powerState = async (id: string): Promise<PowerState> => ((await lockOf(id)) ? 'on' : 'unknown');
+  const guestOf = async (id: string, name?: string): Promise<SourceGuest> => ({
+    id,
+    name: printable(name || parse(id).name),
+    type: 'qemu',
+    power: await powerState(id).catch(() => 'unknown' as const),
+  });
+  const load = (id: string) => loadVm(files, checked(id));
+  return {
+    powerState,
+    async list() {
+      const guests: SourceGuest[] = [];
+      for await (const id of findVmxFiles(root)) {
+        signal.throwIfAborted();
+        // An unreadable VM is listed too, and its plan gives the reason.
+        const vmx = await readVmx(files, id).catch(() => undefined);
+        guests.push(await guestOf(id, vmx?.get('displayname')));
+      }
+      return guests;
+    },
+    async describe(id) {
+      const vm = await load(id);
+      const description = describeVm(await guestOf(id, vm.vmx.get('displayname')), vm, () => basename(root));
+      const lock = await lockOf(id);
+      if (lock === undefined) return description;
+      const message = msg(
+        'vmware.lockFile',
+      )`The lock '${printable(lock)}' shows that VMware is using the VM. Shut it down. If it is already off, remove the lock`;
+      return { ...description, notes: [...description.notes, { level: 'warning' as const, message }] };
+    },
+    checkPermissions: async () => [],
+    probe: async (id, key) => probeDisk(await load(id), key, (await powerState(id)) === 'on'),
+    openView: async (id, { live }) =>
+      viewOf(await load(id), { live, isRunning: (await powerState(id)) === 'on' }),
+    async releaseView() {},
+    async close() {},
+  };
+}
+
+export const vmxSourceType: SourceType = {
+  async open(_id, { path }, { signal }) {
+    if (path === undefined)
+      throw new ParameterError({
+        path: msg('parameter.missing')`property is missing and it is not optional`,
+      });
+    return openFolderSource(path, signal);
+  },
+};

@@ -1,0 +1,71 @@
+/** Opens the disks of a VMware VM for the import assistant. Nothing is created at the source. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { LockedFileError } from '../../storage/vmware/files.ts';
+import { VmdkReader, windowBytes } from '../../storage/vmware/vmdk-reader.ts';
+import type { ImportSource, SourceView } from '../assistant/source.ts';
+import { blockersOf } from './description.ts';
+import type { VmDisk, VmwareVm } from './vm.ts';
+
+function requireDisk({ disks }: VmwareVm, key: string): VmDisk {
+  const disk = disks.find((candidate) => candidate.key === key);
+  if (disk) return disk;
+  throw new RyokanError(
+    'not-found',
+    msg('vmware.noSuchDisk')`The VM no longer has a readable disk ${key}. Check the plan again`,
+  );
+}
+
+/** A running VM writes only to the top layer of each disk, so the layers below it are a consistent state. */
+export function viewOf(vm: VmwareVm, { isRunning, live }: { isRunning: boolean; live: boolean }): SourceView {
+  const [blocker] = blockersOf(vm);
+  if (blocker) throw new RyokanError('unsupported', blocker.message);
+  if (isRunning && !live)
+    throw new RyokanError(
+      'state',
+      msg('vmware.notOff')`The VM is not shut down at the source. Shut it down and try again`,
+    );
+  const pathOf = ({ layers }: VmDisk): string => {
+    const layer = layers[isRunning ? 1 : 0];
+    if (layer) return layer.path;
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'vmware.needsSnapshot',
+      )`A running VM can only be read from a snapshot of all its disks. Take a snapshot in VMware, or shut the VM down`,
+    );
+  };
+  for (const disk of vm.disks) pathOf(disk);
+  return {
+    async openDisk(key) {
+      const reader = await VmdkReader.open(vm.files, pathOf(requireDisk(vm, key)));
+      return {
+        size: reader.size,
+        version: reader.version,
+        read: ({ offset, length }) => reader.stream(offset, offset + length),
+        async close() {},
+      };
+    },
+  };
+}
+
+export async function probeDisk(
+  vm: VmwareVm,
+  key: string,
+  isRunning: boolean,
+): Promise<Awaited<ReturnType<ImportSource['probe']>>> {
+  try {
+    const reader = await VmdkReader.open(vm.files, requireDisk(vm, key).path);
+    const start = performance.now();
+    const { length } = await reader.read(0, Math.min(reader.size, windowBytes));
+    return length < windowBytes
+      ? {}
+      : { bytesPerSecond: Math.round((length * 1000) / (performance.now() - start)) };
+  } catch (error) {
+    if (!isRunning || !(error instanceof LockedFileError)) throw error;
+    const message = msg(
+      'vmware.lockedWhileRunning',
+    )`VMware locks this disk while the VM is running, so only its descriptor was checked`;
+    return { note: { level: 'warning', key, message } };
+  }
+}

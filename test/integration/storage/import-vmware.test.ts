@@ -1,0 +1,231 @@
+/** Tests the `esxi` storage and import source against govmomi's vSphere simulator. */
+import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { ImportSource } from '../../../packages/server/src/import/assistant/source.ts';
+import { openEsxiSource } from '../../../packages/server/src/import/vmware/esxi-source.ts';
+import { VsphereClient, type VsphereLogin } from '../../../packages/server/src/storage/vmware/client.ts';
+import { openEsxiDisk } from '../../../packages/server/src/storage/vmware/served-disk.ts';
+import { descriptorText } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import { presentedFingerprint } from '../../../packages/server/src/storage/vmware/transport.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
+import type { ApiSession } from '../../support/node/api-session.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { openTerminal } from '../../support/vm/console-client.ts';
+import { findVcsim, startVcsim, type Vcsim } from '../../support/vmware/vcsim.ts';
+
+const program = (await findVcsim()) ?? '';
+const { signal } = new AbortController();
+const content = Buffer.alloc(1024 ** 2, 'a small disk.');
+let work: string;
+let small: string;
+
+beforeAll(async () => {
+  work = await mkdtemp(join(tmpdir(), 'ryokan-vmware-'));
+  small = join(work, 'small.raw');
+  await writeFile(small, content);
+});
+afterAll(() => rm(work, { recursive: true }));
+
+describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', (product) => {
+  let vcsim: Vcsim;
+  let source: ImportSource;
+  beforeAll(async () => {
+    vcsim = await startVcsim(program, { vcenter: product === 'vCenter' });
+    source = openEsxiSource(vcsim.client, signal);
+  });
+  afterAll(() => vcsim?.stop());
+
+  const logins = async () => (await vcsim.calls()).filter((call) => call === 'Login').length;
+  const clientWith = (login: Partial<VsphereLogin>, revision: number) =>
+    new VsphereClient({ ...vcsim.login, ...login }, { folder: work, revision });
+  async function read(id: string, offset = 0): Promise<Buffer> {
+    const disk = await (await source.openView(id, { name: 'view', live: false })).openDisk('scsi0');
+    const chunks: Buffer[] = [];
+    for await (const chunk of disk.read({ offset, length: disk.size - offset }))
+      chunks.push(typeof chunk === 'number' ? Buffer.alloc(chunk) : chunk);
+    return Buffer.concat(chunks);
+  }
+
+  test('sends no password to a server with another certificate', async () => {
+    const { server, port, fingerprint } = vcsim.login;
+    expect(await presentedFingerprint(server, port, signal)).toBe(fingerprint);
+    const before = await logins();
+    for (const other of [undefined, `${'00:'.repeat(31)}00`])
+      await expect(clientWith({ fingerprint: other }, 1).session()).rejects.toThrow('certificate');
+    expect(await logins()).toBe(before);
+  });
+
+  test('tries a wrong password only once until the password is set again', async () => {
+    const before = await logins();
+    for (let attempt = 0; attempt < 3; attempt++)
+      await expect(clientWith({ password: 'wrong' }, 2).session()).rejects.toMatchObject({ code: 'failed' });
+    expect(await logins()).toBe(before + 1);
+    await clientWith({}, 3).session();
+  });
+
+  test('describes a VM with a port group and a disk on another datastore', async () => {
+    const [group] = await vcsim.client.list(product === 'ESXi' ? 'Network' : 'DistributedVirtualPortgroup', [
+      'name',
+    ]);
+    const other = vcsim.folders.LocalDS_1;
+    const vmx = {
+      'scsi0:1.fileName': `/vmfs/volumes/${basename(other)}/two_1.vmdk`,
+      'ethernet0.dvs.portgroupId': group?.id ?? '',
+    };
+    const { id, folder } = await vcsim.addVm({ name: 'two', disks: [small, small], vmx });
+    for (const file of ['two_1.vmdk', 'two_1-flat.vmdk']) await rename(join(folder, file), join(other, file));
+    expect(await source.list()).toContainEqual({ id, name: 'two', type: 'qemu', power: 'off' });
+    expect(await source.describe(id)).toMatchObject({
+      volumes: [{ storage: 'LocalDS_0' }, { storage: 'LocalDS_1', size: content.length }],
+      nics: [{ network: group?.properties.get('name')?.text }],
+    });
+    expect(await source.probe(id, 'scsi1')).toEqual({});
+  });
+
+  test('continues after an expired session, an overload and a broken connection', async () => {
+    const { id, folder } = await vcsim.addVm({ name: 'faults', disks: [small] });
+    await vcsim.client.call('Logout', await vcsim.client.service('sessionManager'));
+    expect(await source.powerState(id)).toBe('off');
+    for (const fault of ['busy', 'expired', 'cut'] as const)
+      await vcsim.fail(join(folder, 'faults-flat.vmdk'), fault);
+    await expect(read(id)).rejects.toMatchObject({ code: 'unavailable' });
+    expect((await read(id, 1001)).equals(content.subarray(1001))).toBe(true);
+  });
+
+  test('shuts a VM down, and restores its autostart and power', async () => {
+    const { id, folder, powerState } = await vcsim.addVm({ name: 'running', disks: [small], running: true });
+    const { control } = source;
+    const autostart = {
+      startOrder: '-1',
+      startDelay: '30',
+      waitForHeartbeat: 'no',
+      startAction: 'powerOn',
+      stopDelay: '-1',
+      stopAction: 'guestShutdown',
+    };
+    await control?.restoreAutostart(id, autostart);
+    await vcsim.fail(join(folder, 'running-flat.vmdk'), 'locked');
+    expect((await source.describe(id)).config.onboot).toBe('1');
+    expect((await source.checkPermissions(id)).filter(({ level }) => level === 'blocker')).toEqual([]);
+    expect((await source.probe(id, 'scsi0')).note?.level).toBe('warning');
+    await expect(read(id)).rejects.toThrow('not shut down');
+    await expect(source.openView(id, { name: 'view', live: true })).rejects.toThrow('Take a snapshot');
+
+    await control?.disableAutostart(id);
+    expect(await control?.readAutostart(id)).toEqual({ ...autostart, startAction: 'none' });
+    await control?.shutDown(id);
+    await waitFor(async () => (await source.powerState(id)) === 'off', { what: 'the shutdown' });
+    await control?.shutDown(id);
+    await control?.restoreAutostart(id, autostart);
+    await control?.start(id);
+    await control?.start(id);
+    expect([await powerState(), await control?.readAutostart(id)]).toEqual(['poweredOn', autostart]);
+  });
+
+  test('fails a copy during which the disk has changed', async () => {
+    const { volume, folder } = await vcsim.addVm({ name: 'changed', disks: [small] });
+    const disk = await openEsxiDisk(vcsim.client, volume.replace(/vmx$/, 'vmdk'), signal);
+    const text = descriptorText('VMFS', content.length, 'changed-flat.vmdk').replace('0badcafe', '1');
+    await expect(
+      disk.serve(join(work, 'socket'), () => writeFile(join(folder, 'changed.vmdk'), text)),
+    ).rejects.toThrow('changed while');
+  });
+});
+
+describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, () => {
+  let vcsim: Vcsim;
+  let node: TestNode;
+  let admin: ApiSession;
+  beforeAll(async () => {
+    vcsim = await startVcsim(program);
+    node = await startNode();
+    admin = await node.admin();
+    await admin.call('POST', '/storage', { storage: 'esx', type: 'esxi', ...vcsim.login });
+  });
+  afterAll(async () => {
+    await node?.stop();
+    await vcsim?.stop();
+  });
+
+  test('is added only with the right password and an accepted certificate', async () => {
+    const { fingerprint: _pinned, ...login } = vcsim.login;
+    const add = (options: Record<string, string | number>) =>
+      admin.call('POST', '/storage', { storage: 'second', type: 'esxi', ...login, ...options });
+    await expect(add({})).rejects.toThrow('not trusted');
+    await expect(add({ 'skip-cert-verification': 1, password: 'wrong' })).rejects.toThrow(
+      'rejected the login',
+    );
+    await add({ 'skip-cert-verification': 1 });
+    await admin.call('DELETE', '/storage/second');
+  });
+
+  test('logs in again after the same password is entered again', async () => {
+    const list = () => admin.get(`${node.path}/storage/esx/content`);
+    await list();
+    await admin.call('PUT', '/storage/esx', { password: vcsim.login.password });
+    const before = (await vcsim.calls()).length;
+    await list();
+    expect((await vcsim.calls()).slice(before)).toContain('Login');
+  });
+
+  test.each([
+    [400, 'bios', 'SESPARSE'],
+    [401, 'efi', 'VMFSSPARSE'],
+  ] as const)(
+    'imports and boots VM %i with %s, whose boot sector is in a %s snapshot',
+    async (vmid, firmware, format) => {
+      const tiny = await buildTinyGuest(testCacheDir());
+      const image = await readFile(tiny.disk);
+      const blocks = new Map([[0, Buffer.from(image.subarray(0, 4096))]]);
+      const base = join(work, 'base.raw');
+      await writeFile(base, image.fill(0, 0, 4096));
+      const name = `経理 #1, ${firmware}`;
+      const vm = await vcsim.addVm({
+        name,
+        disks: [base],
+        snapshots: [{ format, blocks }],
+        vmx: { firmware },
+      });
+      const volid = `esx:${vm.volume.replaceAll(',', '%2C')}`;
+      expect(await admin.get(`${node.path}/storage/esx/content`)).toContainEqual(
+        expect.objectContaining({ volid, format: 'vmx', content: 'import' }),
+      );
+      await vcsim.fail(join(vm.folder, `${name}-flat.vmdk`), 'cut');
+      await node.cli('qm', 'import', String(vmid), volid, '--storage', 'local');
+      const guest = `${node.path}/qemu/${vmid}`;
+      const config = await admin.get<Record<string, string>>(`${guest}/config`);
+      expect(config.description).toContain(name);
+      const volume = /^local:([^,]+)/.exec(config.scsi0 ?? config.sata0 ?? '')?.[1] ?? '';
+      await run('qemu-img', [
+        'compare',
+        '-f',
+        'raw',
+        tiny.disk,
+        join(node.dataDir, 'storage/images', volume),
+      ]);
+      await admin.run('POST', `${guest}/status/start`);
+      const terminal = await openTerminal(admin, guest);
+      await waitFor(() => terminal.output.includes('ryokan-guest: ready'), {
+        timeout: 300,
+        what: 'the guest to boot',
+      });
+      terminal.close();
+      await admin.run('POST', `${guest}/status/stop`);
+    },
+  );
+
+  test('refuses the metadata of a VM with a missing disk, and deletes no file', async () => {
+    const { volume, folder } = await vcsim.addVm({ name: 'broken', disks: [small, small] });
+    await rm(join(folder, 'broken_1.vmdk'));
+    await expect(admin.get(`${node.path}/storage/esx/import-metadata`, { volume })).rejects.toThrow(
+      'broken_1.vmdk',
+    );
+    await expect(node.cli('pvesm', 'free', `esx:${volume}`)).rejects.toThrow();
+    expect(await readFile(join(folder, 'broken.vmx'), 'utf8')).toContain('broken');
+  });
+});
