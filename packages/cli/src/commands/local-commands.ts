@@ -22,6 +22,7 @@ import { cephCommands } from './operations/ceph-commands.ts';
 import { cpusetsCommand } from './operations/cpusets.ts';
 import { diskReplaceCommand } from './operations/disk-replace.ts';
 import { doctorCommand } from './operations/doctor.ts';
+import { importAssistantCommands } from './operations/import-assistant.ts';
 import { launchCommands } from './operations/launch.ts';
 import { selftestCommand } from './operations/selftest.ts';
 import { pruneCommand } from './prune-command.ts';
@@ -215,6 +216,7 @@ export const localCommands: readonly LocalCommand[] = [
   ...importCommands,
   ...restoreCommands,
   ...launchCommands,
+  ...importAssistantCommands,
   ...templateCommands,
   ...accessCommands,
   ...clusterCommands,

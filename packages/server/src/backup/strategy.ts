@@ -178,7 +178,7 @@ export interface BootTester {
   boot(
     services: BackupServices,
     guest: LockedGuest,
-    options: BootTestOptions,
+    options: BootOptions,
     task: TaskContext,
   ): Promise<number>;
 }
@@ -199,6 +199,11 @@ export interface BootTestOptions {
   readonly script: string | undefined;
   /** Boot timeout in seconds. */
   readonly timeout: number;
+}
+
+export interface BootOptions extends Omit<BootTestOptions, 'volume' | 'source' | 'storage'> {
+  /** Lets a VM whose boot cannot be detected run until the timeout, for the sake of its screenshot. */
+  readonly waitsWithoutSignal?: boolean;
 }
 
 /** Reads single files from a backup. `scratch` is a directory for temporary files and sockets. */

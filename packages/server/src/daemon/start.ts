@@ -41,6 +41,7 @@ import { releaseReserveIfFull } from '../host/space-reserve.ts';
 import { followHostTimeZone } from '../host/time-zone.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
+import { scheduleImports } from '../import/assistant/scheduler.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
 import { watchNatBridge } from '../network/nat-watch.ts';
 import { recordEvents } from '../node/logs/event-recorder.ts';
@@ -205,6 +206,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       ),
     ),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
+    fromStarter('import queue', () => scheduleImports(services, () => isShuttingDown(paths))),
     fromStarter('quotas', () => superviseQuotas(services)),
     fromComponent('health', services.health),
     fromStarter('UPS', () => every('the UPS check', upsPollMs, () => services.ups.round(), { log }).stop),

@@ -73,6 +73,7 @@ export const importIdentify = defineMethod({
     'ssh-port': publicSettings['ssh-port'],
   }),
   returns: Type.Object(pins),
+  cli: { command: 'ryokan import identify', args: ['type', 'server'] },
 });
 
 export const importSourceList = defineMethod({
@@ -83,6 +84,7 @@ export const importSourceList = defineMethod({
   description: 'Lists the sources, including the storages of the type esxi.',
   params: Type.Object({ node: Node() }),
   returns: Type.Array(Type.Object({ source: Type.String(), ...publicSettings })),
+  cli: { command: 'ryokan import sources', columns: ['source', 'type', 'server', 'path'] },
 });
 
 export const importSourceSet = defineMethod({
@@ -111,6 +113,7 @@ export const importSourceRemove = defineMethod({
   params: Type.Object({ node: Node(), source: SourceId() }),
   returns: Null(),
   dryRun: 'documents',
+  cli: { command: 'ryokan import disconnect', args: ['source'] },
 });
 
 const sourceGuest = { guest: Type.String(), name: Type.String(), type: guestType };
@@ -125,6 +128,11 @@ export const importSourceGuests = defineMethod({
   returns: Type.Array(
     Type.Object({ ...sourceGuest, power, host: Optional(Type.String()), size: Optional(Bytes()) }),
   ),
+  cli: {
+    command: 'ryokan import guests',
+    args: ['source'],
+    columns: ['guest', 'name', 'type', 'power', 'size'],
+  },
 });
 
 const Mapping = (target: string, description: string) =>
@@ -220,6 +228,12 @@ export const importRunOptions = Type.Object({
       description: 'Confirms that the guests are off and stay off, if the source cannot tell.',
     }),
   ),
+  checksum: Optional(
+    Type.Boolean({
+      description:
+        'Also compare each disk with a SHA-256 that a Proxmox VE source computes. Default: only resumed disks.',
+    }),
+  ),
   timeout: Optional(
     Type.Integer({
       minimum: 1,
@@ -294,6 +308,10 @@ export const importQueue = defineMethod({
   description: 'Lists the imports of the node with their progress, oldest first.',
   params: Type.Object({ node: Node() }),
   returns: Type.Array(queueEntry),
+  cli: {
+    command: 'ryokan import queue',
+    columns: ['id', 'name', 'vmid', 'action', 'state', 'step', 'copied', 'size', 'problem'],
+  },
 });
 
 const entry = { node: Node(), id: Type.String({ pattern: '[0-9a-f]{8}', description: 'ID of the entry.' }) };
@@ -317,6 +335,7 @@ export const importPause = defineMethod({
   params: Type.Object(entry),
   returns: Null(),
   dryRun: 'documents',
+  cli: { command: 'ryokan import pause', args: ['id'] },
 });
 
 export const importResume = defineMethod({
@@ -324,7 +343,7 @@ export const importResume = defineMethod({
   id: 'import.resume',
   verb: 'POST',
   path: `${base}/queue/{id}/resume`,
-  description: 'Queues a paused or failed import again. A cutover shuts the source down if it is running.',
+  description: 'Queues a paused or failed import again.',
   params: Type.Object(entry),
   returns: Null(),
   dryRun: 'documents',
@@ -361,6 +380,7 @@ export const importForget = defineMethod({
   }),
   returns: Null(),
   dryRun: 'documents',
+  cli: { command: 'ryokan import forget', args: ['id'] },
 });
 
 export const importRun = defineMethod({

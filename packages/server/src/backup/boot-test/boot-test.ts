@@ -5,9 +5,9 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
-import { claimTemporaryGuest, guestOwner } from '../../guests/core/guest-store.ts';
+import { claimTemporaryGuest, type GuestType, guestOwner } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
-import { withLockedGuest } from '../../guests/guest.ts';
+import { type LockedGuest, withLockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { type BootTestRecord, updateBackupState } from '../guest-state.ts';
@@ -52,22 +52,8 @@ async function testGuest(
   options: BootTestOptions,
   task: TaskContext,
 ): Promise<number> {
-  const { store, settings } = services;
   const strategy = strategyFor(options.source);
   const { driver, bootTester, nameKey } = strategy;
-  // A user with permissions on a free VMID would get access to the data of the temporary guest.
-  const granted = [...readUserConfig(store).acl.keys()].flatMap(
-    (path) => /^\/vms\/(\d+)$/.exec(path)?.[1] ?? [],
-  );
-  const vmid = await new VmidAssigner(services).assign(async (free) => {
-    task.undo('guest.remove-temporary-claim', { vmid: free, upid: task.upid });
-    await claimTemporaryGuest(store, driver.type, settings.node, free, task);
-    return free;
-  }, granted.map(Number));
-  task.undo('guest.remove-claim', { vmid });
-  task.log(
-    msg('backup.restoringForTest')`restoring '${options.volume}' as temporary guest ${vmid}, without network`,
-  );
   const restoreOptions: RestoreOptions = {
     source: options.source,
     storage: options.storage,
@@ -76,15 +62,46 @@ async function testGuest(
     isolated: true,
     changes: { [nameKey]: `boot-test-${options.vmid}` },
   };
-  const seconds = await withLockedGuest(services, vmid, task, (guest) =>
-    bootTester.withVolumes(services, vmid, restoreOptions, task, async (restored) => {
+  return withTemporaryGuest(services, driver.type, task, (guest) => {
+    const { vmid } = guest;
+    task.log(
+      msg(
+        'backup.restoringForTest',
+      )`restoring '${options.volume}' as temporary guest ${vmid}, without network`,
+    );
+    return bootTester.withVolumes(services, vmid, restoreOptions, task, async (restored) => {
       await commitTemporaryGuest(services, strategy, vmid, restored, task);
       return bootTester.boot(services, guest, options, task);
-    }),
+    });
+  });
+}
+
+/** Claims a free VMID that is not in `avoided` while `work` runs, and then removes the guest. */
+export async function withTemporaryGuest<T>(
+  services: BackupServices,
+  type: GuestType,
+  task: TaskContext,
+  work: (guest: LockedGuest) => Promise<T>,
+  avoided: readonly number[] = [],
+): Promise<T> {
+  const { store, settings } = services;
+  // A user with permissions on a free VMID would get access to the data of the temporary guest.
+  const granted = [...readUserConfig(store).acl.keys()].flatMap(
+    (path) => /^\/vms\/(\d+)$/.exec(path)?.[1] ?? [],
   );
+  const vmid = await new VmidAssigner(services).assign(
+    async (free) => {
+      task.undo('guest.remove-temporary-claim', { vmid: free, upid: task.upid });
+      await claimTemporaryGuest(store, type, settings.node, free, task);
+      return free;
+    },
+    [...granted.map(Number), ...avoided],
+  );
+  task.undo('guest.remove-claim', { vmid });
+  const result = await withLockedGuest(services, vmid, task, work);
   // After a failure, the undo steps remove the guest instead. They free the VMID last, so that none of them can
   // act on a later guest.
   await dropGuest(services, vmid, task);
   task.keep();
-  return seconds;
+  return result;
 }

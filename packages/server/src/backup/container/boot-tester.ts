@@ -8,7 +8,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { waitForScript } from '../boot-test/check-script.ts';
 import type { BackupServices } from '../services.ts';
-import type { BootTester, BootTestOptions } from '../strategy.ts';
+import type { BootOptions, BootTester } from '../strategy.ts';
 import { containerRestorer } from './restore-container.ts';
 
 export const containerBootTester: BootTester = {
@@ -25,7 +25,7 @@ export const containerBootTester: BootTester = {
 async function boot(
   services: BackupServices,
   guest: LockedGuest,
-  { script, timeout }: BootTestOptions,
+  { script, timeout }: BootOptions,
   task: TaskContext,
 ): Promise<number> {
   const begin = performance.now();

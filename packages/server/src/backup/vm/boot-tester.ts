@@ -17,7 +17,7 @@ import { retryWhile, waitUntil } from '../../util/wait-until.ts';
 import { pollIntervalMs, waitForScript } from '../boot-test/check-script.ts';
 import { showsText, textInPicture } from '../boot-test/screen-text.ts';
 import type { BackupServices } from '../services.ts';
-import type { BootTester, BootTestOptions } from '../strategy.ts';
+import type { BootOptions, BootTester } from '../strategy.ts';
 import { withOverlays } from './overlays.ts';
 import { restoreVmDisks } from './restore-vm.ts';
 
@@ -45,7 +45,7 @@ export const screenshotPath = (root: string, vmid: number): string => join(root,
 async function boot(
   services: BackupServices,
   guest: LockedGuest,
-  options: BootTestOptions,
+  options: BootOptions,
   task: TaskContext,
 ): Promise<number> {
   const { vmid } = guest;
@@ -83,7 +83,7 @@ async function boot(
 async function waitForBootSignals(
   services: BackupServices,
   vmid: number,
-  { vmid: original, marker, screenMarker, script }: BootTestOptions,
+  { vmid: original, marker, screenMarker, script, waitsWithoutSignal }: BootOptions,
   limit: AbortSignal,
   task: TaskContext,
 ): Promise<void> {
@@ -93,6 +93,7 @@ async function waitForBootSignals(
   if (script !== undefined) await waitForScript(services, vmid, script, limit, task);
   if ((marker ?? screenMarker ?? script) !== undefined) return;
   if (hasAgent(services, vmid)) return waitForAgent(services, vmid, limit);
+  if (waitsWithoutSignal) return waitUntil<void>(() => false, { intervalMs: pollIntervalMs, signal: limit });
   throw new RyokanError(
     'parameter',
     msg(

@@ -26,6 +26,14 @@ export const storageDocuments = {
   storageMasterKey: defineDocument({ path: 'priv/storage/{storage}.master.pem', ...credential }),
   storageKeyring: defineDocument({ path: 'priv/ceph/{storage}.keyring', ...credential }),
   storageCephFsSecret: defineDocument({ path: 'priv/ceph/{storage}.secret', ...credential }),
+  /** The address and credentials of a source of the import assistant. */
+  importSource: defineDocument({
+    path: 'priv/import-sources/{name}.json',
+    ...secret,
+    onJoin: 'add',
+    schema: Type.Object({ type: Type.String() }),
+    onDamage: 'refuse',
+  }),
   retainedBackupKey: defineDocument({
     path: 'priv/backup-keys/{fingerprint}.enc',
     ...credential,

@@ -101,7 +101,8 @@ export interface SourceView {
   openDisk(key: string): Promise<DiskReader>;
   /**
    * Streams one container volume as an uncompressed tar archive, with paths relative to the root of that volume and
-   * numeric owners as the container sees them. Must throw at the end unless the archive is complete.
+   * numeric owners as the container sees them. Must throw at the end unless the archive is complete, and must not
+   * reuse its buffers.
    */
   readFiles?(key: string): AsyncIterable<Buffer>;
 }

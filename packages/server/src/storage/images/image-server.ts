@@ -92,7 +92,7 @@ export async function withImage<T>(
 }
 
 /** Interface for writing the content of a new image. */
-export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes'>;
+export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes' | 'flush'>;
 
 /**
  * Opens a newly created image for writing. `isZeroed` indicates that it reads as zeros. A zeroed raw file is
@@ -113,6 +113,7 @@ export async function withNewImage<T>(
     fill({
       write: (...args) => disk.write(...args).catch(nameIfFull),
       writeZeroes: (...args) => disk.writeZeroes(...args).catch(nameIfFull),
+      flush: () => disk.flush().catch(nameIfFull),
     });
   const { source, format } = image;
   if (!isZeroed || format !== 'raw' || source.driver !== 'file')
@@ -131,6 +132,7 @@ export async function withNewImage<T>(
         await beginWriteBack(file, offset, data.length);
       },
       async writeZeroes() {},
+      flush: () => file.datasync(),
     });
     await file.datasync();
     return result;

@@ -5,6 +5,7 @@
 import { access } from './messages/access.ts';
 import { api } from './messages/api.ts';
 import { approval } from './messages/approval.ts';
+import { assistant } from './messages/assistant.ts';
 import { backup } from './messages/backup.ts';
 import { cephCore } from './messages/ceph-core.ts';
 import { cephHealth } from './messages/ceph-health.ts';
@@ -66,6 +67,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...access,
   ...api,
   ...approval,
+  ...assistant,
   ...backup,
   ...cephCore,
   ...cephOsd,

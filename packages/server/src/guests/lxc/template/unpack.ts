@@ -47,6 +47,8 @@ export interface UnpackOptions {
    * limits its size and its number of files. All of its extended attributes are restored.
    */
   readonly isBackup?: boolean;
+  /** True if `root` is a mount point, in which `dev` is an ordinary directory. */
+  readonly keepsDev?: boolean;
   /** Mount point of the container's empty root file system. */
   readonly root: string;
   /** ID mapping of the container. Empty for a privileged container. */
@@ -108,8 +110,7 @@ const tarOptions = [
     `--record-size=${recordSize}`,
     '--quoting-style=escape',
   ],
-  // LXC provides the container's /dev. Archives of complete systems often contain device nodes there.
-  ...['--anchored', '--exclude=./dev/*', '--exclude=dev/*'],
+  '--anchored',
   ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=security.capability'],
   ...['--warning=no-unknown-keyword', '--warning=no-timestamp', '--warning=no-xattr-write'],
   ...[`--checkpoint=${checkpoint}`, '--checkpoint-action=echo=checkpoint %u'],
@@ -257,6 +258,8 @@ async function unpackTree(
     const args = [
       ...tarDecompressOptions(compression),
       ...tarOptions,
+      // LXC provides the container's /dev. Archives of complete systems often contain device nodes there.
+      ...(options.keepsDev ? [] : ['--exclude=./dev/*', '--exclude=dev/*']),
       '--no-recursion',
       ...excluded,
       '--recursion',

@@ -1,0 +1,321 @@
+import { createHash } from 'node:crypto';
+import { forbidden, RyokanError } from '@ryokan/api/errors.ts';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
+import { brokenLink, ImportWorld, root } from './assistant.fixture.ts';
+import { describePlan, planImport } from './plan.ts';
+import { updateEntry } from './queue.ts';
+import { forgetEntry, pauseEntry, resumeEntry, revertEntry } from './requests.ts';
+import { maxAttempts, startDueImports } from './scheduler.ts';
+
+const volumes = vi.hoisted(() => new Map<string, Buffer>());
+vi.mock('../../placement/start-checks.ts', () => ({ startChecks: () => [] }));
+vi.mock('../../network/bridge.ts', async (original) => ({
+  ...(await original<object>()),
+  bridges: async () => [{ name: 'vmbr0' }],
+}));
+vi.mock('../../storage/images/image-server.ts', () => {
+  const open = ({ name }: { name: string }, work: (image: object) => unknown) => {
+    const data = volumes.get(name) ?? Buffer.alloc(0);
+    return work({
+      write: async (offset: number, part: Buffer) => part.copy(data, offset),
+      read: async (offset: number, part: Buffer) => data.copy(part, 0, offset),
+      extents: async (_offset: number, length: number) => [{ length, zero: false }],
+      flush: async () => {},
+    });
+  };
+  return {
+    withImage: (_image: unknown, ...rest: Parameters<typeof open>) => open(...rest),
+    withNewImage: (_image: unknown, _isZeroed: boolean, ...rest: Parameters<typeof open>) => open(...rest),
+  };
+});
+
+let world: ImportWorld;
+beforeEach(() => {
+  world = new ImportWorld(volumes);
+});
+afterEach(() => world.close());
+
+const at = (wanted: string, action: () => unknown) => (point: string) => point === wanted && action();
+const failAt = (point: string, error = brokenLink) => at(point, () => Promise.reject(error));
+const copies = () => [...volumes.values()].map((data) => data.equals(world.disk));
+const resume = (id: string) => resumeEntry(world.services, root, id).then(() => world.run(id));
+const requestRevert = (id: string) => revertEntry(world.services, root, id, true);
+
+function expectImported(id: string, label?: string): void {
+  expect(world.entry(id).problem, label).toBeUndefined();
+  expect(world.entry(id).state, label).toBe('done');
+  expect(world, label).toMatchObject({ isCopyRunning: true, haveBothRun: false, hasView: false });
+  expect(world.config(), label).toMatchObject({ onboot: '1', memory: '64' });
+  expect(world.config()?.lock, label).toBeUndefined();
+  expect(copies(), label).toEqual([true]);
+}
+
+function expectReverted(id: string, label?: string): void {
+  expect(world.entry(id), label).toMatchObject({ action: 'revert', state: 'done' });
+  expect(world, label).toMatchObject({ power: 'on', hasAutostart: true, haveBothRun: false, hasView: false });
+  expect(world.config()?.lock, label).toBeUndefined();
+  expect(copies(), label).toEqual(world.config() ? [true] : []);
+}
+
+/** Leaves a cutover with 4 of 6 MiB copied. */
+async function interruptedCopy(): Promise<string> {
+  world.disk = Buffer.alloc(6 * 2 ** 20, 'abc');
+  const id = await world.enqueue();
+  await world.run(id, failAt('before read 5'));
+  expect(world.entry(id).state).toBe('retrying');
+  return id;
+}
+
+describe('a worker that dies after any effect', { timeout: 120_000 }, () => {
+  async function forEachCrash(
+    prepare: () => Promise<string>,
+    recover: (id: string, label: string) => Promise<void>,
+  ) {
+    for (let limit = 1; ; limit++) {
+      world.close();
+      world = new ImportWorld(volumes);
+      const id = await prepare();
+      const effects: string[] = [];
+      await world.run(id, (point) => {
+        if (point.startsWith('after')) effects.push(point);
+        if (effects.length >= limit) throw new Error('killed');
+      });
+      if (effects.length < limit) return expect(limit).toBeGreaterThan(8);
+      await recover(id, `${limit}: ${effects[limit - 1]}`);
+    }
+  }
+
+  test('leaves a cutover that the next run completes', () =>
+    forEachCrash(
+      () => world.enqueue(),
+      (id, label) => world.run(id).then(() => expectImported(id, label)),
+    ));
+
+  test('leaves a cutover that can be reverted', () =>
+    forEachCrash(
+      () => world.enqueue(),
+      async (id, label) => {
+        await requestRevert(id);
+        await world.run(id);
+        expectReverted(id, label);
+      },
+    ));
+
+  test.each(['before read 0', 'none'])('leaves a revert that the next run completes (fault: %s)', (fault) =>
+    forEachCrash(
+      async () => {
+        const id = await world.enqueue();
+        await world.run(id, failAt(fault));
+        await requestRevert(id);
+        return id;
+      },
+      (id, label) => world.run(id).then(() => expectReverted(id, label)),
+    ),
+  );
+});
+
+describe('a cutover', () => {
+  test('resumes at its checkpoint after a broken connection', async () => {
+    const id = await interruptedCopy();
+    await world.run(id);
+    expect(world.offsets).toEqual([0, 4 * 2 ** 20]);
+    expectImported(id);
+  });
+
+  test('starts over if the version of the disk has changed', async () => {
+    const id = await interruptedCopy();
+    world.disk.fill(0, 0, 2 ** 20);
+    world.version = '2';
+    await world.run(id);
+    expectImported(id);
+  });
+
+  test("detects a change during the pause through the source's checksum", async () => {
+    const id = await interruptedCopy();
+    const { reader, disk } = world;
+    disk.write('changed');
+    world.reader = () => ({
+      ...reader(),
+      checksum: async () => createHash('sha256').update(disk).digest('hex'),
+    });
+    await world.run(id);
+    expect(world.entry(id).problem).toContain('differs from the source');
+    await resume(id);
+    expectImported(id);
+  });
+
+  test('discards a copy that its storage has damaged', async () => {
+    const id = await interruptedCopy();
+    for (const data of volumes.values()) data.write('damage');
+    await world.run(id);
+    expect([world.entry(id).state, world.isCopyRunning, volumes.size]).toEqual(['failed', false, 0]);
+  });
+
+  test('does not shut down a restarted source until the user resumes, and then copies again', async () => {
+    const id = await interruptedCopy();
+    world.power = 'on';
+    world.disk.write('newer');
+    await world.run(id);
+    expect([world.entry(id).state, world.power]).toEqual(['failed', 'on']);
+    await resume(id);
+    expectImported(id);
+  });
+
+  test.each([{ power: 'on' }, { power: 'unknown' }, { version: '2' }])(
+    'creates no guest if the source changes to %o during the copy',
+    async (change) => {
+      const id = await world.enqueue({ 'source-is-off': true });
+      await world.run(
+        id,
+        at('after read 0', () => Object.assign(world, change)),
+      );
+      expect([world.config()?.lock, world.isCopyRunning]).toEqual(['create', false]);
+    },
+  );
+
+  test('needs a confirmation if the source cannot tell the power state', async () => {
+    Object.assign(world, { power: 'unknown', source: { ...world.source, control: undefined } });
+    await expect(world.enqueue()).rejects.toThrow('source-is-off');
+    await world.run(await world.enqueue({ 'source-is-off': true }));
+    expect(world.isCopyRunning).toBe(true);
+  });
+
+  test('leaves a guest off that was off', async () => {
+    world.power = 'off';
+    await world.run(await world.enqueue());
+    expect([copies(), world.isCopyRunning]).toEqual([[true], false]);
+  });
+
+  test('leaves a guest alone that has taken over its VMID', async () => {
+    const id = await world.enqueue();
+    await world.run(id, failAt('before open view'));
+    await removeGuest(world.services.store, 'qemu', 'pve1', 120, 'test');
+    await registerGuest(world.services.store, 'qemu', 'pve1', 120, 'lock: create\n', 'test');
+    await world.run(id);
+    expect(world.entry(id)).toMatchObject({ state: 'done', vmid: 100 });
+    expect(world.config()).toEqual({ lock: 'create' });
+  });
+
+  test('stops at the next step after a pause', async () => {
+    const id = await world.enqueue();
+    await world.run(
+      id,
+      at('after shutdown', () => pauseEntry(world.services, id)),
+    );
+    expect([world.entry(id).state, volumes.size]).toEqual(['paused', 0]);
+    await expect(forgetEntry(world.services, id, false)).rejects.toThrow('Resume or revert');
+    await expect(world.enqueue()).rejects.toThrow('already has the import');
+  });
+});
+
+test('a revert needs a confirmation, and keeps the guest running if the source is unreachable', async () => {
+  const id = await world.enqueue();
+  await world.run(id);
+  await expect(revertEntry(world.services, root, id, false)).rejects.toThrow('stays here');
+  await requestRevert(id);
+  await world.run(id, failAt('before power'));
+  expect([world.entry(id).state, world.isCopyRunning]).toEqual(['failed', true]);
+});
+
+describe('the scheduler', () => {
+  test('tries a wrong password neither again nor for the next guest', async () => {
+    const [first, second] = [await world.enqueue(), await world.enqueue({ guest: ['121'] })];
+    await world.run(first, failAt('before shutdown', new RyokanError('failed', 'wrong password')));
+    await startDueImports(world.services);
+    expect([world.entry(first).state, world.entry(second).state, world.tasks.size]).toEqual([
+      'failed',
+      'paused',
+      0,
+    ]);
+  });
+
+  test('runs one entry of a source at a time, continues it after a restart, and gives up eventually', async () => {
+    const [first, second] = [await world.enqueue(), await world.enqueue({ guest: ['121'] })];
+    await startDueImports(world.services);
+    await startDueImports(world.services);
+    expect(world.tasks.size).toBe(1);
+    await updateEntry(world.services, first, () => ({ state: 'running', attempts: maxAttempts - 1 }));
+    for (const upid of ['UPID:1', 'UPID:2']) {
+      world.tasks.set(upid, { endtime: 1, status: 'interrupted by signal' });
+      await startDueImports(world.services);
+    }
+    expect(world.entry(first)).toMatchObject({ upid: 'UPID:2', state: 'failed' });
+    expect(world.entry(second).state).toBe('paused');
+  });
+});
+
+describe('the plan', () => {
+  async function plan(targets = {}, caller = root) {
+    const { services, source } = world;
+    const [guest] = await planImport({ services, source, caller, targets }, { guest: ['120'] });
+    if (!guest) throw new Error('no plan');
+    const keysOf = (level: string) =>
+      guest.notes.flatMap((note) => (note.level === level ? note.key : [])).sort();
+    return {
+      ...describePlan(guest),
+      config: guest.config,
+      omitted: keysOf('omitted'),
+      blockers: keysOf('blocker'),
+    };
+  }
+
+  test('omits and reports everything in a VM config that reaches the node', async () => {
+    const unsafe = {
+      args: '-drive file=/dev/example',
+      cdrom: '/srv/example',
+      hookscript: 'local:snippets/hook.sh',
+      hostpci0: '01:00.0',
+      ide2: '/srv/example,media=cdrom',
+      scsi1: '/dev/example',
+      scsi2: 'local:100/vm-100-disk-0.raw',
+      searchdomain: 'a\nargs: -S',
+      serial0: '/dev/ttyS0',
+      unused0: 'local:100/vm-100-disk-1.raw',
+    };
+    const scsi0 = 'old:0,import-from=/srv/example,discard=on';
+    world.description = { config: { ...unsafe, scsi0, boot: 'order=scsi1;scsi0' } };
+    const { config, omitted } = await plan();
+    expect(omitted).toEqual(Object.keys(unsafe));
+    expect(config).toEqual({
+      boot: 'order=scsi0',
+      'hardware-version': '2',
+      ide2: 'none,media=cdrom',
+      scsi0: 'local:1,discard=on,size=8K',
+      serial0: 'socket',
+    });
+  });
+
+  test('omits bind mounts, devices and raw keys, and keeps a mapped container unprivileged', async () => {
+    const lxc = 'lxc.idmap: u 0 0 65536';
+    const unsafe = { dev0: '/dev/example', features: 'nesting=1,mount=nfs', lxc, mp0: '/srv,mp=/srv' };
+    const rootfs = { key: 'rootfs', storage: 'local', size: 0 };
+    world.description = {
+      type: 'lxc',
+      config: { ...unsafe, rootfs: 'old:subvol-1-disk-0' },
+      volumes: [rootfs],
+    };
+    const { config, omitted } = await plan();
+    expect(omitted).toEqual(Object.keys(unsafe));
+    expect(config).toEqual({ features: 'nesting=1', rootfs: 'local:8,size=8G', unprivileged: '1' });
+  });
+
+  test('needs mappings for unknown names, keeps the MAC address, and checks the privileges on the targets', async () => {
+    world.description = {
+      config: { scsi0: 'old:disk', net0: 'vmxnet3=00:50:56:00:00:01,tag=3' },
+      volumes: [{ key: 'scsi0', storage: 'SAN 1', size: 512 }],
+      nics: [{ key: 'net0', network: 'VM Network' }],
+    };
+    expect((await plan()).blockers).toEqual(['net0', 'scsi0']);
+    const targets = { 'storage-map': ['SAN 1=local'], 'network-map': ['VM Network=vmbr0:7'] };
+    expect((await plan(targets)).config.net0).toBe('vmxnet3=00:50:56:00:00:01,bridge=vmbr0,tag=7');
+    for (const denied of ['/storage/local', '/sdn', '/vms/120', '/unrelated']) {
+      const can = (path: string) => !path.startsWith(denied);
+      const authorize = (path: string) => {
+        if (!can(path)) throw forbidden(path, []);
+      };
+      const { ready } = await plan(targets, { user: 'a@pve', isRoot: false, can, authorize });
+      expect(ready, denied).toBe(denied === '/unrelated' ? 1 : 0);
+    }
+  });
+});

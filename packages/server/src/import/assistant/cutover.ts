@@ -1,0 +1,152 @@
+/** Moves a guest in. Every step can be repeated, so a run continues wherever the previous one has ended. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { addToPool } from '../../access/pools.ts';
+import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
+import { reserveConfig } from '../../guests/core/quota/reserve.ts';
+import { guestFirewall } from '../../network/firewall/documents.ts';
+import { waitUntil } from '../../util/wait-until.ts';
+import { ensureClaim, importedVmid, readClaim, requireClaim, withClaimLock, writeClaim } from './claim.ts';
+import type { Job } from './job.ts';
+import { assertNoBlocker, authorizeImport } from './plan.ts';
+import { copyDisks } from './resumable-copy.ts';
+import { storeSnippets } from './snippets.ts';
+import { copyFiles, createEmptyDrives } from './volumes.ts';
+
+export const defaultShutdownSeconds = 600;
+
+export async function cutOver(job: Job): Promise<void> {
+  const { services, task, targets } = job;
+  const exists = !readClaim(services, job.entry) && importedVmid(services, job.entry) !== undefined;
+  if (!job.entry.isCreated && !exists) {
+    if (!job.entry.original) await prepare(job);
+    else if (!job.entry.isSourceOff) assertNoBlocker(await job.describe());
+    await ensureClaim(job);
+    if (!job.entry.isSourceOff) await shutDownSource(job);
+    await withClaimLock(job, () => createGuest(job));
+  }
+  await job.enter('start', { isCreated: true });
+  const vmid = importedVmid(services, job.entry);
+  if (vmid === undefined)
+    throw new RyokanError('not-found', msg('guest.missing')`guest ${job.entry.vmid} does not exist`);
+  if (targets.pool !== undefined) await addToPool(services.store, targets.pool, vmid, task.user);
+  if (targets.start ?? !job.entry.original?.wasOff) {
+    await assertSourceOff(job);
+    await job.environment.guests.start(vmid);
+  }
+  task.log(
+    msg(
+      'assistant.imported',
+    )`'${job.entry.name}' is now guest ${vmid}. The source is kept and must stay off.`,
+  );
+}
+
+/** Does everything that can fail while the source is still running. */
+async function prepare(job: Job): Promise<void> {
+  const { source, entry } = job;
+  await job.enter('check');
+  const { config } = await job.check();
+  const power = await source.powerState(entry.guest);
+  if (source.control && power === 'unknown') throw powerUnknown(job);
+  if (!source.control && (await job.sourcePower()) !== 'off') throw needsManualShutdown(entry.name);
+  const autostart = (await source.control?.readAutostart(entry.guest)) ?? {};
+  await ensureClaim(job);
+  await reserveConfig(job.services.store, job.entry.vmid, config);
+  await job.enter('shutdown', { original: { wasOff: power === 'off', onboot: config.onboot, autostart } });
+}
+
+export const needsManualShutdown = (name: string): RyokanError =>
+  new RyokanError(
+    'state',
+    msg(
+      'assistant.manualShutdown',
+    )`This source cannot shut down '${name}'. Shut it down yourself, disable its autostart, and confirm that with source-is-off.`,
+  );
+
+export const powerUnknown = ({ entry }: Job): RyokanError =>
+  new RyokanError(
+    'unavailable',
+    msg('assistant.powerUnknown')`The source cannot tell whether '${entry.name}' is running. Check its host.`,
+  );
+
+async function shutDownSource(job: Job): Promise<void> {
+  const { source, entry, task, targets } = job;
+  const { timeout = defaultShutdownSeconds } = targets;
+  await job.enter('shutdown');
+  await source.control?.disableAutostart(entry.guest);
+  const isOff = async () => (await job.sourcePower()) === 'off';
+  if (!(await isOff())) {
+    if (!source.control) throw needsManualShutdown(entry.name);
+    task.log(msg('assistant.shuttingDown')`shutting down '${entry.name}' at the source`);
+    await source.control.shutDown(entry.guest);
+    if (!(await waitUntil(isOff, { intervalMs: 1000, timeoutMs: timeout * 1000, signal: task.signal })))
+      throw new RyokanError(
+        'failed',
+        msg(
+          'assistant.stillOn',
+        )`'${entry.name}' was not off after ${timeout} seconds. Shut it down at the source and resume the import, or revert it.`,
+      );
+  }
+  await job.save({ isSourceOff: true });
+}
+
+/** A source that runs again was started on purpose, so only the user's next request shuts it down. */
+async function assertSourceOff(job: Job): Promise<void> {
+  const power = await job.sourcePower();
+  if (power === 'unknown') throw powerUnknown(job);
+  const { name, isCreated, isSourceOff } = job.entry;
+  if (power === 'off' && isSourceOff) return;
+  await job.save({ isSourceOff: false, disks: {} });
+  if (!isCreated)
+    throw new RyokanError(
+      'state',
+      msg(
+        'assistant.restarted',
+      )`'${name}' was started again at the source, so the copy is outdated. Resume the import to shut it down and copy it again, or revert it.`,
+    );
+  throw new RyokanError(
+    'state',
+    msg(
+      'assistant.restartedLate',
+    )`'${name}' was started again at the source, so the guest here is outdated and must not run. Revert the import.`,
+  );
+}
+
+async function createGuest(job: Job): Promise<void> {
+  const { services, task, entry } = job;
+  const { store } = services;
+  const { vmid } = entry;
+  await assertSourceOff(job);
+  // The shutdown applies pending changes, which can add a disk.
+  const guest = await job.describe();
+  assertNoBlocker(guest);
+  authorizeImport(job, guest, vmid);
+  await reserveConfig(store, vmid, guest.config);
+  job.logNotes(guest);
+  const destination = { services, task, vmid, guest };
+  const volumes = await job.withView(false, async (view) => {
+    if (guest.type === 'qemu') return copyDisks(job, destination, view);
+    // Nothing shows whether files have changed between two runs, so a failed run rolls all volumes back.
+    const values: Record<string, string> = {};
+    for (const volume of guest.volumes)
+      values[volume.key] = await copyFiles(destination, volume, view, job.progressOf(guest, volume));
+    return values;
+  });
+  await storeSnippets(services, guest.snippets);
+  const onboot = entry.original?.onboot;
+  const values: Record<string, string> = {
+    ...guest.config,
+    ...volumes,
+    ...(await createEmptyDrives(destination)),
+  };
+  if (onboot !== undefined) values.onboot = onboot;
+  const config = withAdoptedUid(store, values, identityOf(values).uid);
+  await assertSourceOff(job);
+  await job.enter('create', { identity: identityOf(config) });
+  requireClaim(job);
+  await store.commit([], [{ path: guestFirewall(vmid), text: guest.firewall ?? null }], {
+    author: task.user,
+  });
+  await writeClaim(job, config);
+  task.keep();
+}

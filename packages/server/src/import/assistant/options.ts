@@ -1,0 +1,36 @@
+/**
+ * The options that a source may set, apart from volumes and network devices. This is an allow list, so that neither
+ * a compromised source nor an option of a later version gives a guest access to the node.
+ */
+import { isolatedContainerConfig } from '../../backup/container/isolated-config.ts';
+import { isolatedVmConfig } from '../../backup/vm/isolated-config.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
+import { newestHardware } from '../../guests/qemu/command-line/hardware-version.ts';
+
+const common = ['display-name', 'description', 'tags', 'onboot', 'startup', 'protection', 'meta'];
+const ofVms = [...common, 'name', 'watchdog', 'spice_enhancements', 'migrate_downtime', 'migrate_speed'];
+const ofContainers = [...common, 'hostname'];
+
+const pick = (config: ConfigProperties, keeps: (key: string, text: string) => boolean): ConfigProperties =>
+  Object.fromEntries(Object.entries(config).filter(([key, text]) => keeps(key, text)));
+
+const isSpiceUsb = (key: string, text: string): boolean =>
+  /^usb\d+$/.test(key) && /^(?:host=)?spice(?:,usb3=[01])?$/.test(text);
+
+/** `config` must not contain volumes. */
+export function allowedOptions(type: GuestType, config: ConfigProperties): ConfigProperties {
+  if (type === 'qemu')
+    return {
+      ...newestHardware,
+      ...pick(isolatedVmConfig(config, []), (key) => key !== 'cicustom'),
+      ...pick(config, (key, text) => ofVms.includes(key) || isSpiceUsb(key, text)),
+    };
+  const { features = '', ...isolated } = isolatedContainerConfig(config);
+  const harmless = features.split(',').filter((feature) => /^(?:nesting|keyctl|fuse)=|^\w+=0$/.test(feature));
+  return {
+    ...isolated,
+    ...(harmless.length > 0 ? { features: harmless.join(',') } : {}),
+    ...pick(config, (key) => ofContainers.includes(key)),
+  };
+}

@@ -1,0 +1,269 @@
+/** Checks an import without changing anything. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type { ImportGuestPlan, ImportTargets } from '@ryokan/api/methods/migration/import-assistant.ts';
+import { type AnyText, joinTexts, msg, withTexts } from '@ryokan/api/text.ts';
+import type { Caller } from '../../access/caller.ts';
+import { assertPoolExists } from '../../access/pools.ts';
+import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
+import { usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
+import { runDryRun } from '../../config-store/dry-run.ts';
+import { newConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { claimGuest, guestOwner, usedVmids } from '../../guests/core/guest-store.ts';
+import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
+import { unusedVmid } from '../../guests/core/next-vmid.ts';
+import { authorizeOnGuest } from '../../guests/core/permissions.ts';
+import { hasQuotas } from '../../guests/core/quota/quotas.ts';
+import { reserveConfig } from '../../guests/core/quota/reserve.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
+import { bridges } from '../../network/bridge.ts';
+import { documentProblems, parseDocument } from '../../network/firewall/document.ts';
+import { clusterFirewall } from '../../network/firewall/documents.ts';
+import { startChecks } from '../../placement/start-checks.ts';
+import { readableSize } from '../../util/readable-size.ts';
+import { listEntries } from './queue.ts';
+import type { ImportSource, SourceNote } from './source.ts';
+import { mappedValue, printable, type Translation, translate } from './translate.ts';
+
+export interface PlanContext {
+  readonly services: GuestServices;
+  readonly caller: Caller;
+  readonly source: ImportSource;
+  readonly targets: ImportTargets;
+}
+
+export interface Selection {
+  readonly guest: readonly string[];
+  readonly 'vmid-map'?: readonly string[] | undefined;
+}
+
+export interface GuestPlan extends Translation {
+  readonly vmid: number;
+  /** Bytes needed for each of `volumes`. */
+  readonly needed: readonly number[];
+  readonly bytesPerSecond: number;
+  readonly isManual: boolean;
+}
+
+/** A gigabit link, assumed unless the source has measured its speed. */
+const assumedBytesPerSecond = 100e6;
+const verifiedBytesPerSecond = 400e6;
+const restartSeconds = 60;
+
+export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+const blocker = (message: AnyText, key?: string): SourceNote => ({ level: 'blocker', key, message });
+
+export const noteText = ({ key, message }: SourceNote): AnyText =>
+  key === undefined ? message : joinTexts([printable(key), message], ': ');
+
+export function assertNoBlocker({ name, notes }: Pick<Translation, 'name' | 'notes'>): void {
+  const blockers = notes.filter(({ level }) => level === 'blocker').map(noteText);
+  if (blockers.length > 0)
+    throw new RyokanError(
+      'state',
+      msg('assistant.blocked')`'${name}' cannot be imported: ${joinTexts(blockers, ' ')}`,
+    );
+}
+
+export const isVmidFree = async ({ store, storage }: GuestServices, vmid: number): Promise<boolean> =>
+  /^[1-9]\d{2,8}$/.test(String(vmid)) &&
+  !(guestOwner(store, vmid) ?? leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid)) &&
+  (await leftoverVolumes(storage, vmid)).length === 0;
+
+/** Returns the VMIDs that unfinished cutovers are going to use. */
+export const queuedVmids = ({ paths }: GuestServices): number[] =>
+  listEntries(paths).flatMap(({ action, state, vmid }) =>
+    action === 'cutover' && state !== 'done' ? vmid : [],
+  );
+
+export const vmidTaken = (vmid: number): AnyText =>
+  msg('assistant.vmidTaken')`The VMID ${vmid} is not free. Choose another one.`;
+
+export async function planImport(context: PlanContext, selection: Selection): Promise<GuestPlan[]> {
+  const { services, source, targets } = context;
+  // A wrong password fails here, instead of once for each guest.
+  const listed = await source.list();
+  const selected = [...new Set(selection.guest)].map((id) => {
+    const guest = listed.find((candidate) => candidate.id === id);
+    if (!guest)
+      throw new RyokanError(
+        'not-found',
+        msg('assistant.noGuest')`guest '${id}' does not exist at the source`,
+      );
+    return { guest, fixed: Number(mappedValue(selection['vmid-map'], id)) || undefined };
+  });
+  const wanted = selected.flatMap(({ guest, fixed }) => fixed ?? guest.vmid ?? []);
+  const taken = queuedVmids(services);
+  const reserved = new Map<string, number>();
+  const plans: GuestPlan[] = [];
+  for (const { guest, fixed } of selected) {
+    const preferred = fixed ?? (selected.some((other) => other.fixed === guest.vmid) ? 0 : (guest.vmid ?? 0));
+    const isFree = !taken.includes(preferred) && (await isVmidFree(services, preferred));
+    const avoided = new Set([...usedVmids(services.store), ...taken, ...wanted]);
+    const vmid = fixed ?? (isFree ? preferred : await unusedVmid(services, avoided));
+    taken.push(vmid);
+    const description = await source
+      .describe(guest.id)
+      .catch((error: unknown) => ({ ...guest, config: {}, volumes: [], nics: [], notes: [refusal(error)] }));
+    const plan = await checkGuest(context, await translate(services, description, targets), vmid, reserved);
+    plans.push(fixed && !isFree ? { ...plan, notes: [...plan.notes, blocker(vmidTaken(vmid))] } : plan);
+  }
+  return plans;
+}
+
+/** A broken connection says nothing about the guest, so it is not a blocker. */
+function refusal(error: unknown, key?: string): SourceNote {
+  if (error instanceof RyokanError && error.code === 'unavailable') throw error;
+  return blocker(textOf(error), key);
+}
+
+/** `reserved` accumulates the space that the guests of one plan need, by storage. */
+export async function checkGuest(
+  context: PlanContext,
+  guest: Translation,
+  vmid: number,
+  reserved = new Map<string, number>(),
+): Promise<GuestPlan> {
+  const { services, source } = context;
+  const notes = [...guest.notes, ...firewallNotes(services, guest)];
+  const attempt = (check: () => Promise<unknown>, key?: string) =>
+    check().catch((error: unknown) => notes.push(refusal(error, key)));
+  const rates: number[] = [];
+  await attempt(async () => notes.push(...(await source.checkPermissions(guest.id))));
+  for (const { key } of guest.volumes)
+    await attempt(async () => {
+      const { bytesPerSecond, note } = await source.probe(guest.id, key);
+      if (bytesPerSecond && Number.isFinite(bytesPerSecond)) rates.push(Math.ceil(bytesPerSecond));
+      if (note) notes.push(note);
+    }, key);
+  await attempt(async () => authorizeImport(context, guest, vmid));
+  await attempt(() => assertWithinQuota(context, guest, vmid));
+  await attempt(async () => notes.push(...(await placementNotes(services, guest, vmid))));
+  const needed = await checkSpace(services, guest, reserved, notes);
+  const bytesPerSecond = rates.length > 0 ? Math.max(...rates) : assumedBytesPerSecond;
+  return { ...guest, vmid, notes, needed, bytesPerSecond, isManual: source.control === undefined };
+}
+
+/** Requires the same privileges as creating and starting the guest by hand. */
+export function authorizeImport(
+  { services, caller, targets: { pool } }: PlanContext,
+  guest: Translation,
+  vmid: number,
+): void {
+  const { permissions } = guestDrivers[guest.type];
+  const { meta: _meta, 'hardware-version': _version, ...set } = guest.config;
+  if (pool !== undefined) assertPoolExists(services.store, pool);
+  permissions.authorizeCreate(
+    services,
+    caller,
+    { vmid, pool },
+    { set, delete: [], revert: [], force: false },
+  );
+  authorizeOnGuest(caller, { vmid, path: `/vms/${vmid}`, pool: pool && `/pool/${pool}` }, ['VM.PowerMgmt']);
+  for (const { storage } of guest.snippets) caller.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
+}
+
+async function assertWithinQuota(
+  { services: { store, settings }, caller, targets: { pool } }: PlanContext,
+  guest: Translation,
+  vmid: number,
+): Promise<void> {
+  if (pool === undefined || !hasQuotas(store) || guestOwner(store, vmid)) return;
+  await runDryRun(store, async () => {
+    await claimGuest(store, guest.type, settings.node, vmid, caller.user, 'create', pool);
+    await reserveConfig(store, vmid, guest.config);
+  });
+}
+
+async function placementNotes(
+  services: GuestServices,
+  guest: Translation,
+  vmid: number,
+): Promise<SourceNote[]> {
+  const { node } = services.settings;
+  const present = guest.nics.length > 0 ? (await bridges()).map(({ name }) => name) : [];
+  const notes = guest.nics.flatMap(({ key, bridge }) =>
+    bridge === undefined || present.includes(bridge)
+      ? []
+      : [blocker(msg('ha.noBridge')`node '${node}' does not have the bridge '${bridge}'`, key)],
+  );
+  const planned = { vmid, node, driver: guestDrivers[guest.type], config: newConfigFile(guest.config) };
+  for (const check of startChecks({ ...planned, disks: () => [], isRunning: () => false })) {
+    try {
+      const reason = await check.run(services);
+      if (reason) notes.push(blocker(reason, check.key));
+    } catch (error) {
+      const message = msg(
+        'assistant.fitnessUnknown',
+      )`Could not check whether this node can run the guest: ${textOf(error)}`;
+      notes.push({ level: 'warning', message });
+    }
+  }
+  return notes;
+}
+
+function firewallNotes({ store }: GuestServices, { firewall = '' }: Translation): SourceNote[] {
+  const isEnabled = (text = '') => /^\s*enable:\s*[1-9]/m.test(text);
+  const messages: AnyText[] = documentProblems(parseDocument(firewall)).map(({ text }) => text);
+  if (isEnabled(firewall) && !isEnabled(store.get(clusterFirewall)?.text))
+    messages.push(
+      msg(
+        'assistant.firewallOff',
+      )`The guest's rules have no effect until you enable the datacenter firewall.`,
+    );
+  return messages.map((message) => ({ level: 'warning', key: 'firewall', message }));
+}
+
+/** Returns the space that each volume needs. A shortage is a blocker only if it is certain. */
+async function checkSpace(
+  services: GuestServices,
+  { volumes }: Translation,
+  reserved: Map<string, number>,
+  notes: SourceNote[],
+): Promise<number[]> {
+  const needed = new Map(volumes.map((volume) => [volume, volume.size || (volume.used ?? 0)]));
+  for (const storage of new Set(volumes.map((volume) => volume.storage))) {
+    // The translation has already reported a storage that is missing or inactive.
+    const driver = await services.storage.driver(storage).catch(() => undefined);
+    if (!driver) continue;
+    const { thin } = driver.capabilities;
+    const own = volumes.filter((volume) => volume.storage === storage);
+    if (thin) for (const volume of own) needed.set(volume, volume.used ?? volume.size);
+    // A fully allocated disk may consist mostly of zeros.
+    const certain = sum(own.map(({ size, used = size }) => (thin ? (used < size ? used : 0) : size)));
+    const total = (reserved.get(storage) ?? 0) + sum(own.map((volume) => needed.get(volume) ?? 0));
+    reserved.set(storage, total);
+    const { available } = await driver.status();
+    if (total > available)
+      notes.push({
+        level: certain > available ? 'blocker' : 'warning',
+        message: msg(
+          'assistant.noSpace',
+        )`The import needs up to ${readableSize(total)} on the storage '${storage}', but only ${readableSize(available)} are free.`,
+      });
+  }
+  return [...needed.values()];
+}
+
+export function describePlan(plan: GuestPlan): ImportGuestPlan {
+  const { id, name, type, power, vmid, volumes, nics, needed, notes, bytesPerSecond } = plan;
+  const hidden = ['cipassword', ...volumes.map(({ key }) => key)];
+  const dataBytes = sum(volumes.map(({ size, used }) => used ?? size));
+  return {
+    ...{ guest: id, name, type, power, vmid, nics },
+    ready: notes.some(({ level }) => level === 'blocker') ? 0 : 1,
+    manual: plan.isManual ? 1 : 0,
+    config: Object.fromEntries(Object.entries(plan.config).filter(([key]) => !hidden.includes(key))),
+    volumes: volumes.map(({ key, from, storage, size }, index) => ({
+      key,
+      from,
+      storage: storage || undefined,
+      size,
+      needed: needed[index] ?? size,
+    })),
+    notes: notes.map(({ level, key, message }) => ({ level, key, ...withTexts({ message }) })),
+    needed: sum(needed),
+    downtime: Math.ceil(restartSeconds + dataBytes / bytesPerSecond + dataBytes / verifiedBytesPerSecond),
+    rate: bytesPerSecond,
+  };
+}

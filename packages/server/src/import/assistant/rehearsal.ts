@@ -1,0 +1,102 @@
+/** Boots a temporary copy of a guest without a network. The source keeps running. */
+import { rename, rm } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { withTemporaryGuest } from '../../backup/boot-test/boot-test.ts';
+import { isolatedContainerConfig } from '../../backup/container/isolated-config.ts';
+import { commitTemporaryGuest } from '../../backup/restore/temporary-guest.ts';
+import { backupStrategies } from '../../backup/strategies.ts';
+import { screenshotPath } from '../../backup/vm/boot-tester.ts';
+import { isolatedVmConfig } from '../../backup/vm/isolated-config.ts';
+import { type ConfigProperties, newConfigFile } from '../../guests/core/config/config-file.ts';
+import { withoutUid } from '../../guests/core/identity.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
+import { errorCode } from '../../host/files.ts';
+import type { Job } from './job.ts';
+import { queuedVmids } from './plan.ts';
+import { rehearsalScreenshot } from './queue.ts';
+import {
+  allocateDisk,
+  copyFiles,
+  createEmptyDrives,
+  type Destination,
+  diskValue,
+  fillDisk,
+  withDisk,
+} from './volumes.ts';
+
+const defaultBootSeconds = 120;
+
+export async function rehearse(job: Job): Promise<void> {
+  const { services, task, entry } = job;
+  await job.enter('check');
+  const guest = await job.check();
+  job.logNotes(guest);
+  const strategy = backupStrategies[guest.type];
+  const test = async (temporary: LockedGuest) => {
+    const { vmid } = temporary;
+    const volumes = await copyVolumes(job, { services, task, vmid, guest });
+    // A rehearsal leaves nothing behind, so it stores no snippets.
+    const { cicustom: _cicustom, ...values } = withoutUid({ ...guest.config, ...volumes });
+    const isolated =
+      guest.type === 'qemu'
+        ? isolatedVmConfig(values, Object.keys(volumes))
+        : isolatedContainerConfig(values);
+    const config = newConfigFile({ ...isolated, [strategy.nameKey]: `rehearsal-${entry.id}` });
+    const restored = { config, backedUp: {}, readFirewall: async () => undefined };
+    await commitTemporaryGuest(services, strategy, vmid, restored, task);
+    await job.enter('boot');
+    task.log(msg('assistant.booting')`booting the copy as temporary guest ${vmid}, without a network`);
+    await job.save({ booted: await boot(job, temporary) });
+  };
+  await withTemporaryGuest(services, guest.type, task, test, [entry.vmid, ...queuedVmids(services)]);
+}
+
+async function copyVolumes(job: Job, destination: Destination): Promise<ConfigProperties> {
+  const { guest } = destination;
+  const values: Record<string, string> = {};
+  await job.withView((await job.sourcePower()) !== 'off', async (view) => {
+    for (const volume of guest.volumes) {
+      const onProgress = job.progressOf(guest, volume);
+      values[volume.key] =
+        guest.type === 'lxc'
+          ? await copyFiles(destination, volume, view, onProgress)
+          : await withDisk(view, volume, async (reader) => {
+              const volid = await allocateDisk(destination, volume, reader.size);
+              const from = { offset: 0, crc: 0 };
+              await fillDisk(destination, volid, reader, { from, onProgress, save: async () => {} });
+              return diskValue(destination, volume.key, volid);
+            });
+    }
+  });
+  return { ...values, ...(await createEmptyDrives(destination)) };
+}
+
+/** Returns false if the VM is running, but has no way to report that it is up. */
+async function boot({ services, task, entry, targets }: Job, guest: LockedGuest): Promise<boolean> {
+  const { marker, timeout = defaultBootSeconds } = targets;
+  const { vmid } = guest;
+  const signals = { marker, screenMarker: undefined, script: undefined, waitsWithoutSignal: true };
+  const screenshot = screenshotPath(services.paths.root, vmid);
+  // An earlier guest with this VMID may have left one.
+  await rm(screenshot, { force: true });
+  try {
+    const { bootTester } = backupStrategies[entry.type];
+    const seconds = await bootTester.boot(services, guest, { ...signals, vmid, timeout }, task);
+    task.log(msg('backup.upAfter')`the guest was up after ${seconds} seconds`);
+    return true;
+  } catch (error) {
+    if (marker !== undefined || !(error instanceof RyokanError) || error.text?.id !== 'backup.notUp')
+      throw error;
+    task.warn(
+      msg(
+        'assistant.bootUnknown',
+      )`No guest agent has responded. Check the screenshot to see whether the VM has booted.`,
+    );
+    return false;
+  } finally {
+    await rename(screenshot, rehearsalScreenshot(services.paths, entry.id)).catch((error: unknown) => {
+      if (errorCode(error) !== 'ENOENT') throw error;
+    });
+  }
+}

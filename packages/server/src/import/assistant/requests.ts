@@ -1,0 +1,172 @@
+/** The user's changes to the queue. */
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ImportQueueEntry } from '@ryokan/api/methods/migration/import-assistant.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../../access/caller.ts';
+import type { BackupServices } from '../../backup/services.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { importedVmid, readClaim } from './claim.ts';
+import { needsManualShutdown } from './cutover.ts';
+import { totalBytes } from './job.ts';
+import { assertNoBlocker, type PlanContext, planImport, type Selection } from './plan.ts';
+import {
+  type Entry,
+  isPending,
+  listEntries,
+  rehearsalScreenshot,
+  removeEntry,
+  requireEntry,
+  updateEntry,
+  withQueueLock,
+  writeEntry,
+} from './queue.ts';
+import { assertPending } from './run.ts';
+import { hasActiveTask } from './scheduler.ts';
+import { mappedValue } from './translate.ts';
+
+export type EnqueueRequest = Selection &
+  Entry['options'] & { source: string; action: 'rehearsal' | 'cutover' };
+
+/** Queues all guests, or none if one of them has a blocker. Returns the IDs of the entries. */
+export async function enqueue(
+  context: Omit<PlanContext, 'targets'>,
+  request: EnqueueRequest,
+): Promise<string[]> {
+  const { services, caller } = context;
+  const { source, action, guest: _guests, 'vmid-map': vmids, ...options } = request;
+  assertNotImported(listEntries(services.paths), request);
+  const plans = await planImport({ ...context, targets: options }, request);
+  for (const plan of plans) {
+    assertNoBlocker(plan);
+    const isOff = plan.power === 'off' || (plan.power === 'unknown' && options['source-is-off']);
+    if (action === 'cutover' && plan.isManual && !isOff) throw needsManualShutdown(plan.name);
+  }
+  return withQueueLock(services, async () => {
+    const present = listEntries(services.paths);
+    assertNotImported(present, request);
+    const firstMs = Math.max(Date.now(), (present.at(-1)?.createdMs ?? 0) + 1);
+    const entries = plans.map(
+      (plan, index): Entry => ({
+        id: randomBytes(4).toString('hex'),
+        source,
+        guest: plan.id,
+        name: plan.name,
+        type: plan.type,
+        vmid: plan.vmid,
+        hasFixedVmid: mappedValue(vmids, plan.id) !== undefined,
+        options,
+        createdMs: firstMs + index,
+        action,
+        ...queuedBy(caller),
+        step: 'check',
+        copied: 0,
+        size: totalBytes(plan),
+        disks: {},
+      }),
+    );
+    for (const entry of entries) await writeEntry(services.paths, entry);
+    return entries.map(({ id }) => id);
+  });
+}
+
+/** A second cutover would run beside the first copy, and record the disabled autostart as the original one. */
+function assertNotImported(entries: readonly Entry[], { source, guest }: EnqueueRequest): void {
+  const earlier = entries
+    .filter((entry) => entry.source === source && guest.includes(entry.guest))
+    .find(({ action, state }) => action === 'cutover' || (action === 'revert' && state !== 'done'));
+  if (earlier)
+    throw new RyokanError(
+      'exists',
+      msg(
+        'assistant.alreadyQueued',
+      )`'${earlier.name}' already has the import '${earlier.id}'. Resume or revert it, or remove it from the queue.`,
+    );
+}
+
+const queuedBy = ({ user }: Caller) =>
+  ({ state: 'queued', user, attempts: 0, problem: undefined, texts: undefined }) as const;
+
+async function stopTask(services: BackupServices, entry: Entry): Promise<void> {
+  if (entry.upid && hasActiveTask(services, entry)) await services.tasks.stop(entry.upid);
+}
+
+export async function pauseEntry(services: BackupServices, id: string): Promise<void> {
+  const paused = await updateEntry(services, id, (entry) => {
+    assertPending(entry);
+    return { state: 'paused' };
+  });
+  await stopTask(services, paused);
+}
+
+export async function resumeEntry(services: BackupServices, caller: Caller, id: string): Promise<void> {
+  await updateEntry(services, id, ({ state }) =>
+    state === 'done' || state === 'running' ? {} : queuedBy(caller),
+  );
+}
+
+/** Reverting a rehearsal removes the snapshot that it has left at the source. */
+const isRevertible = (entry: Entry): boolean =>
+  entry.action === 'cutover' || (entry.action === 'rehearsal' && entry.hasView === true && !isPending(entry));
+
+export async function revertEntry(
+  services: BackupServices,
+  caller: Caller,
+  id: string,
+  isConfirmed: boolean,
+): Promise<void> {
+  const reverted = await updateEntry(services, id, (entry) => {
+    if (!isRevertible(entry))
+      throw new RyokanError(
+        'state',
+        msg('assistant.notRevertible')`The import '${id}' has nothing to revert.`,
+      );
+    const vmid = importedVmid(services, entry);
+    if (vmid !== undefined) caller.authorize(`/vms/${vmid}`, ['VM.PowerMgmt', 'VM.Config.Options']);
+    if (entry.identity && !isConfirmed)
+      throw new RyokanError(
+        'state',
+        msg(
+          'assistant.confirmRevert',
+        )`Data that guest ${entry.vmid} has written since the cutover stays here and does not reach the source. To go back anyway, set 'confirm'.`,
+      );
+    return { ...queuedBy(caller), action: 'revert', step: 'check' };
+  });
+  await stopTask(services, reverted);
+}
+
+export function forgetEntry(services: BackupServices, id: string, force: boolean): Promise<void> {
+  return withQueueLock(services, async () => {
+    const entry = requireEntry(services.paths, id);
+    if (entry.state === 'running' || (isPending(entry) && hasActiveTask(services, entry)))
+      throw new RyokanError(
+        'state',
+        msg('assistant.running')`The import '${id}' is running. Pause it first.`,
+      );
+    if (entry.state !== 'done' && !force && (entry.original || entry.hasView || readClaim(services, entry)))
+      throw new RyokanError(
+        'state',
+        msg(
+          'assistant.unfinished',
+        )`The import of '${entry.name}' has left changes at the source or a partial copy here. Resume or revert it, or set 'force' to clean up yourself.`,
+      );
+    await removeEntry(services.paths, id);
+  });
+}
+
+const bit = (value: unknown): 0 | 1 => (value ? 1 : 0);
+
+export const describeQueue = ({ paths }: GuestServices): ImportQueueEntry[] =>
+  listEntries(paths).map((entry) => {
+    const { id, source, guest, name, type, vmid, action, state, step, copied, size, upid, problem, texts } =
+      entry;
+    return {
+      ...{ id, source, guest, name, type, vmid, action, state, step, copied, size, upid, problem, texts },
+      ctime: Math.floor(entry.createdMs / 1000),
+      created: bit(entry.identity),
+      revertible: bit(isRevertible(entry)),
+      screenshot: bit(existsSync(rehearsalScreenshot(paths, id))),
+      booted: entry.booted === undefined ? undefined : bit(entry.booted),
+    };
+  });

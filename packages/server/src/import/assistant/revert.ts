@@ -1,0 +1,44 @@
+/** Goes back to the source, from any point of an import. A complete guest is disabled, but never deleted. */
+import { msg } from '@ryokan/api/text.ts';
+import { guestCommand } from '../../guests/core/guest-store.ts';
+import { importedVmid, readClaim, removeClaim, withClaimLock } from './claim.ts';
+import { defaultShutdownSeconds, powerUnknown } from './cutover.ts';
+import type { Job } from './job.ts';
+
+export async function revert(job: Job): Promise<void> {
+  const { services, entry } = job;
+  const isPartial = readClaim(services, entry) !== undefined;
+  const vmid = isPartial ? undefined : importedVmid(services, entry);
+  if (vmid !== undefined) await disableCopy(job, vmid);
+  await job.enter('restore-source');
+  await restoreSource(job);
+  // This comes last, so that a failed storage here does not keep the source off.
+  if (isPartial) await withClaimLock(job, () => removeClaim(job));
+}
+
+async function disableCopy(job: Job, vmid: number): Promise<void> {
+  const { source, entry, task, targets } = job;
+  // The guest here keeps running unless there is something to go back to.
+  await job.describe();
+  if (source.control && (await job.sourcePower()) === 'unknown') throw powerUnknown(job);
+  await job.enter('stop-copy');
+  task.log(msg('assistant.stoppingCopy')`shutting down guest ${vmid}`);
+  await job.environment.guests.disable(vmid, targets.timeout ?? defaultShutdownSeconds);
+  task.log(
+    msg(
+      'assistant.copyDisabled',
+    )`Guest ${vmid} keeps the data written since the cutover. It is locked until you run '${guestCommand(entry.type)} unlock ${vmid}'.`,
+  );
+}
+
+async function restoreSource({ source, entry, task, targets }: Job): Promise<void> {
+  const { guest, name, original } = entry;
+  if (!original) return;
+  if (!source.control)
+    return task.log(msg('assistant.startYourself')`You can now start '${name}' at the source.`);
+  await source.control.restoreAutostart(guest, original.autostart);
+  const shouldRun = !original.wasOff || (entry.isCreated && targets.start);
+  if (!shouldRun || (await source.powerState(guest)) === 'on') return;
+  task.log(msg('assistant.startingSource')`starting '${name}' at the source`);
+  await source.control.start(guest);
+}
