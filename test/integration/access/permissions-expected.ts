@@ -12,6 +12,7 @@ interface Exception {
   readonly reason: string;
 }
 
+const importEntry = { id: '0123abcd' };
 const replication = { id: '100-0' };
 const backup = { volume: 'local:backup/vzdump-qemu-100-2026_01_31-23_59_59.vma.zst' };
 
@@ -38,6 +39,13 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'nodes.storage.file-restore.list': backup,
   'nodes.storage.file-restore.download': backup,
   'storage.content.create': { size: '1M', filename: 'vm-100-disk-9.raw' },
+  'import.screenshot': importEntry,
+  'import.pause': importEntry,
+  'import.resume': importEntry,
+  'import.revert': importEntry,
+  'import.forget': importEntry,
+  'import.run': importEntry,
+  'import.identify': { server: '127.0.0.1', port: '1', 'ssh-port': '1' },
   'launch.create': { image: 'missing', name: 'web' },
   'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },
   'nodes.sdn.probe': { run: '0123456789abcdef' },

@@ -146,6 +146,9 @@ export const references: Readonly<Record<string, Reference>> = {
   'launch:bridge': notOwned,
   'launch:pool': notOwned,
   'launch:storage': notOwned,
+  // Tested with a limited user in test/integration/migration/import-assistant.test.ts.
+  'import:storage': notOwned,
+  'import:pool': notOwned,
   // A login name inside the guest.
   'launch:user': notOwned,
   'cluster.images:user': notOwned,
@@ -219,6 +222,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'a batch of root@pam, whose commands are authorized one by one': 'commands',
   'root@pam creates OSDs': 'db_dev wal_dev crush-device-class',
   'root@pam adopts guests and imports settings': 'hosts-are-off only',
+  'imports, by administrators of the datacenter; privileges on the targets: import/assistant/assistant.test.ts':
+    'guest host-key ssh-key storage-map network-map vmid-map',
   'root@pam runs the self-test': 'checks presets storages',
   'root@pam enters whole documents': 'config',
   'root@pam sends volumes as streams': 'snapshot base host',
