@@ -22,6 +22,7 @@ import { firstPaint } from './first-paint.ts';
 import { health } from './health.ts';
 import { http } from './http.ts';
 import { idle } from './idle.ts';
+import { guestImport } from './import.ts';
 import { launch } from './launch.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
@@ -48,6 +49,7 @@ const benches: Readonly<Record<string, Bench>> = {
   launch,
   mirror,
   migration,
+  import: guestImport,
   snapshot,
   backup,
   'backup-restart': backupRestart,

@@ -45,7 +45,9 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'import.revert': importEntry,
   'import.forget': importEntry,
   'import.run': importEntry,
-  'import.identify': { server: '127.0.0.1', port: '1', 'ssh-port': '1' },
+  // These are invalid, so that the node connects to nothing.
+  'import.identify': { server: '-' },
+  'import.connect': { type: 'vmx' },
   'launch.create': { image: 'missing', name: 'web' },
   'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },
   'nodes.sdn.probe': { run: '0123456789abcdef' },

@@ -96,6 +96,7 @@ const texts: Readonly<Record<string, Key>> = {
   guestadopt: 'task.guestadopt',
   imgrecover: 'task.imgrecover',
   imgexport: 'task.imgexport',
+  guestimport: 'task.guestimport',
   imgimport: 'task.imgimport',
   upload: 'task.imgcopy',
   vncproxy: 'task.vncproxy',

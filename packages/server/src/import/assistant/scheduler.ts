@@ -47,7 +47,7 @@ export async function startDueImports(services: BackupServices): Promise<void> {
   await withQueueLock(services, async () => {
     for (const entry of dueEntries(services)) {
       const last = lastTask(services, entry);
-      if (entry.state === 'running' && last && wasStoppedByUser(last))
+      if ((entry.state === 'running' || entry.attempts > 0) && last && wasStoppedByUser(last))
         await writeEntry(paths, { ...entry, state: 'paused' });
       else if (entry.attempts >= maxAttempts) {
         await writeEntry(paths, { ...withTexts({ problem: last?.status }), ...entry, state: 'failed' });

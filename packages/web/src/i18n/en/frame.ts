@@ -156,6 +156,7 @@ export const frame = {
   'task.migrateall': 'Bulk migration',
   'task.rebalance': 'Load balancing',
   'task.suspendall': 'Bulk suspend',
+  'task.guestimport': 'Import assistant',
   'task.imgcopy': '{{id}} – Import uploaded file',
   'task.imgexport': '{{id}} – Export volume',
   'task.imgimport': '{{id}} – Import volume',

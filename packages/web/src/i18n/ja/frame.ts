@@ -156,6 +156,7 @@ export const frame = {
   'task.migrateall': '一括マイグレーション',
   'task.rebalance': '負荷分散',
   'task.suspendall': '一括サスペンド',
+  'task.guestimport': 'インポートアシスタント',
   'task.imgcopy': '{{id}} – アップロードしたファイルの取り込み',
   'task.imgexport': '{{id}} – ボリュームのエクスポート',
   'task.imgimport': '{{id}} – ボリュームのインポート',

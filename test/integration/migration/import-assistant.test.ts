@@ -1,0 +1,121 @@
+/** Drives the import assistant through the CLI, with a folder of VMware files as its source. */
+import { mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { ImportQueueEntry } from '../../../packages/api/src/methods/migration/import-assistant.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
+import { type ApiSession, logIn } from '../../support/node/api-session.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+describe('the import assistant', { timeout: 400_000 }, () => {
+  const base = '/nodes/assist/import-assistant';
+  const guest = 'web/web.vmx';
+  const selection = ['old', guest, '--storage', 'local', '--source-is-off', '1'];
+  const request = { source: 'old', guest, storage: 'local', 'source-is-off': 1 };
+  let node: TestNode;
+  let admin: ApiSession;
+  let folder: string;
+
+  const cli = async (...args: string[]) =>
+    (await node.cliWith({ timeout: 300_000 }, 'import', ...args)).stdout.trim();
+  const vms = () => admin.get<{ vmid: number; status: string }[]>(`${node.path}/qemu`);
+  const images = () => admin.get<unknown[]>(`${node.path}/storage/local/content`, { content: 'images' });
+  const waitForEntry = (id: string, accepts: (entry: ImportQueueEntry) => boolean) =>
+    waitFor(
+      async () => {
+        const entry = (await admin.get<ImportQueueEntry[]>(`${base}/queue`)).find((row) => row.id === id);
+        if (entry?.state === 'failed') throw new Error(entry.problem);
+        return entry !== undefined && accepts(entry) && entry;
+      },
+      { timeout: 200, every: 500, what: `import ${id}` },
+    );
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'ryokan-assistant-'));
+    const sparse = join(folder, 'sparse.raw');
+    await writeFile(sparse, 'data');
+    await truncate(sparse, 200 * 1024 ** 2 + 512);
+    const disks = [(await buildTinyGuest(testCacheDir())).disk, sparse];
+    await writeVm(folder, { name: 'web', disks, vmx: { 'ethernet0.present': 'FALSE' } });
+    node = await startNode({ name: 'assist' });
+    admin = await node.admin();
+    await cli('connect', 'old', 'vmx', '--path', folder);
+  }, 400_000);
+  afterAll(async () => {
+    await node?.stop();
+    await rm(folder, { recursive: true });
+  }, 120_000);
+
+  test('lists the guests, and fails a plan that has no storage', async () => {
+    expect(await cli('guests', 'old')).toContain(guest);
+    const { stdout } = await node.cliWith({ okCodes: [1] }, 'import', 'plan', 'old', guest);
+    expect(stdout).toMatch(/BLOCKER: \w+: Choose a storage/);
+  });
+
+  test('refuses a storage, a pool and a folder that the user may not use', async () => {
+    const [userid, password] = ['mover@pve', 'a long password'];
+    await admin.call('POST', '/access/users', { userid, password });
+    await admin.call('POST', '/access/roles', { roleid: 'Mover', privs: 'Sys.Modify' });
+    await admin.call('PUT', '/access/acl', { path: '/', users: userid, roles: 'Mover' });
+    await admin.call('PUT', '/access/acl', { path: '/vms', users: userid, roles: 'PVEVMAdmin' });
+    const user = await logIn(node.url, userid, password);
+    const cutover = { ...request, action: 'cutover' };
+    await expect(user.call('POST', `${base}/queue`, cutover)).rejects.toThrow('/storage/local');
+    await expect(user.call('POST', `${base}/queue`, { ...cutover, pool: 'a' })).rejects.toThrow('/pool/a');
+    await expect(user.call('PUT', `${base}/sources/own`, { type: 'vmx', path: folder })).rejects.toThrow(
+      'only root',
+    );
+  });
+
+  test('blocks a guest that exceeds the quota of its pool, without claiming a VMID', async () => {
+    await admin.call('POST', '/pools', { poolid: 'team' });
+    await node.cli('pveum', 'quota', 'set', 'team', '--memory', '128');
+    const cutover = { ...request, action: 'cutover', pool: 'team' };
+    await expect(admin.call('POST', `${base}/queue`, cutover)).rejects.toThrow(/cannot be imported.*team/);
+    expect(await vms()).toEqual([]);
+    await node.cli('pveum', 'quota', 'set', 'team', '--memory', '256');
+  });
+
+  test('rehearses a VM that has no guest agent, and keeps only its screenshot', async () => {
+    const id = await cli('rehearse', ...selection, '--timeout', '1');
+    await cli('screenshot', id, join(folder, 'screen.png'));
+    expect(await readFile(join(folder, 'screen.png'), 'latin1')).toMatch(/^.PNG/);
+    expect(await waitForEntry(id, () => true)).toMatchObject({ state: 'done', booted: 0 });
+    expect([await vms(), await images()]).toEqual([[], []]);
+  });
+
+  test('continues the queue after a crash, cuts over, and reverts', async () => {
+    // This rehearsal waits until it is stopped, and holds back the cutover.
+    const rehearsal = await cli('rehearse', ...selection, '--timeout', '3600', '--detach');
+    const options = ['--vmid-map', `${guest}=300`, '--pool', 'team', '--timeout', '1', '--detach'];
+    const id = await cli('cutover', ...selection, ...options);
+    const { upid = '' } = await waitForEntry(rehearsal, ({ step }) => step === 'boot');
+    process.kill(await node.daemonPid(), 'SIGKILL');
+    process.kill(Number.parseInt(upid.split(':')[2] ?? '', 16), 'SIGKILL');
+    await node.down();
+    await node.up();
+    admin = await node.admin();
+    const second = await waitForEntry(rehearsal, (entry) => entry.upid !== upid);
+    await admin.call('DELETE', `${node.path}/tasks/${second.upid}`);
+    await waitForEntry(rehearsal, ({ state }) => state === 'paused');
+
+    await waitForEntry(id, ({ state }) => state === 'done');
+    expect(await vms()).toMatchObject([{ vmid: 300, status: 'running' }]);
+    expect(await admin.get('/pools/team')).toMatchObject({ members: [{ vmid: 300 }] });
+    const copy = join(node.dataDir, 'storage/images/300/vm-300-disk-1.qcow2');
+    await run('qemu-img', ['compare', '-U', '-f', 'raw', join(folder, 'sparse.raw'), copy]);
+    expect((await stat(copy)).blocks * 512).toBeLessThan(2 * 1024 ** 2);
+
+    await expect(cli('revert', id)).rejects.toThrow('stays here');
+    await cli('revert', id, '--confirm', '1');
+    expect(await vms()).toMatchObject([{ vmid: 300, status: 'stopped' }]);
+    await expect(admin.run('POST', `${node.path}/qemu/300/status/start`)).rejects.toThrow('locked');
+    expect(await images()).toHaveLength(2);
+    expect(await cli('queue')).toMatch(/revert.*done/);
+  });
+});
