@@ -45,3 +45,15 @@ test('reports the truncation if errors are ignored', async () => {
 test('counts only the files of a complete backup', async () => {
   expect(await unpackStart(Infinity)).toEqual(["extracted 3 files from 'a.tar'"]);
 });
+
+test.each([true, false])('unpacks files in dev only with keepsDev (%s)', async (keepsDev) => {
+  const folder = await mkdtemp('/tmp/ryokan-unpack-');
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const [root, archive] = [join(folder, 'root'), join(folder, 'a.tar')];
+  for (const path of [join(folder, 'dev'), root]) await mkdir(path);
+  await writeFile(join(folder, 'dev/notes'), 'kept');
+  await run('tar', ['--numeric-owner', '-cf', archive, '-C', folder, './dev']);
+  const ids = [{ container: 0, host: 100_000, count: 65_536 }];
+  await unpackTemplate({ archive, root, ids, isBackup: true, keepsDev, log() {} });
+  expect(await readFile(join(root, 'dev/notes'), 'utf8').catch(() => '')).toBe(keepsDev ? 'kept' : '');
+});
