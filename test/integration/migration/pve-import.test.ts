@@ -105,6 +105,10 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     expect(await source.config(200)).toMatchObject({ onboot: 0 });
     expect(await source.status(200)).toMatchObject({ status: 'stopped' });
 
+    await writeFile(join(pve.configFolder, 'user.cfg'), 'pool:moved::200,201::\n');
+    await target.admin.call('POST', `${base}/settings`, { source: 'old' });
+    expect(await target.admin.get('/pools/moved')).toMatchObject({ members: [{ vmid: 200 }] });
+
     await revert(entry);
     expect(await target.status(200)).toMatchObject({ status: 'stopped' });
     expect(await source.config(200)).toMatchObject({ onboot: 1 });

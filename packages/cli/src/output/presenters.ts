@@ -7,6 +7,7 @@ import type { ParamValues } from '../arguments.ts';
 import type { CliMethod } from '../manifest.ts';
 import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
+import { adoptionPlanText } from './adoption-presenter.ts';
 import { cleanableList } from './cleanup-presenter.ts';
 import { firewallStatus, networkStatus } from './network-presenters.ts';
 import { quotaTable } from './quota-presenter.ts';
@@ -278,6 +279,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvesm list': plainList(volumeColumns, (row) => text(row.volid)),
   'pvesm alloc': (data) => (typeof data === 'string' ? `successfully created '${data}'\n` : undefined),
   'pvenode updates cleanable': cleanableList,
+  'ryokan import adopt-plan': adoptionPlanText,
   'pvesm reclaimable': reclaimableList,
   'pvesm adopt-backups': adoptionList('adopted'),
   'pvesm adoptable': adoptionList('pvesm adopt-backups would adopt'),

@@ -92,6 +92,10 @@ export async function purgeFromJobs(store: ConfigStore, vmid: number, author: st
   }
 }
 
+/** Throws if `createGuestJob` would reject the schedule or the guest selection. */
+export const assertValidJob = (settings: JobSettings): void =>
+  assertJobComplete(withSettings({ id: '', lines: [] }, settings));
+
 function assertJobComplete(job: Section): void {
   if (sectionValue(job, 'schedule') === undefined)
     throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });

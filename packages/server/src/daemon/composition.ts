@@ -35,6 +35,7 @@ import { lxcCopyHandlers } from '../api/handlers/lxc/lxc-copy.ts';
 import { lxcMigrationHandlers } from '../api/handlers/lxc/lxc-migration.ts';
 import { lxcTaskHandlers } from '../api/handlers/lxc/lxc-tasks.ts';
 import { lxcVolumeHandlers } from '../api/handlers/lxc/lxc-volumes.ts';
+import { adoptionHandlers } from '../api/handlers/migration/adoption.ts';
 import { importAssistantHandlers } from '../api/handlers/migration/import-assistant.ts';
 import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-migration.ts';
 import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
@@ -239,6 +240,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   launchHandlers(table, services);
   importAssistantHandlers(table, services);
   destroyHandlers(table, services);
+  adoptionHandlers(table, services);
   rescanHandlers(table, services);
   quotaHandlers(table, services);
   qemuTaskHandlers(table, services);

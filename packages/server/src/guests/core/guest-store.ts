@@ -7,7 +7,7 @@ import { configDigest } from '../../config-store/digest.ts';
 import { endGuestMutes } from '../../config-store/documents/health-mutes.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { commitWithUsedId, usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
-import { type CommitOptions, type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { type CommitOptions, type ConfigStore, ConflictError, type Write } from '../../config-store/store.ts';
 import {
   type ConfigProblem,
   type ConfigProperties,
@@ -211,7 +211,15 @@ export async function registerGuest(
   vmid: number,
   text: string,
   author: string,
-  { isTemporary = false, pool }: { readonly isTemporary?: boolean; readonly pool?: string } = {},
+  {
+    isTemporary = false,
+    pool,
+    relatedWrites = [],
+  }: {
+    readonly isTemporary?: boolean;
+    readonly pool?: string;
+    readonly relatedWrites?: readonly Write[];
+  } = {},
 ): Promise<void> {
   const path = guestPath(type, node, vmid);
   const reason = guestOwner(store, vmid)
@@ -232,7 +240,13 @@ export async function registerGuest(
         { path: claimPath(vmid), revision: 0 },
         { path, revision: 0 },
       ],
-      [{ path: claimPath(vmid), text: `${type} ${node}\n` }, { path, text }, ...staleState, ...usage],
+      [
+        { path: claimPath(vmid), text: `${type} ${node}\n` },
+        { path, text },
+        ...staleState,
+        ...usage,
+        ...relatedWrites,
+      ],
       { author, isTemporary },
     );
   } catch (error) {

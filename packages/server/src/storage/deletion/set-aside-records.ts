@@ -15,7 +15,7 @@ export interface SetAsideRecord {
   readonly reason: Text;
   /** Seconds since the epoch. */
   readonly time?: number;
-  /** True if the guest is on the other side of a node that has left its cluster. Its return ends the record. */
+  /** True if the guest is in another cluster, after a node has left or before an adoption. Its arrival ends the record. */
   readonly isSeparated?: true;
   /** The guest that the volume belonged to. */
   readonly guest?: {
@@ -42,7 +42,7 @@ export const setAsideFileName = (prefix: string, vmid: number, extension: string
 export const hasSetAsideName = (name: string): boolean => /-\d+-aside-[0-9a-f]{8}(?:\.\w+)?$/.test(name);
 
 /** Drops the base image from the name of a linked clone, because configs may omit it. */
-const ownName = (name: string): string => name.replace(/^(?:\d+\/)?base(?:vol)?-[^/]+\//, '');
+export const ownName = (name: string): string => name.replace(/^(?:\d+\/)?base(?:vol)?-[^/]+\//, '');
 
 const unknownReason = (): Text => msg('storage.setAsideUnknown')`the reason was not recorded`;
 

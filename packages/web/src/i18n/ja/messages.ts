@@ -3,6 +3,7 @@
  */
 
 import { access } from './messages/access.ts';
+import { adopt } from './messages/adopt.ts';
 import { api } from './messages/api.ts';
 import { approval } from './messages/approval.ts';
 import { assistant } from './messages/assistant.ts';
@@ -65,6 +66,7 @@ import { vmware } from './messages/vmware.ts';
 
 export const messages: Readonly<Record<string, string>> = {
   ...access,
+  ...adopt,
   ...api,
   ...approval,
   ...assistant,

@@ -17,6 +17,7 @@ import { reclaimableDisks } from '../../../reclaim/disks.ts';
 import { assertReclaimable, removeReclaimable } from '../../../reclaim/remove.ts';
 import { type ReclaimContext, reclaimReport } from '../../../reclaim/report.ts';
 import { PageQueries } from '../../../storage/activation/page-queries.ts';
+import { contentOf } from '../../../storage/storage-config.ts';
 import { mayReadVolume } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
@@ -39,6 +40,9 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
   );
   table.on(reclaimCandidates, async ({ storage }, call) => {
     const disks = await pages.whileResponding(storage, reclaimableDisks(services, call, storage));
+    // Without the content type, the backups are those of another host, as on the storage of adopted guests.
+    if (!contentOf(services.storage.config(storage), ['backup']).includes('backup'))
+      return { items: disks, unchecked: [] };
     const backups = await services.storage.list(storage, { content: 'backup' });
     const readable = backups.filter((volume) => mayReadVolume(call, { ...volume, storage }));
     const own = await filterOwnBackups(services, call, readable);

@@ -1,0 +1,33 @@
+/** Text output of `ryokan import adopt-plan`. */
+import type { AdoptionNote, GuestAdoptionPlan } from '@ryokan/api/methods/migration/adoption.ts';
+import type { Presenter } from './presenters.ts';
+import { bytes, isRecord } from './render.ts';
+import { printable } from './width.ts';
+
+const noteLine = ({ level, key, message }: AdoptionNote): string =>
+  `  ${level}: ${key ? `${key}: ` : ''}${message}`;
+
+export const adoptionPlanText: Presenter = (data) => {
+  if (!isRecord(data) || !Array.isArray(data.guests)) return undefined;
+  const { time, hosts, notes, storages, guests } = data as GuestAdoptionPlan;
+  const lines = [
+    `Last change of the database: ${new Date(time * 1000).toUTCString()}`,
+    ...notes.map(noteLine),
+    ...storages.map(
+      (found) =>
+        found.problem ??
+        `Storage ${found.from}: ${found.location}, ${found.new ? 'will be added' : 'exists'} as '${found.storage}'`,
+    ),
+    ...guests.flatMap(({ type, from, vmid, name, host, state, ...guest }) => [
+      '',
+      `${type === 'qemu' ? 'VM' : 'CT'} ${from}${name && ` (${name})`} of ${host}: ${state}${vmid === from ? '' : ` as ${vmid}`}`,
+      ...guest.volumes.map(({ key, volid, size }) => `  ${key}: ${volid}, ${bytes(size)}`),
+      ...guest.notes.map(noteLine),
+    ]),
+    '',
+    hosts.length === 0
+      ? 'Nothing to adopt.'
+      : `Once these hosts cannot start the guests again, run 'ryokan import adopt' with the same arguments and --hosts-are-off ${hosts.join(',')}`,
+  ];
+  return lines.map((line) => `${printable(line)}\n`).join('');
+};

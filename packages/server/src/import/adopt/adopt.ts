@@ -1,0 +1,191 @@
+/**
+ * Adopts the guests of a failed Proxmox VE host in place. The disks are the only copy, so the task has no undo and
+ * never registers a locked, incomplete guest. A disk is set aside before its storage is added, and stays so until a
+ * guest refers to it. After a failure, the same request continues the work.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { joinTexts, msg, textIn } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import { serializeConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestLabel, guestOwner, registerGuest } from '../../guests/core/guest-store.ts';
+import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
+import { markImportedConfig } from '../../guests/qemu/command-line/hardware-version.ts';
+import { createDefinition } from '../../storage/definitions.ts';
+import { type SetAsideRecord, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
+import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { convertConfig } from './convert-config.ts';
+import { assertAdoptable, imagePath, inUseError, writeStamp } from './disk-checks.ts';
+import { oldGuests } from './old-guests.ts';
+import type { FoundStorage } from './old-storages.ts';
+import { type AdoptionPlan, firewallOf, type PlannedGuest, type PlannedVolume } from './plan.ts';
+
+/** Longer than the 30 s for which Linux keeps written data in its cache. */
+const watchSeconds = 35;
+
+/** Throws unless all guests are ready and the user has named every host that could run them. */
+export function assertAdoptionReady({ guests, hosts }: AdoptionPlan, hostsAreOff = ''): void {
+  for (const { old, notes } of guests) {
+    const reasons = notes.flatMap((note) =>
+      note.level === 'blocker' ? (textIn(note, 'message') ?? []) : [],
+    );
+    if (reasons.length > 0)
+      throw new RyokanError(
+        'state',
+        msg(
+          'adopt.blocked',
+        )`Cannot adopt guest ${old.vmid}: ${joinTexts(reasons, ' ')} To adopt only other guests, use --vmids.`,
+      );
+  }
+  if (hosts.some((host) => !splitList(hostsAreOff).includes(host)))
+    throw new RyokanError(
+      'state',
+      msg(
+        'adopt.unconfirmed',
+      )`Two hosts that use the same disk destroy its data. Make sure that the old hosts are off or reinstalled and cannot start these guests again. Then confirm with --hosts-are-off ${hosts.join(',')}`,
+    );
+}
+
+/** Tests replace `watch`, the time during which shared disks must stay unchanged. */
+export async function adoptGuests(
+  services: GuestServices,
+  plan: AdoptionPlan,
+  task: TaskContext,
+  watch: () => Promise<void> = () => sleep(watchSeconds * 1000, undefined, { signal: task.signal }),
+): Promise<void> {
+  const volumes = plan.guests.filter(({ state }) => state === 'ready').flatMap((guest) => guest.volumes);
+  for (const storage of new Map(volumes.map(({ storage }) => [storage.config.storage, storage])).values())
+    await protectAndAdd(services, plan, storage, task);
+  await assertIdle(services, volumes, task, watch);
+  for (const [index, guest] of plan.guests.entries()) {
+    task.signal.throwIfAborted();
+    task.progress(index / plan.guests.length);
+    if (guest.state === 'ready') await adoptGuest(services, plan, guest, task);
+    else {
+      await endProtection(
+        services,
+        guest.vmid,
+        guest.volumes.flatMap(({ storage, volid }) => (storage.isNew ? [] : volid)),
+      );
+      task.log(msg('adopt.present')`guest ${guest.old.vmid} already exists here with the VMID ${guest.vmid}`);
+    }
+  }
+}
+
+const protection = (): SetAsideRecord => ({
+  reason: msg('adopt.setAside')`it belongs to a former Proxmox VE host, and no adopted guest uses it`,
+  time: Math.floor(Date.now() / 1000),
+  isSeparated: true,
+});
+
+const recordsOf = ({ store, settings, storage }: GuestServices, volid: string) =>
+  new SetAsideRecords(store, settings.node, storage.config(parseVolumeId(volid).storage));
+
+async function protectAndAdd(
+  { store, paths, settings: { node } }: GuestServices,
+  { db }: AdoptionPlan,
+  { config, isNew, volumes, usersOf }: FoundStorage,
+  task: TaskContext,
+): Promise<void> {
+  const records = new SetAsideRecords(store, node, config);
+  const oldVmids = new Set(oldGuests(db).map(({ vmid }) => vmid));
+  for (const { name, content, vmid } of volumes) {
+    if (content !== 'images' || vmid === undefined || records.find(name)?.isSeparated) continue;
+    const volid = formatVolumeId(config.storage, name);
+    // On a storage that is in use, a task may just have created a volume for one of this cluster's guests.
+    const isOld = isNew || oldVmids.has(vmid) || !(guestOwner(store, vmid) || records.find(name));
+    if (isOld && usersOf(volid).length === 0) await records.write(volid, protection());
+  }
+  if (!isNew) return;
+  await createDefinition(
+    { store, paths, node, author: task.user },
+    config.type,
+    config.storage,
+    config.properties,
+  );
+  task.log(msg('adopt.storageAdded')`added the storage '${config.storage}'`);
+}
+
+/** Repeats the checks of the plan with activated volumes, and watches those that another host can reach. */
+async function assertIdle(
+  services: GuestServices,
+  volumes: readonly PlannedVolume[],
+  task: TaskContext,
+  watch: () => Promise<void>,
+): Promise<void> {
+  const stamps = new Map<string, string>();
+  for (const { storage, info } of volumes.filter((volume) => volume.info.content === 'images')) {
+    const driver = await services.storage.driver(storage.config.storage);
+    // Preparing a file would change its owner while another host may be using it.
+    if (imagePath(driver, info) === undefined) await driver.prepare?.(info.name);
+    const path = imagePath(driver, info);
+    if (path !== undefined) await assertAdoptable(path, info.format, task.signal);
+    if (!storage.isShared) continue;
+    if (path !== undefined) stamps.set(path, await writeStamp(path, task.signal));
+    else task.warn(msg('adopt.notWatched')`cannot check whether another host writes to '${info.name}'`);
+  }
+  if (stamps.size === 0) return;
+  task.log(
+    msg('adopt.watching')`watching the shared disks for ${watchSeconds} seconds for writes of other hosts`,
+  );
+  await watch();
+  for (const [path, stamp] of stamps)
+    if ((await writeStamp(path, task.signal)) !== stamp) throw inUseError(path);
+}
+
+async function adoptGuest(
+  services: GuestServices,
+  { db }: AdoptionPlan,
+  { old, vmid, volumes, notes }: PlannedGuest,
+  task: TaskContext,
+): Promise<void> {
+  const { store, settings, storage } = services;
+  const renamed = new Map<string, string>();
+  for (const { volid, renameTo } of volumes) {
+    if (renameTo === undefined || renamed.has(volid)) continue;
+    const newVolid = await storage.rename(volid, vmid, { name: renameTo, withSnapshots: true });
+    await recordsOf(services, newVolid).write(newVolid, protection());
+    renamed.set(volid, newVolid);
+    task.log(msg('adopt.renamed')`renamed '${volid}' to '${newVolid}'`);
+  }
+  const volids = new Map(volumes.map(({ oldVolid, volid }) => [oldVolid, renamed.get(volid) ?? volid]));
+  const { file } = convertConfig(old, volids);
+  const properties = withAdoptedUid(store, file.properties, identityOf(file.properties).uid);
+  const text = serializeConfigFile({ ...file, properties }, old.type);
+  const rules = firewallOf(db, old)?.text;
+  await registerGuest(
+    store,
+    old.type,
+    settings.node,
+    vmid,
+    old.type === 'qemu' ? markImportedConfig(text) : text,
+    task.user,
+    {
+      relatedWrites: rules === undefined ? [] : [{ path: catalog.guestFirewall.path(vmid), text: rules }],
+    },
+  );
+  await endProtection(services, vmid, [...volids.values()]);
+  task.log(msg('adopt.adopted')`adopted ${guestLabel(old.type)} ${vmid}`);
+  for (const note of notes)
+    task.warn(
+      joinTexts(
+        [`${guestLabel(old.type)} ${vmid}`, ...(note.key ? [note.key] : []), textIn(note, 'message') ?? ''],
+        ': ',
+      ),
+    );
+}
+
+/** A guest that was restored from a backup has other disks, so the old ones stay protected. */
+async function endProtection(
+  services: GuestServices,
+  vmid: number,
+  volids: readonly string[],
+): Promise<void> {
+  for (const volid of volids)
+    if (findVolumeUsers(services, volid).some((user) => user.vmid === vmid && user.isSameVolume))
+      await recordsOf(services, volid).drop(parseVolumeId(volid).name);
+}

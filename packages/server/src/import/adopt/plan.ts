@@ -1,0 +1,272 @@
+/** Plans the adoption of the guests in a config.db. Changes nothing. */
+import { existsSync } from 'node:fs';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type {
+  AdoptionNote,
+  AdoptionSelection,
+  GuestAdoptionPlan,
+} from '@ryokan/api/methods/migration/adoption.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
+import { usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import { isUnprivileged } from '../../guests/lxc/ids.ts';
+import { ownName } from '../../storage/deletion/set-aside-records.ts';
+import type { VolumeInfo } from '../../storage/driver.ts';
+import { standaloneFirewall } from '../pve/firewall.ts';
+import { type ConfigDb, readConfigDb } from './config-db.ts';
+import { convertConfig, note, volumeReferences } from './convert-config.ts';
+import { assertAdoptable, imagePath } from './disk-checks.ts';
+import { type OldGuest, oldGuests, parsePairs, presentVmids } from './old-guests.ts';
+import { type FoundStorage, findOldStorages, locationKeys, type OldStorage } from './old-storages.ts';
+
+export interface PlannedVolume {
+  readonly key: string;
+  readonly oldVolid: string;
+  readonly volid: string;
+  readonly storage: FoundStorage;
+  readonly info: VolumeInfo;
+  /** The file name under the new VMID, if the volume must be renamed. */
+  readonly renameTo: string | undefined;
+}
+
+export interface PlannedGuest {
+  readonly old: OldGuest;
+  readonly vmid: number;
+  readonly state: GuestAdoptionPlan['guests'][number]['state'];
+  readonly volumes: readonly PlannedVolume[];
+  readonly notes: AdoptionNote[];
+}
+
+export interface AdoptionPlan {
+  readonly db: ConfigDb;
+  readonly storages: ReadonlyMap<string, OldStorage>;
+  readonly guests: readonly PlannedGuest[];
+  /** The old hosts that could run the guests. */
+  readonly hosts: string[];
+}
+
+interface Context extends Pick<AdoptionPlan, 'db' | 'storages'> {
+  readonly services: GuestServices;
+  readonly selection: AdoptionSelection;
+  readonly all: readonly OldGuest[];
+  readonly present: ReadonlyMap<number, number>;
+  readonly signal: AbortSignal;
+  vmidOf(guest: OldGuest): number;
+}
+
+const storageOf = (volid: string): string => volid.slice(0, volid.indexOf(':'));
+
+export async function planGuestAdoption(
+  services: GuestServices,
+  selection: AdoptionSelection,
+  signal: AbortSignal,
+): Promise<AdoptionPlan> {
+  const db = await readConfigDb(selection.path, services.paths.run);
+  const all = oldGuests(db);
+  const wanted = splitList(selection.vmids ?? '').map(Number);
+  const unknown = wanted.find((vmid) => !all.some((guest) => guest.vmid === vmid));
+  if (unknown !== undefined)
+    throw new RyokanError('not-found', msg('adopt.unknownGuest')`The database has no guest ${unknown}.`);
+  const selected = all.filter(({ vmid }) => wanted.length === 0 || wanted.includes(vmid));
+  const ids = new Set(selected.flatMap((guest) => [...volumeReferences(guest).keys()].map(storageOf)));
+  const storages = await findOldStorages(services, db, ids, selection);
+  const vmids = parsePairs(selection['vmid-map']);
+  const present = presentVmids(services.store, all, vmids);
+  const vmidOf = ({ vmid }: OldGuest) => present.get(vmid) ?? Number(vmids.get(String(vmid)) ?? vmid);
+  const context = { services, selection, db, storages, all, present, signal, vmidOf };
+  const guests: PlannedGuest[] = [];
+  for (const guest of selected) guests.push(await planGuest(context, guest));
+  const hosts = guests.filter(({ state }) => state !== 'present').flatMap((guest) => hostsOf(db, guest));
+  return { db, storages, guests, hosts: [...new Set(hosts)].sort() };
+}
+
+const isReplicated = ({ files }: ConfigDb, { vmid }: OldGuest): boolean =>
+  new RegExp(`^local: ${vmid}-`, 'm').test(files.get('replication.cfg') ?? '');
+
+/** Since the database was last written, its cluster may have moved a guest to any node that has the disks. */
+function hostsOf(db: ConfigDb, { old, volumes }: PlannedGuest): string[] {
+  const isMovable =
+    isReplicated(db, old) ||
+    volumes.some(({ storage, info }) => storage.isShared && info.content === 'images');
+  const members = (db.files.get('corosync.conf') ?? '').matchAll(/^[ \t]*name:[ \t]*(\S+)/gm);
+  return [old.node, ...(isMovable ? [...members].flatMap(([, name]) => name ?? []) : [])];
+}
+
+async function planGuest(context: Context, old: OldGuest): Promise<PlannedGuest> {
+  const vmid = context.vmidOf(old);
+  const volumes: PlannedVolume[] = [];
+  const notes: AdoptionNote[] = [];
+  for (const [oldVolid, key] of volumeReferences(old)) {
+    const volume = findVolume(context, old, key, oldVolid);
+    if (volume) volumes.push(volume);
+    else if (context.selection['skip-missing'] || /^[^:]+:iso\//.test(oldVolid))
+      notes.push(note('omitted', msg('adopt.volumeOmitted')`'${oldVolid}' was not found.`, key));
+    else
+      notes.push(
+        note(
+          'blocker',
+          msg(
+            'adopt.volumeMissing',
+          )`'${oldVolid}' was not found. Check the location of its storage, or leave it out with --skip-missing.`,
+          key,
+        ),
+      );
+  }
+  if (context.present.has(old.vmid)) return { old, vmid, state: 'present', volumes, notes: [] };
+  for (const volume of volumes.filter(({ info }) => info.content === 'images'))
+    await assertVolumeFree(context, old, volume).catch((error: unknown) => {
+      context.signal.throwIfAborted();
+      notes.push(note('blocker', textOf(error), volume.key));
+    });
+  const converted = convertConfig(old, new Map(volumes.map(({ oldVolid, volid }) => [oldVolid, volid])));
+  if (old.type === 'lxc' && converted.file.properties.rootfs === undefined)
+    notes.push(note('blocker', msg('adopt.noRoot')`A container cannot be adopted without its root disk.`));
+  notes.push(...vmidBlockers(context, old), ...converted.notes, ...warnings(context.db, old));
+  return {
+    old,
+    vmid,
+    state: notes.some(({ level }) => level === 'blocker') ? 'blocked' : 'ready',
+    volumes,
+    notes,
+  };
+}
+
+function findVolume(
+  context: Context,
+  old: OldGuest,
+  key: string,
+  oldVolid: string,
+): PlannedVolume | undefined {
+  const storage = context.storages.get(storageOf(oldVolid))?.found;
+  const name = ownName(oldVolid.slice(oldVolid.indexOf(':') + 1));
+  const owner = new RegExp(
+    `^${old.vmid}(?=/)|(?<=(?:^|\\d/)(?:vm|subvol|base|basevol)-)${old.vmid}(?=-)`,
+    'g',
+  );
+  const newName = name.replace(owner, String(context.vmidOf(old)));
+  const find = (wanted: string) => storage?.volumes.find((volume) => ownName(volume.name) === wanted);
+  // An interrupted adoption may have renamed the volume already.
+  const info = find(name) ?? find(newName);
+  if (!storage || !info) return undefined;
+  const renameTo = ownName(info.name) === newName ? undefined : newName.split('/').at(-1);
+  return { key, oldVolid, volid: formatVolumeId(storage.config.storage, info.name), storage, info, renameTo };
+}
+
+async function assertVolumeFree(context: Context, old: OldGuest, volume: PlannedVolume): Promise<void> {
+  const { oldVolid, volid, storage, info, renameTo } = volume;
+  const sharers = context.all.filter((other) => other !== old && volumeReferences(other).has(oldVolid));
+  const allowed = sharers.map(({ vmid }) => context.present.get(vmid));
+  const user = storage.usersOf(volid).find(({ vmid, isClone }) => !isClone && !allowed.includes(vmid));
+  if (user)
+    throw new RyokanError(
+      'state',
+      msg(
+        'adopt.volumeTaken',
+      )`'${volid}' belongs to guest ${user.vmid} of this cluster. Check the location of the old storage.`,
+    );
+  if (renameTo !== undefined && (renameTo.startsWith('base') || sharers.length > 0))
+    throw new RyokanError(
+      'state',
+      msg(
+        'adopt.notRenamable',
+      )`'${volid}' cannot be renamed, because other guests may depend on it. This guest must keep its VMID.`,
+    );
+  if (storage.volumes.some(({ name }) => name.split('/').at(-1) === renameTo))
+    throw new RyokanError('exists', vmidTaken(context, old));
+  const path = imagePath(storage.driver, info);
+  if (path !== undefined) await assertAdoptable(path, info.format, context.signal);
+}
+
+const vmidTaken = ({ vmidOf }: Context, old: OldGuest) =>
+  msg('adopt.vmidTaken')`VMID ${vmidOf(old)} is in use. Choose another with --vmid-map ${old.vmid}=VMID.`;
+
+function vmidBlockers(context: Context, old: OldGuest): AdoptionNote[] {
+  const { store } = context.services;
+  const vmid = context.vmidOf(old);
+  const isTaken =
+    guestOwner(store, vmid) !== undefined ||
+    context.all.some((other) => other !== old && [other.vmid, context.vmidOf(other)].includes(vmid));
+  const reason = isTaken
+    ? vmidTaken(context, old)
+    : (leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid));
+  return reason ? [note('blocker', reason)] : [];
+}
+
+export function firewallOf({ files }: ConfigDb, { vmid }: OldGuest) {
+  const text = files.get(catalog.guestFirewall.path(vmid));
+  return text === undefined ? undefined : standaloneFirewall(text, files.get('firewall/cluster.fw') ?? '');
+}
+
+function* warnings(db: ConfigDb, old: OldGuest): Iterable<AdoptionNote> {
+  const { properties } = old.file;
+  for (const { line, problem } of old.problems)
+    yield note('omitted', msg('adopt.invalidLine')`Line ${line} of the configuration: ${problem}`);
+  for (const [key, text] of Object.entries(properties)) {
+    const bridge = /^net\d+$/.test(key) ? /(?:^|,)bridge=([\w.-]+)/.exec(text)?.[1] : undefined;
+    if (bridge !== undefined && !existsSync(`/sys/class/net/${bridge}`))
+      yield note(
+        'warning',
+        msg(
+          'adopt.noBridge',
+        )`The bridge '${bridge}' does not exist here. Create it, or change the network device.`,
+        key,
+      );
+  }
+  if (old.type === 'lxc' && !isUnprivileged(properties))
+    yield note(
+      'warning',
+      msg('adopt.privileged')`The container is privileged. Start it only if you trust its contents.`,
+    );
+  const firewall = firewallOf(db, old);
+  for (const { message, key } of firewall?.notes ?? []) yield note('warning', message, key);
+  if (firewall)
+    yield note(
+      'warning',
+      msg(
+        'adopt.firewall',
+      )`The firewall rules carry over. They apply only if the firewall of the datacenter is enabled.`,
+    );
+  if (isReplicated(db, old))
+    yield note(
+      'warning',
+      msg(
+        'adopt.replicated',
+      )`The guest was replicated, so another host may have newer data. Its replication jobs do not carry over.`,
+    );
+}
+
+export function describePlan({ db, storages, guests, hosts }: AdoptionPlan): GuestAdoptionPlan {
+  const noWal = msg(
+    'adopt.noWal',
+  )`There is no config.db-wal next to the database. If the old host has one, copy it too, or the latest changes are missing.`;
+  return {
+    time: db.time,
+    hosts,
+    notes: db.hasWal ? [] : [note('warning', noWal)],
+    storages: [...storages].map(([from, { found, problem }]) => ({
+      from,
+      ...(found && {
+        storage: found.config.storage,
+        location:
+          found.config.properties[locationKeys.get(found.config.type) ?? 'server'] ?? found.config.type,
+      }),
+      new: found?.isNew ? 1 : 0,
+      ...withTexts({ problem }),
+    })),
+    guests: guests.map(({ old, vmid, state, volumes, notes }) => ({
+      from: old.vmid,
+      vmid,
+      type: old.type,
+      name: old.file.properties.name ?? old.file.properties.hostname ?? '',
+      host: old.node,
+      state,
+      volumes: volumes.map(({ key, volid, info }) => ({ key, volid, size: info.size })),
+      notes,
+    })),
+  };
+}

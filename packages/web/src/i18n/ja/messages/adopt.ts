@@ -1,0 +1,64 @@
+/** Japanese messages about adopting guests and importing settings from Proxmox VE. */
+export const adopt = {
+  'adopt.absent': '「{0}」はインポートされていないか、この環境に存在しません。',
+  'adopt.adopted': '{0} {1} を引き継ぎました',
+  'adopt.autostart': 'ゲストの動作を確認してから、自動起動を有効にし直してください。',
+  'adopt.blocked':
+    'ゲスト {0} を引き継げません: {1} ほかのゲストだけを引き継ぐには --vmids を指定してください。',
+  'adopt.broad': 'この環境の既存のリソースにも適用されます。',
+  'adopt.checking': 'ディスクを確認しています',
+  'adopt.databaseInUse': '書き込みが続いています。ホストがまだ動作している可能性があります',
+  'adopt.diskInUse': '「{0}」は使用中です。旧ホストでゲストを停止し、そのホストの電源を切ってください。',
+  'adopt.firewall':
+    'ファイアウォールのルールを引き継ぎます。データセンターのファイアウォールが有効な場合にのみ適用されます。',
+  'adopt.foreignFile':
+    '「{0}」が参照している「{1}」は、同じストレージのイメージではありません。qemu-img info で確認してください。',
+  'adopt.hostOption':
+    '「{0}」は不明な設定か、ホストに依存する設定です。内容を確認し、ゲストを起動する前に設定し直してください。',
+  'adopt.invalidDatabase': '破損しているか、形式が異なります',
+  'adopt.invalidLine': '設定の {0} 行目: {1}',
+  'adopt.invalidValue': '値「{0}」はこの環境では無効です。',
+  'adopt.jobDisabled':
+    '無効な状態で追加します。以前のバックアップも削除の対象になるため、有効にする前に対象のゲストと保持ポリシーを確認してください。',
+  'adopt.jobOmissions': '除外した項目: {0}',
+  'adopt.locked':
+    'ゲストはロックされていました ({0})。処理が完了していない可能性があるため、ディスクを確認してください。',
+  'adopt.namesake': '「{0}」はすでに存在します。同じものであれば --merge を指定してください。',
+  'adopt.noBridge': 'ブリッジ「{0}」がありません。作成するか、ネットワークデバイスを変更してください。',
+  'adopt.noFactor': '二要素認証を引き継げないため、無効な状態で追加します。',
+  'adopt.noPassword': 'パスワードの再設定が必要です。',
+  'adopt.noRealm': '先にレルム「{0}」を追加してください。',
+  'adopt.noRoot': 'ルートディスクのないコンテナは引き継げません。',
+  'adopt.noWal':
+    'データベースと同じフォルダに config.db-wal がありません。旧ホストにある場合は一緒にコピーしてください。コピーしないと直近の変更が反映されません。',
+  'adopt.notAddable': 'フォルダ、ZFS プール、ボリュームグループのいずれでもありません',
+  'adopt.notProxmox': '設定をインポートできるのは Proxmox VE からだけです',
+  'adopt.notRenamable':
+    '「{0}」はほかのゲストが使用している可能性があるため、名前を変更できません。このゲストの VMID は変更できません。',
+  'adopt.notWatched': 'ほかのホストが「{0}」に書き込んでいるかどうかを確認できません',
+  'adopt.otherPool': 'ゲストはプール「{0}」に属しています。',
+  'adopt.pathOrSource': 'path と source のどちらか一方を指定してください',
+  'adopt.pendingRemoval': '保留中の削除を取り消します。',
+  'adopt.present': 'ゲスト {0} は VMID {1} としてすでに存在します',
+  'adopt.privileged': '特権コンテナです。内容を信頼できる場合にのみ起動してください。',
+  'adopt.renamed': '「{0}」の名前を「{1}」に変更しました',
+  'adopt.replicated':
+    'レプリケーションの対象だったため、ほかのホストにより新しいデータがある可能性があります。レプリケーションジョブは引き継ぎません。',
+  'adopt.savedMemory': 'Proxmox VE が保存したメモリは読み込めません。VM はディスクから起動します。',
+  'adopt.setAside': '以前の Proxmox VE ホストのもので、引き継いだゲストは使用していません',
+  'adopt.storageAdded': 'ストレージ「{0}」を追加しました',
+  'adopt.storageNotFound':
+    '旧ストレージ「{0}」を読み取れません ({1})。現在の場所を --location {2}=PLACE で指定するか、ストレージを追加して --storage-map {3}=STORAGE を指定してください。',
+  'adopt.token': 'API トークンとその権限を作成し直してください。',
+  'adopt.unconfirmed':
+    '2 台のホストが同じディスクを使用するとデータが壊れます。旧ホストが停止済みまたは再インストール済みで、これらのゲストを起動できないことを確認してから、--hosts-are-off {0} を指定してください。',
+  'adopt.unknownGuest': 'データベースにゲスト {0} がありません。',
+  'adopt.unreadableDatabase': '「{0}」を Proxmox VE の config.db として読み取れません: {1}',
+  'adopt.userDisabled': '無効な状態で追加します。',
+  'adopt.vmidTaken': 'VMID {0} は使用中です。--vmid-map {1}=VMID で別の番号を指定してください。',
+  'adopt.volumeMissing':
+    '「{0}」が見つかりません。ストレージの場所を確認するか、--skip-missing で除外してください。',
+  'adopt.volumeOmitted': '「{0}」が見つかりません。',
+  'adopt.volumeTaken': '「{0}」はこのクラスタのゲスト {1} のものです。旧ストレージの場所を確認してください。',
+  'adopt.watching': 'ほかのホストからの書き込みがないか、共有ディスクを {0} 秒間監視します',
+};

@@ -1,0 +1,334 @@
+/** Tests the adoption of guests and the import of settings in this process, with a real database and real images. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import type {
+  AdoptionSelection,
+  GuestAdoptionPlan,
+  ImportedSetting,
+} from '../../../packages/api/src/methods/migration/adoption.ts';
+import {
+  readShadow,
+  readTfaConfig,
+  readUserConfig,
+} from '../../../packages/server/src/access/access-documents.ts';
+import {
+  bed,
+  node,
+  useTestbed,
+} from '../../../packages/server/src/api/handlers/storage/local-storage-testbed.ts';
+import { readGuest, registerGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
+import { unusedVmid } from '../../../packages/server/src/guests/core/next-vmid.ts';
+import { adoptGuests } from '../../../packages/server/src/import/adopt/adopt.ts';
+import { planGuestAdoption } from '../../../packages/server/src/import/adopt/plan.ts';
+import { testTask } from '../../../packages/server/src/node/testing/services.ts';
+import { jobs } from '../../../packages/server/src/tasks/jobs.ts';
+import { createOldImage, writeConfigDb } from '../../support/import/old-host.ts';
+
+useTestbed();
+let root: string;
+let path: string;
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'ryokan-old-host-'));
+});
+afterEach(() => rm(root, { recursive: true }));
+
+const base = `${node}/import-assistant`;
+const url = `${base}/adoption`;
+const vmPath = 'nodes/old/qemu-server/100.conf';
+const disk = '100/vm-100-disk-0.raw';
+const vm = `name: web\nscsi0: local:${disk},size=1M\n`;
+
+/** Returns the path of the first disk. */
+async function oldHost(files: Record<string, string> = {}, sql = ''): Promise<string> {
+  path = await writeConfigDb(root, { [vmPath]: vm, ...files }, sql);
+  return createOldImage(root, disk);
+}
+const request = (options: Partial<AdoptionSelection> = {}) => ({ path, 'hosts-are-off': 'old', ...options });
+const plan = async () => (await bed.call('GET', url, { path })).data as GuestAdoptionPlan;
+const refusal = async (options?: Partial<AdoptionSelection>) =>
+  (await bed.call('POST', url, request(options))).reason;
+const adopt = async (options?: Partial<AdoptionSelection>) =>
+  expect((await bed.task('POST', url, request(options))).status).toMatch(/^(OK|WARNINGS)/);
+const configOf = (vmid: number) => readGuest(bed.services.store, 'qemu', 'pve1', vmid).file;
+const addGuest = (vmid: number, text: string) =>
+  registerGuest(bed.services.store, 'qemu', 'pve1', vmid, text, 'test');
+const setAside = async () =>
+  (await bed.services.storage.list('old-local'))
+    .flatMap((volume) => (volume.setAside ? volume.name : []))
+    .sort();
+
+describe('reading config.db', () => {
+  test('plans from the log without changing the database, the old storage or the store', async () => {
+    await oldHost({ empty: '' });
+    const state = async () => [
+      await readdir(root, { recursive: true }),
+      await readdir(bed.services.paths.run),
+      await readFile(path, 'hex'),
+      await readFile(`${path}-wal`, 'hex'),
+      bed.services.store.list(''),
+    ];
+    const before = await state();
+    expect(await plan()).toMatchObject({
+      hosts: ['old'],
+      storages: [{ storage: 'old-local', new: 1 }],
+      guests: [{ state: 'ready' }],
+    });
+    expect((await bed.call('GET', `${base}/config-db`, { path, file: vmPath })).data).toBe(vm);
+    expect(await state()).toEqual(before);
+  });
+
+  test('warns if the log is missing', async () => {
+    await oldHost();
+    await rm(`${path}-wal`);
+    expect(await plan()).toMatchObject({ guests: [], notes: [{ level: 'warning' }] });
+  });
+
+  test.each([
+    ['a cycle', 'UPDATE tree SET parent = 2 WHERE inode = 1'],
+    ['a lost directory', 'DELETE FROM tree WHERE inode = 1'],
+    ['a view', 'ALTER TABLE tree RENAME TO other; CREATE VIEW tree AS SELECT * FROM other'],
+  ])('rejects a database with %s', async (_name, sql) => {
+    await oldHost({}, sql);
+    expect(await refusal()).toContain('damaged');
+  });
+});
+
+describe('adoption in place', () => {
+  test('keeps snapshots and firewall rules, and omits host access, locks and pending deletions', async () => {
+    await oldHost({
+      [vmPath]: `#日本語\n${vm}args: -S\nlock: destroyed\nonboot: 1\nscsi1: /dev/none\nide2: local:iso/a.iso,media=cdrom\nparent: one\n\n[PENDING]\ndelete: !scsi0\n\n[one]\n${vm}snaptime: 5\nargs: -S\nvmstate: local:100/vm-100-state-one.raw\n`,
+      'firewall/100.fw': '[RULES]\nGROUP closed\n',
+      'firewall/cluster.fw': '[group closed]\nIN DROP\n',
+    });
+    const omitted = (await plan()).guests[0]?.notes.flatMap(({ key }) => key ?? []);
+    expect(omitted?.sort()).toEqual([
+      'args',
+      'firewall',
+      'ide2',
+      'lock',
+      'onboot',
+      'scsi0',
+      'scsi1',
+      'vmstate',
+    ]);
+    await adopt();
+    const scsi0 = `old-local:${disk},size=1M`;
+    expect(configOf(100)).toMatchObject({
+      properties: {
+        scsi0,
+        ide2: 'none,media=cdrom',
+        parent: 'one',
+        description: expect.stringContaining('日本語'),
+      },
+      snapshots: { one: { scsi0, snaptime: '5' } },
+    });
+    expect(JSON.stringify(configOf(100))).not.toMatch(/"(?:args|lock|onboot|scsi1|vmstate|force)"/);
+    expect(bed.services.store.get('firewall/100.fw')?.text).toContain('IN DROP');
+    expect(await setAside()).toEqual([]);
+  });
+
+  test('protects the remaining disks and backups until their container is adopted', async () => {
+    const other = '101/vm-101-disk-0.raw';
+    await oldHost({
+      'nodes/old/lxc/101.conf': `hostname: ct\nrootfs: local:${other}\nmp0: /srv,mp=/srv\nlxc.idmap: u 0 100000 65536\n`,
+      'storage.cfg': 'dir: local\n\tpath /var/lib/vz\n\tcontent images,backup\n\tprune-backups keep-last=1\n',
+    });
+    await createOldImage(root, other);
+    await mkdir(join(root, 'var/lib/vz/dump'));
+    await writeFile(join(root, 'var/lib/vz/dump/vzdump-lxc-101-2020_01_01-00_00_00.tar'), '');
+    await adopt({ vmids: '100' });
+    const { storage, store } = bed.services;
+    expect((await bed.call('GET', `${node}/storage/old-local/reclaimable`)).data).toEqual({
+      items: [],
+      unchecked: [],
+    });
+    expect(JSON.stringify(storage.config('old-local'))).not.toContain('backup');
+    await expect(storage.remove(`old-local:${other}`, 'created-by-task')).rejects.toThrow('set aside');
+    expect(await unusedVmid(bed.services)).toBe(102);
+    await adopt();
+    expect(Object.keys(readGuest(store, 'lxc', 'pve1', 101).file.properties).sort()).toEqual([
+      'hostname',
+      'meta',
+      'rootfs',
+      'unprivileged',
+    ]);
+    expect(await setAside()).toEqual([]);
+  });
+
+  test('renames the disks for a new VMID, and continues after a failure', async () => {
+    await oldHost({ [vmPath]: `${vm}unused0: local:100/vm-100-disk-1.qcow2\n` });
+    await createOldImage(root, '100/vm-100-disk-1.qcow2');
+    await addGuest(100, 'name: mine\n');
+    expect(await refusal()).toContain('--vmid-map 100=VMID');
+    const { storage } = bed.services;
+    const rename = storage.rename.bind(storage);
+    vi.spyOn(storage, 'rename').mockImplementationOnce(rename).mockRejectedValueOnce(new Error('I/O error'));
+    const options = { 'vmid-map': ['100=200'] };
+    expect((await bed.task('POST', url, request(options))).status).toBe('I/O error');
+    expect(await setAside()).toEqual(['100/vm-100-disk-1.qcow2', '200/vm-200-disk-0.raw']);
+    await adopt(options);
+    expect(configOf(200).properties.unused0).toBe('old-local:200/vm-200-disk-1.qcow2');
+    expect(await setAside()).toEqual([]);
+  });
+
+  test('adopts a template after its linked clone', async () => {
+    const [template, clone] = ['900/base-900-disk-0.qcow2', '100/vm-100-disk-1.qcow2'];
+    await oldHost({
+      [vmPath]: `name: web\nscsi0: local:${template}/${clone}\n`,
+      'nodes/old/qemu-server/900.conf': `name: base\ntemplate: 1\nscsi0: local:${template}\n`,
+    });
+    await createOldImage(root, template);
+    await createOldImage(root, clone, '-b', `../${template}`, '-F', 'qcow2');
+    expect(await refusal({ 'vmid-map': ['900=901'] })).toContain('must keep its VMID');
+    await adopt({ vmids: '100', 'vmid-map': ['100=200'] });
+    await adopt();
+    expect(configOf(200).properties.scsi0).toBe(`old-local:${template}/200/vm-200-disk-1.qcow2`);
+    expect(await setAside()).toEqual([disk]);
+  });
+
+  test('omits nothing from the configs that the wizards of Proxmox VE create', async () => {
+    const mac = 'BC:24:11:00:00:01';
+    const volumes = ['100/vm-100-cloudinit.qcow2', '100/vm-100-disk-1.raw', '101/vm-101-disk-0.raw'];
+    await oldHost({
+      [vmPath]: `${vm}agent: 1\nbios: ovmf\nboot: order=scsi0;net0\ncores: 2\nvcpus: 2\nballoon: 1024\nmemory: 2048\ncpu: x86-64-v2-AES\nide0: local:${volumes[0]},media=cdrom\nide2: none,media=cdrom\nefidisk0: local:${volumes[1]},efitype=4m,size=528K\nmeta: creation-qemu=8.1.5,ctime=1700000000\nnet0: virtio=${mac},bridge=vmbr0,firewall=1\nscsihw: virtio-scsi-single\nserial0: socket\n`,
+      'nodes/old/lxc/101.conf': `arch: amd64\nfeatures: nesting=1\nhostname: ct\nnet0: name=eth0,bridge=vmbr0,hwaddr=${mac},ip=dhcp,type=veth\nostype: debian\nrootfs: local:${volumes[2]},size=1M\nunprivileged: 1\n`,
+    });
+    for (const name of volumes) await createOldImage(root, name);
+    expect(
+      (await plan()).guests.flatMap(({ notes }) => notes).filter(({ level }) => level !== 'warning'),
+    ).toEqual([]);
+    await adopt({ 'vmid-map': ['100=200'] });
+    expect(configOf(200).properties.ide0).toBe('old-local:200/vm-200-cloudinit.qcow2,media=cdrom');
+  });
+
+  test('leaves out a missing disk only on request', async () => {
+    await oldHost({ [vmPath]: `${vm}scsi1: gone:vm-100-disk-1\n` });
+    expect(await refusal()).toContain('--skip-missing');
+    await adopt({ 'skip-missing': true });
+    expect(configOf(100).properties.scsi1).toBeUndefined();
+  });
+
+  test('refuses a disk of a local guest that has the same name', async () => {
+    await oldHost();
+    await bed.services.storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+    await addGuest(100, vm.replace('web', 'mine'));
+    expect(await refusal({ 'storage-map': ['local=local'], 'vmid-map': ['100=200'] })).toContain(
+      'belongs to guest 100',
+    );
+  });
+
+  test('refuses an image that is backed by a file outside the storage', async () => {
+    await oldHost({ [vmPath]: 'scsi0: local:100/vm-100-disk-1.qcow2\n' });
+    await createOldImage(root, '100/vm-100-disk-1.qcow2', '-b', path, '-F', 'raw');
+    expect(await refusal()).toContain('not an image of its storage');
+  });
+
+  test('refuses a disk that QEMU has open', async () => {
+    const holder = spawn('qemu-io', ['-f', 'raw', await oldHost()]);
+    try {
+      await once(holder.stdout, 'data');
+      expect(await refusal()).toContain('is in use');
+    } finally {
+      holder.stdin.end();
+      await once(holder, 'close');
+    }
+  });
+
+  test('requires all old nodes to be off for a shared disk, and notices a write to it', async () => {
+    const image = await oldHost({
+      'storage.cfg': 'dir: local\n\tpath /var/lib/vz\n\tshared 1\n',
+      'corosync.conf':
+        'nodelist {\n  node {\n    name: old\n  }\n  node {\n    name: peer\n  }\n}\ntotem {\n  cluster_name: lab\n}\n',
+    });
+    expect(await refusal()).toMatch(/--hosts-are-off old,peer$/);
+    const task = testTask({ user: 'root@pam' });
+    const attempt = async (watch: () => Promise<void>) =>
+      adoptGuests(
+        bed.services,
+        await planGuestAdoption(bed.services, { node: 'pve1', path }, task.signal),
+        task,
+        watch,
+      );
+    await expect(attempt(() => appendFile(image, Buffer.alloc(512)))).rejects.toThrow('is in use');
+    expect([usedVmids(bed.services.store).size, await setAside()]).toEqual([0, [disk]]);
+    await attempt(async () => {});
+    expect(configOf(100).properties.name).toBe('web');
+  });
+});
+
+describe('import of settings', () => {
+  const hash = `$5$salt$${'a'.repeat(43)}`;
+  const files = {
+    'user.cfg': [
+      'user:ann@pve:1:0:::::x:\nuser:bob@pve:1:0:Old:::::\nuser:eve@pve:1:0:::::x:\nuser:kim@ad:1:0::::::',
+      'group:dev:ann@pve,bob@pve::\ngroup:admins:ann@pve::\npool:web::100,101::\nrole:Ops:VM.Audit:',
+      'acl:1:/vms/100:@dev,bob@pve:Ops:\nacl:1:/vms/101:ann@pve:PVEVMAdmin:\n',
+    ].join('\n'),
+    'priv/shadow.cfg': `ann:${hash}:\nbob:${hash}:\neve:${hash.replace('salt', 'rounds=999999999$salt')}:\n`,
+    'priv/tfa.cfg':
+      '{"users":{"ann@pve":{"totp":[{"id":"a","description":"","created":1,"entry":"otpauth://totp/a?secret=AA"}]}}}',
+    'jobs.cfg':
+      'vzdump: daily\n\tschedule 21:00\n\tenabled 1\n\tvmid 100,101\n\tstorage local\n\tscript /x\n\nvzdump: other\n\tschedule daily\n\tvmid 101\n',
+  };
+  const call = async (verb: string, options = {}) => {
+    const response = await bed.call(verb, `${base}/settings`, { path, ...options });
+    expect(response).toMatchObject({ status: 200 });
+    return response.data as ImportedSetting[];
+  };
+  const access = () => readUserConfig(bed.services.store);
+
+  beforeEach(async () => {
+    path = await writeConfigDb(root, {
+      ...files,
+      [vmPath]: vm,
+      'nodes/old/qemu-server/101.conf': 'name: db\n',
+    });
+    await addGuest(200, vm);
+    await addGuest(101, 'name: mine\n');
+    const text = 'user:bob@pve:1:0:New:::::\ngroup:admins:::\nrole:Ops:Sys.Modify:\n';
+    await bed.services.store.commit([], [{ path: 'user.cfg', text }]);
+  });
+
+  test('does what the plan shows, and nothing when it is repeated', async () => {
+    expect(await call('GET')).toEqual(await call('POST'));
+    expect((await call('POST')).filter(({ action }) => action === 'create')).toEqual([]);
+  });
+
+  test('maps VMIDs, and disables users and jobs', async () => {
+    await call('POST');
+    expect([...access().acl.keys()]).toEqual(['/vms/200']);
+    expect(access().pools.get('web')?.vms).toEqual(new Set([200]));
+    expect(access().users.get('ann@pve')?.enable).toBe(false);
+    expect(jobs(bed.services.store).map(({ lines }) => Object.fromEntries(lines))).toEqual([
+      { schedule: '21:00', enabled: '0', vmid: '200', storage: 'local' },
+    ]);
+  });
+
+  test('adds to existing objects only with merge, and never overwrites them', async () => {
+    await call('POST');
+    expect([access().groups.get('admins')?.users.size, access().acl.get('/vms/200')?.users.size]).toEqual([
+      0, 0,
+    ]);
+    expect(access().groups.get('dev')?.users).toEqual(new Set(['ann@pve']));
+    await call('POST', { merge: true });
+    expect(access().acl.get('/vms/200')?.users.get('bob@pve')).toEqual(new Map([['Ops-imported', true]]));
+    expect(access().roles.get('Ops')).toEqual(new Set(['Sys.Modify']));
+    expect(access().users.get('bob@pve')?.firstname).toBe('New');
+    expect([...readShadow(bed.services.store)]).toEqual([['ann', hash]]);
+  });
+
+  test('does not enable a user who would lose a second factor', async () => {
+    await call('POST', { only: 'users', 'enable-users': true });
+    expect(['ann@pve', 'eve@pve', 'kim@ad'].map((id) => access().users.get(id)?.enable)).toEqual([
+      true,
+      false,
+      undefined,
+    ]);
+    expect(readTfaConfig(bed.services.store).users['ann@pve']?.totp).toHaveLength(1);
+    expect(jobs(bed.services.store)).toEqual([]);
+  });
+});
