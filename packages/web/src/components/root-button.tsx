@@ -10,6 +10,12 @@ const command = 'sudo ryokan login-link';
 
 export const useIsRoot = (): boolean => useSession()?.username === 'root@pam';
 
+/** Returns the check that blocks a form if it needs root@pam and another user is logged in. */
+export function useRootChecks(needsRoot: boolean): { state: 'error'; text: string }[] {
+  const t = useT();
+  return useIsRoot() || !needsRoot ? [] : [{ state: 'error', text: `${t('loginLink.needed')} ${command}` }];
+}
+
 export function LoginLinkCommand() {
   return <CodeBlock title={useT()('loginLink.command')} text={command} />;
 }

@@ -17,12 +17,19 @@ export const createPages: readonly {
   { path: '/create/import', title: 'import.palette', about: 'create.importAbout' },
 ];
 
+const assistantPage = {
+  path: '/datacenter/import',
+  title: 'tab.importAssistant',
+  about: 'create.assistantAbout',
+} as const;
+
 /** The Create menu, shown to users who can allocate guests. On a node's page, that node is preselected. */
 export function CreateMenu() {
   const t = useT();
   const navigate = useNavigate();
   const node = useMatch('/node/:node/*')?.params.node;
   if (!hasAreaPrivilege('vms', 'VM.Allocate')) return null;
+  const pages = hasAreaPrivilege('dc', 'Sys.Modify') ? [...createPages, assistantPage] : createPages;
   return (
     <DropdownMenu
       popperProps={{ position: 'end' }}
@@ -35,7 +42,7 @@ export function CreateMenu() {
     >
       {(close) => (
         <DropdownList>
-          {createPages.map(({ path, title, about }) => (
+          {pages.map(({ path, title, about }) => (
             <DropdownItem
               key={path}
               description={t(about)}

@@ -20,6 +20,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/firewall': 'firewall',
   'datacenter/ha': 'ha',
   'datacenter/health': 'health',
+  'datacenter/import': 'import-assistant',
   'datacenter/mappings': 'vms#hardware',
   'datacenter/metrics': 'metrics',
   'datacenter/notifications': 'notifications',

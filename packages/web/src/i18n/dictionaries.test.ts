@@ -66,18 +66,25 @@ describe('dictionaries', () => {
     const quoted = new Set([...sources.values()].join('\n').match(/(?<=')[^'\s]+(?=')/g));
     expect(bases(english).filter((key) => !quoted.has(key))).toEqual([]);
   });
-  it.each(['guests', 'apiDocs', 'rights', 'quotas', 'realms', 'cluster', 'ceph'] as const)(
-    'load the %s part before any code that uses its keys',
-    async (part) => {
-      const keys = bases(await loadPart('en', part));
-      const users = filesReachableWithout(part);
-      expect(users.length).toBeGreaterThan(50);
-      const missing = users.flatMap((name) =>
-        keys.filter((key) => sources.get(name)?.includes(`'${key}'`)).map((key) => `${name}: ${key}`),
-      );
-      expect(missing).toEqual([]);
-    },
-  );
+  it.each([
+    'guests',
+    'apiDocs',
+    'rights',
+    'quotas',
+    'realms',
+    'cluster',
+    'ceph',
+    'assistant',
+    'san',
+  ] as const)('load the %s part before any code that uses its keys', async (part) => {
+    const keys = bases(await loadPart('en', part));
+    const users = filesReachableWithout(part);
+    expect(users.length).toBeGreaterThan(50);
+    const missing = users.flatMap((name) =>
+      keys.filter((key) => sources.get(name)?.includes(`'${key}'`)).map((key) => `${name}: ${key}`),
+    );
+    expect(missing).toEqual([]);
+  });
   it('have no untranslated Japanese entries, except for names', () => {
     const same = Object.entries(japanese).filter(
       ([key, text]) => text === english[key] && !/^[A-Z0-9{}:/ .+-]*$/.test(text),

@@ -5,6 +5,7 @@
 import type { Language } from '../util/preferences.ts';
 import type { account } from './en/account.ts';
 import type { apiDocs } from './en/api-docs.ts';
+import type { assistant } from './en/assistant.ts';
 import type { ceph } from './en/ceph.ts';
 import type { certificates } from './en/certificates.ts';
 import type { cluster } from './en/cluster.ts';
@@ -19,6 +20,7 @@ import type { palette } from './en/palette.ts';
 import type { quotas } from './en/quotas.ts';
 import type { realms } from './en/realms.ts';
 import type { rights } from './en/rights.ts';
+import type { san } from './en/san.ts';
 import type { sdn } from './en/sdn.ts';
 import type { storages } from './en/storages.ts';
 import type { system } from './en/system.ts';
@@ -32,6 +34,8 @@ export type Dictionary = typeof en &
   typeof rights &
   typeof palette &
   typeof quotas &
+  typeof assistant &
+  typeof san &
   typeof sdn &
   typeof logs &
   typeof realms &
@@ -55,6 +59,8 @@ export const allParts = [
   'rights',
   'palette',
   'quotas',
+  'assistant',
+  'san',
   'sdn',
   'logs',
   'realms',
@@ -83,6 +89,8 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./en/rights.ts')).rights,
     palette: async () => (await import('./en/palette.ts')).palette,
     quotas: async () => (await import('./en/quotas.ts')).quotas,
+    assistant: async () => (await import('./en/assistant.ts')).assistant,
+    san: async () => (await import('./en/san.ts')).san,
     sdn: async () => (await import('./en/sdn.ts')).sdn,
     logs: async () => (await import('./en/logs.ts')).logs,
     realms: async () => (await import('./en/realms.ts')).realms,
@@ -109,6 +117,8 @@ const loaders: Readonly<Record<Language, Readonly<Record<Part, () => Promise<Tex
     rights: async () => (await import('./ja/rights.ts')).rights,
     palette: async () => (await import('./ja/palette.ts')).palette,
     quotas: async () => (await import('./ja/quotas.ts')).quotas,
+    assistant: async () => (await import('./ja/assistant.ts')).assistant,
+    san: async () => (await import('./ja/san.ts')).san,
     sdn: async () => (await import('./ja/sdn.ts')).sdn,
     logs: async () => (await import('./ja/logs.ts')).logs,
     realms: async () => (await import('./ja/realms.ts')).realms,

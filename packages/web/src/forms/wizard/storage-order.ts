@@ -4,9 +4,11 @@ interface Traits {
   readonly avail?: number | undefined;
 }
 
-/** No volumes can be created on an iSCSI storage, which only lists the disks of its target. */
-const takesSharedVolumes = ({ type, shared, avail = 0 }: Traits): boolean =>
-  Boolean(shared) && avail > 0 && !type.startsWith('iscsi');
+/** No volumes can be created on an iSCSI or NVMe storage, which only lists the disks of its target. */
+export const createsVolumes = ({ type }: Traits): boolean => !type.startsWith('iscsi') && type !== 'nvmeof';
+
+const takesSharedVolumes = (storage: Traits): boolean =>
+  Boolean(storage.shared) && (storage.avail ?? 0) > 0 && createsVolumes(storage);
 
 /** Moves the shared storages to the front, so that a guest with the default storages can migrate and fail over. */
 export const sharedFirst = <S extends Traits>(storages: readonly S[]): S[] =>

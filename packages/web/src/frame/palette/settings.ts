@@ -45,6 +45,11 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
     { label: 'firewall.sets', words: 'ipset' },
   ],
   'datacenter/health': [{ label: 'selftest.title', query: 'part=selftest', words: 'selftest' }],
+  'datacenter/import': [
+    { label: 'assistant.connect', query: 'open=connect' },
+    { label: 'adoption.title', query: 'open=adopt' },
+    { label: 'settingsImport.title', query: 'open=settings' },
+  ],
   'datacenter/metrics': [
     { label: 'metrics.servers', query: 'part=servers', words: 'influxdb graphite prometheus' },
   ],
@@ -58,11 +63,17 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
   ],
   'datacenter/permissions': [{ label: 'access.roles', query: 'part=roles', words: 'acl' }],
   'datacenter/realms': [{ label: 'realms.jobs', query: 'part=jobs' }],
+  'datacenter/storage': [
+    { label: 'storage.connectSan', query: 'open=san', words: 'nvme lun fibre channel ファイバチャネル' },
+  ],
   'datacenter/users': [
     { label: 'access.tokens', query: 'part=tokens' },
     { label: 'access.groups', query: 'part=groups' },
   ],
-  'node/disks': [{ label: 'disks.pools', query: 'part=pools', words: 'zfs lvm raid' }],
+  'node/disks': [
+    { label: 'disks.pools', query: 'part=pools', words: 'zfs lvm raid' },
+    { label: 'san.multipath', query: 'part=multipath', words: 'san lun wwid' },
+  ],
   'node/logs': [
     { label: 'logs.system', query: 'part=system', words: 'syslog journal' },
     { label: 'logs.access', query: 'part=access' },

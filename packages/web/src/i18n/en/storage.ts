@@ -62,6 +62,7 @@ export const storage = {
   'storage.mounted': 'Require mount point',
   'storage.mountedHelp':
     'The storage is offline unless a file system is mounted here. Prevents the root disk from filling up.',
+  'storage.connectSan': 'Connect SAN',
   'storage.nameHelp': 'Letters, digits, -, _ and ., starting with a letter',
   'storage.nocow': 'Disable copy-on-write',
   'storage.nocowHelp': 'Faster for databases, but without checksums: data corruption is not detected.',

@@ -18,6 +18,8 @@ export const storages = {
   'storageHelp.lvmthin': 'A thin pool in a volume group of this node. Fast snapshots and clones.',
   'storageHelp.nfs':
     'A directory on a NAS or server, shared by all nodes. Guests migrate without copying their disks.',
+  'storageHelp.nvmeof':
+    'Connects all nodes to an NVMe array over TCP. For shared LVM on it, use Connect SAN.',
   'storageHelp.ofAll': 'Shared by all nodes',
   'storageHelp.ofBackups': 'For backups only',
   'storageHelp.ofNode': 'On the node',
@@ -53,6 +55,12 @@ export const storages = {
   'storageOption.password': 'Password',
   'storageOption.passwordKept': 'Leave empty to keep the current password.',
   'storageOption.pool': 'Pool',
+  'storageOption.portals': 'Portals',
+  'storageOption.portalsHelp': 'Comma-separated IP addresses, one for each path.',
+  'storageOption.subsysnqn': 'Subsystem NQN',
+  'storageOption.ioTimeout': 'Seconds to wait for a path',
+  'storageOption.ioTimeoutHelp': 'I/O fails after this time without a path. -1 waits forever.',
+  'storageOption.multipath': 'Use multipath for every LUN',
   'storageOption.portal': 'Portal',
   'storageOption.preallocation': 'Preallocation',
   'storageOption.onVolumeRemove': 'When a volume is removed',

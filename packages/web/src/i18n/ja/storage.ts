@@ -63,6 +63,7 @@ export const storage = {
   'storage.mounted': 'マウントポイントを必須にする',
   'storage.mountedHelp':
     'ここにファイルシステムがマウントされていない場合、ストレージはオフラインになります。ルートディスクがいっぱいになるのを防ぎます。',
+  'storage.connectSan': 'SAN に接続',
   'storage.nameHelp': '英数字、-、_、. を使用し、英字で始めてください',
   'storage.nocow': 'コピーオンライトを無効化',
   'storage.nocowHelp':

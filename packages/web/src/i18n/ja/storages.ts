@@ -19,6 +19,8 @@ export const storages = {
     'このノードのボリュームグループにあるシンプールです。スナップショットとクローンが高速です。',
   'storageHelp.nfs':
     'NAS やサーバのディレクトリをすべてのノードで共有します。ディスクをコピーせずにマイグレーションできます。',
+  'storageHelp.nvmeof':
+    'すべてのノードを TCP で NVMe のストレージ装置に接続します。共有の LVM を作成するには「SAN に接続」を使用します。',
   'storageHelp.ofAll': 'すべてのノードで共有',
   'storageHelp.ofBackups': 'バックアップ専用',
   'storageHelp.ofNode': 'ノード内',
@@ -54,6 +56,13 @@ export const storages = {
   'storageOption.password': 'パスワード',
   'storageOption.passwordKept': '空欄の場合は現在のパスワードを維持します。',
   'storageOption.pool': 'プール',
+  'storageOption.portals': 'ポータル',
+  'storageOption.portalsHelp': 'パスごとの IP アドレス (カンマ区切り)。',
+  'storageOption.subsysnqn': 'サブシステムの NQN',
+  'storageOption.ioTimeout': 'パスの復旧を待つ秒数',
+  'storageOption.ioTimeoutHelp':
+    'パスがないままこの時間が過ぎると、I/O が失敗します。-1 の場合は無期限に待ちます。',
+  'storageOption.multipath': 'すべての LUN でマルチパスを使用',
   'storageOption.portal': 'ポータル',
   'storageOption.preallocation': '事前割り当て',
   'storageOption.onVolumeRemove': 'ボリューム削除時の動作',

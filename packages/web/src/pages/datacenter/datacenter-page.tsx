@@ -30,6 +30,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
   acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
   sdn: lazyPage(['sdn', 'guests', 'rights'], () => import('./sdn/sdn-page.tsx')),
+  import: lazyPage(['assistant', 'guests', 'storages'], () => import('../import/assistant/page.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
   timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),

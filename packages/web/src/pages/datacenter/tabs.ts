@@ -26,6 +26,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       (audits || hasAreaPrivilege('sdn', 'SDN.Allocate')) && { key: 'sdn', title: 'SDN' },
       audits && { key: 'firewall', title: t('tab.firewall') },
       audits && { key: 'updates', title: t('tab.updates') },
+      hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
     ...tabGroup(t('nav.group.protection'), [
       audits && { key: 'backups', title: t('tab.backups') },

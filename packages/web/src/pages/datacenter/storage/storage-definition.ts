@@ -35,7 +35,8 @@ export function formatStorageLocation(definition: Readonly<Record<string, unknow
     parts.filter((part) => part !== undefined).join(separator);
   const server = first('server');
   if (server !== undefined) return join(':', server, first('export', 'share', 'datastore'));
-  if (first('portal') !== undefined) return join(' ', first('portal'), first('target'));
+  const portal = first('portal', 'portals');
+  if (portal !== undefined) return join(' ', portal, first('target', 'subsysnqn'));
   return join('/', first('endpoint', 'vgname', 'pool', 'path'), first('bucket', 'thinpool'));
 }
 

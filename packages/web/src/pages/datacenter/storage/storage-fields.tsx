@@ -9,6 +9,7 @@ import {
   scanLvm,
   scanLvmThin,
   scanNfs,
+  scanNvme,
   scanPbs,
   scanZfs,
 } from '@ryokan/api/methods/storage/storage-scan.ts';
@@ -34,6 +35,10 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   share: { label: 'storageOption.share', mono },
   portal: { label: 'storageOption.portal', placeholder: '192.0.2.1:3260', mono },
   target: { label: 'storageOption.target', mono },
+  'managed-multipath': { label: 'storageOption.multipath' },
+  portals: { label: 'storageOption.portals', help: 'storageOption.portalsHelp', mono },
+  subsysnqn: { label: 'storageOption.subsysnqn', mono },
+  'fast-io-fail-tmo': { label: 'storageOption.ioTimeout', help: 'storageOption.ioTimeoutHelp' },
   vgname: { label: 'storageOption.vgname', mono },
   base: { label: 'storageOption.base', help: 'storageOption.baseHelp', mono },
   thinpool: { label: 'storageOption.thinpool', mono },
@@ -95,7 +100,7 @@ const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
-  ...(['on-volume-remove', 'virtual-hosted', 'proxy', 'fuse'] as const),
+  ...(['on-volume-remove', 'virtual-hosted', 'proxy', 'fuse', 'fast-io-fail-tmo'] as const),
 ]);
 
 type Found = Readonly<Partial<Record<StorageOption, readonly string[]>>>;
@@ -122,6 +127,12 @@ const scans: Readonly<Partial<Record<StorageOption, Scan>>> = {
   },
   target: async (node, { portal }) =>
     (await api.call(scanIscsi, { node, portal: text(portal) })).map(({ target }) => target),
+  subsysnqn: async (node, { portals }) => {
+    const [portal = ''] = text(portals)
+      .trim()
+      .split(/[\s,;]/);
+    return (await api.call(scanNvme, { node, portal })).map(({ subsysnqn }) => subsysnqn);
+  },
   vgname: async (node) => (await api.call(scanLvm, { node })).map(({ vg }) => vg),
   thinpool: async (node, { vgname }) =>
     (await api.call(scanLvmThin, { node, vg: text(vgname) })).map(({ lv }) => lv),
@@ -206,7 +217,7 @@ export function StorageFields(props: {
       <ScanButton
         scans={scannable}
         values={values}
-        needs={options.filter((option) => option === 'server' || option === 'portal')}
+        needs={options.filter((option) => ['server', 'portal', 'portals'].includes(option))}
         found={found}
         onFound={setFound}
       />

@@ -31,6 +31,7 @@ const help: Readonly<Record<StorageTypeName, PlainKey>> = {
   lvm: 'storageHelp.lvm',
   lvmthin: 'storageHelp.lvmthin',
   nfs: 'storageHelp.nfs',
+  nvmeof: 'storageHelp.nvmeof',
   pbs: 'storageHelp.pbs',
   rbd: 'storageHelp.rbd',
   s3: 'storageHelp.s3',

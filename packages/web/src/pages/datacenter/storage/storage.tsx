@@ -1,8 +1,8 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
-import { useState } from 'react';
-import { Link } from 'react-router';
+import { Suspense, useState } from 'react';
+import { Link, useSearchParams } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Resource } from '../../../api/rows.ts';
@@ -12,11 +12,14 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
+import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
 import { contentTypes } from '../../storage/tabs.ts';
 import { type OpenDefinition, StorageDefinitionDialog, storageEntries } from './storage-actions.tsx';
 import { formatStorageLocation } from './storage-definition.ts';
 import { type StorageDefinition, StorageDialog } from './storage-dialog.tsx';
+
+const SanWizard = lazyPage(['san', 'storages'], () => import('../../san/san-wizard.tsx'));
 
 /** Page that lists the storage definitions of the datacenter and the nodes that each one is available on. */
 export default function DatacenterStorage() {
@@ -25,6 +28,7 @@ export default function DatacenterStorage() {
   const { rows } = useResources();
   const [adding, setAdding] = useState(false);
   const [open, setOpen] = useState<OpenDefinition>();
+  const [search, setSearch] = useSearchParams();
   const mayDefine = hasAreaPrivilege('storage', 'Datastore.Allocate');
   const nodesOf = (storage: string) =>
     rows.filter((row) => row.type === 'storage' && row.storage === storage);
@@ -41,9 +45,20 @@ export default function DatacenterStorage() {
             empty={<Empty of="storages" title={t('storage.none')} />}
             actions={
               mayDefine ? (
-                <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
-                  {t('storage.add')}
-                </Button>
+                <>
+                  <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
+                    {t('storage.add')}
+                  </Button>
+                  {hasAreaPrivilege('dc', 'Sys.Modify') ? (
+                    <Button
+                      size="sm"
+                      variant="secondary"
+                      onClick={() => setSearch({ open: 'san' }, { replace: true })}
+                    >
+                      {t('storage.connectSan')}
+                    </Button>
+                  ) : null}
+                </>
               ) : null
             }
             columns={[
@@ -129,6 +144,11 @@ export default function DatacenterStorage() {
           />
         )}
       </Loaded>
+      {search.get('open') === 'san' ? (
+        <Suspense fallback={null}>
+          <SanWizard onClose={() => setSearch({}, { replace: true })} />
+        </Suspense>
+      ) : null}
       {adding ? <StorageDialog onClose={() => setAdding(false)} /> : null}
       {open ? <StorageDefinitionDialog {...open} onClose={() => setOpen(undefined)} /> : null}
     </>

@@ -1,5 +1,6 @@
 import { useT } from '../../../i18n/index.ts';
 import { Sections } from '../../datacenter/section.tsx';
+import Multipath from '../../san/multipath.tsx';
 import type { NodeTabProps } from '../node-page.tsx';
 import NodeDisks from './disks.tsx';
 import { Pools } from './pools.tsx';
@@ -13,6 +14,7 @@ export default function DisksPage({ node }: NodeTabProps) {
       sections={[
         { key: 'disks', title: t('tab.disks'), content: <NodeDisks node={node} /> },
         { key: 'pools', title: t('disks.pools'), content: <Pools node={node} /> },
+        { key: 'multipath', title: t('san.multipath'), content: <Multipath key={node} node={node} /> },
       ]}
     />
   );

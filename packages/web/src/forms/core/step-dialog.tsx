@@ -1,0 +1,23 @@
+import { type PlainKey, useT } from '../../i18n/index.ts';
+import { DialogSteps } from '../dialog-steps.tsx';
+import { FormDialog, type FormDialogProps } from '../form-dialog.tsx';
+
+/** The part of a dialog that changes with its step. */
+export type StepProps = Omit<FormDialogProps, 'title' | 'onClose'>;
+
+/** A form dialog with several steps. It needs the dictionary part `storages`. */
+export function StepDialog({
+  steps,
+  current,
+  ...props
+}: FormDialogProps & { steps: readonly PlainKey[]; current: PlainKey }) {
+  const t = useT();
+  return (
+    <FormDialog
+      wide
+      failed=""
+      header={<DialogSteps label={t('storageWizard.steps')} steps={steps} current={current} />}
+      {...props}
+    />
+  );
+}

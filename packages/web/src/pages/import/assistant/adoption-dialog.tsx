@@ -1,0 +1,270 @@
+/** Adopts the guests in the config.db of a failed Proxmox VE host, on their surviving storage. */
+
+import {
+  type GuestAdoptionPlan,
+  guestAdoptionPlan,
+  guestAdoptionRun,
+} from '@ryokan/api/methods/migration/adoption.ts';
+import { storageList } from '@ryokan/api/methods/storage/storage.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { useState } from 'react';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
+import { useCall } from '../../../api/query.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { Facts } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { useRootChecks } from '../../../components/root-button.tsx';
+import { StepDialog, type StepProps } from '../../../forms/core/step-dialog.tsx';
+import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { stayOpen } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import { formatPairs, noPairs, type Pairs } from './mapping.ts';
+import { noteCheck, PlanBox } from './plan-view.tsx';
+
+const steps = ['adoption.database', 'assistant.mapping', 'assistant.plan'] as const;
+type Step = (typeof steps)[number];
+
+interface Draft extends Readonly<Record<'location' | 'storage' | 'vmid', Pairs>> {
+  /** VMIDs on the old host. */
+  readonly guests: readonly string[];
+  readonly skipsMissing: boolean;
+}
+const emptyDraft: Draft = {
+  guests: [],
+  location: noPairs,
+  storage: noPairs,
+  vmid: noPairs,
+  skipsMissing: false,
+};
+
+const paramsOf = ({ guests, location, storage, vmid, skipsMissing }: Draft) => ({
+  vmids: guests.join(','),
+  location: formatPairs([...location].filter(([from]) => !storage.get(from))),
+  'storage-map': formatPairs(storage),
+  'vmid-map': formatPairs([...vmid].filter(([from]) => guests.includes(from))),
+  'skip-missing': skipsMissing,
+});
+
+export function AdoptionDialog({ node, onClose }: { node: string; onClose: () => void }) {
+  const t = useT();
+  const [step, setStep] = useState<Step>('adoption.database');
+  const [path, setPath] = useState('');
+  const [draft, setDraft] = useState(emptyDraft);
+  const [found, setFound] = useState<GuestAdoptionPlan>();
+  const [planned, setPlanned] = useState<{ plan: GuestAdoptionPlan; draft: Draft }>();
+  const [typed, setTyped] = useState('');
+  const [task, setTask] = useState<string>();
+  const database = { node, path: path.trim() };
+  const { hosts = [], guests = [], notes = [] } = planned?.plan ?? {};
+  const typedHosts = typed.split(/[\s,]+/).filter(Boolean);
+  const go = async (to: Step) => {
+    setStep(to);
+    setTyped('');
+    return stayOpen;
+  };
+  const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
+  const pages: Record<Step, StepProps> = {
+    'adoption.database': {
+      submit: t('storageWizard.next'),
+      ready: database.path !== '',
+      checks: useRootChecks(true),
+      onSubmit: async () => {
+        const plan = await api.call(guestAdoptionPlan, database);
+        setFound(plan);
+        setDraft({
+          ...emptyDraft,
+          guests: plan.guests.flatMap(({ from, state }) => (state === 'present' ? [] : String(from))),
+        });
+        return go('assistant.mapping');
+      },
+      children: (
+        <>
+          <p>{t('adoption.help')}</p>
+          <DatabaseField node={node} value={path} onChange={setPath} />
+        </>
+      ),
+    },
+    'assistant.mapping': {
+      submit: t('storageWizard.next'),
+      ready: true,
+      checks: draft.guests.length > 0 ? [] : [{ state: 'error', text: t('assistant.select') }],
+      others: back('adoption.database'),
+      onSubmit: async () => {
+        setPlanned({ plan: await api.call(guestAdoptionPlan, { ...database, ...paramsOf(draft) }), draft });
+        return go('assistant.plan');
+      },
+      children: found && <AdoptionFields found={found} draft={draft} onChange={setDraft} />,
+    },
+    'assistant.plan': {
+      submit: t('adoption.submit'),
+      ready: hosts.every((host) => typedHosts.includes(host)),
+      checks: guests.some(({ state }) => state === 'blocked')
+        ? [{ state: 'error', text: t('assistant.someBlocked') }]
+        : notes.map((note) => noteCheck(note, t)),
+      others: back('assistant.mapping'),
+      task,
+      onSubmit: async () => {
+        const upid = await api.call(guestAdoptionRun, {
+          ...database,
+          ...paramsOf(planned?.draft ?? draft),
+          'hosts-are-off': typedHosts.join(','),
+        });
+        setTask(upid);
+        return (await waitForTaskSuccess(upid)) === 'ok' ? upid : undefined;
+      },
+      children: (
+        <>
+          <Alert isInline variant="warning" title={t('adoption.warning')} />
+          <TextField
+            id="hosts-are-off"
+            label={t('adoption.typeHosts', { hosts: hosts.join(', ') })}
+            required
+            mono
+            value={typed}
+            onChange={setTyped}
+          />
+          {planned ? <AdoptionPlan plan={planned.plan} /> : null}
+        </>
+      ),
+    },
+  };
+  return (
+    <StepDialog title={t('adoption.title')} steps={steps} current={step} onClose={onClose} {...pages[step]} />
+  );
+}
+
+export function DatabaseField({
+  node,
+  ...field
+}: {
+  node: string;
+  value: string;
+  onChange: (path: string) => void;
+}) {
+  const t = useT();
+  return (
+    <TextField
+      id="database-path"
+      label={t('adoption.path')}
+      help={t('adoption.pathHelp', { node })}
+      placeholder="/mnt/old/var/lib/pve-cluster/config.db"
+      check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
+      required
+      mono
+      {...field}
+    />
+  );
+}
+
+function AdoptionFields({
+  found,
+  draft,
+  onChange,
+}: {
+  found: GuestAdoptionPlan;
+  draft: Draft;
+  onChange: (draft: Draft) => void;
+}) {
+  const t = useT();
+  const existing = (useCall(storageList, {}).data ?? []).map(({ storage }) => ({
+    value: storage,
+    label: storage,
+  }));
+  const bind = (kind: 'location' | 'storage' | 'vmid', from: string) => ({
+    id: `adopt-${kind}-${from}`,
+    value: draft[kind].get(from) ?? '',
+    onChange: (to: string) => onChange({ ...draft, [kind]: new Map(draft[kind]).set(from, to) }),
+  });
+  return (
+    <>
+      {found.guests.map((guest) => {
+        const from = String(guest.from);
+        const name = guestDisplayName({ ...guest, vmid: guest.from });
+        const others = draft.guests.filter((other) => other !== from);
+        return (
+          <div key={from} className="ry-form-grid">
+            <CheckField
+              id={`adopt-guest-${from}`}
+              label={name}
+              help={guest.state === 'present' ? t('settingsImport.exists') : guest.host}
+              disabled={guest.state === 'present'}
+              value={draft.guests.includes(from)}
+              onChange={(isOn) => onChange({ ...draft, guests: isOn ? [...others, from] : others })}
+            />
+            <NumberField
+              label={t('assistant.vmidFor', { name: guest.name || from })}
+              placeholder={String(guest.vmid)}
+              min={100}
+              disabled={!draft.guests.includes(from)}
+              {...bind('vmid', from)}
+            />
+          </div>
+        );
+      })}
+      {found.storages.map((storage) => {
+        const { from } = storage;
+        const isMapped = Boolean(draft.storage.get(from));
+        const problem = isMapped || draft.location.get(from) ? undefined : textIn(storage, 'problem');
+        return (
+          <div key={from} className="ry-form-grid">
+            <SelectField
+              label={t('assistant.storageFor', { from })}
+              choices={[{ value: '', label: t('adoption.byLocation') }, ...existing]}
+              {...bind('storage', from)}
+            />
+            <TextField
+              label={t('adoption.location', { from })}
+              help={t('adoption.locationHelp')}
+              placeholder={storage.location ?? ''}
+              warning={problem ? localized(problem) : undefined}
+              disabled={isMapped}
+              mono
+              {...bind('location', from)}
+            />
+          </div>
+        );
+      })}
+      <CheckField
+        id="skip-missing"
+        label={t('adoption.skipMissing')}
+        value={draft.skipsMissing}
+        onChange={(skipsMissing) => onChange({ ...draft, skipsMissing })}
+      />
+    </>
+  );
+}
+
+function AdoptionPlan({ plan }: { plan: GuestAdoptionPlan }) {
+  const t = useT();
+  const format = useFormat();
+  const storageText = (entry: GuestAdoptionPlan['storages'][number]) => {
+    const problem = textIn(entry, 'problem');
+    const storage = `${entry.storage} (${entry.location})`;
+    if (problem) return localized(problem);
+    return entry.new ? t('adoption.newStorage', { storage }) : storage;
+  };
+  return (
+    <>
+      <Facts
+        rows={[
+          [t('adoption.time'), format.dateTime(plan.time)],
+          ...plan.storages.map(
+            (entry) => [t('assistant.storageFor', { from: entry.from }), storageText(entry)] as const,
+          ),
+        ]}
+      />
+      {plan.guests.map((guest) => (
+        <PlanBox key={guest.from} guest={guest} isReady={guest.state !== 'blocked'}>
+          <Facts
+            rows={guest.volumes.map(
+              ({ key, volid, size }) => [key, `${volid} (${format.bytes(size)})`] as const,
+            )}
+          />
+        </PlanBox>
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,180 @@
+/** Maps the selected guests, shows their plan, and queues a rehearsal or the cutover. */
+
+import {
+  type ImportGuestPlan,
+  importEnqueue,
+  importPlan,
+  importQueue,
+} from '@ryokan/api/methods/migration/import-assistant.ts';
+import { useState } from 'react';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
+import { invalidate, useCall } from '../../../api/query.ts';
+import { api } from '../../../api/session.ts';
+import { Facts } from '../../../components/facts.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useBridges } from '../../../forms/bridge-field.tsx';
+import { useShownState } from '../../../forms/core/shown-state.ts';
+import { StepDialog, type StepProps } from '../../../forms/core/step-dialog.tsx';
+import { CheckField, SelectField } from '../../../forms/fields.tsx';
+import { stayOpen } from '../../../forms/form-dialog.tsx';
+import { useWizardStorages } from '../../../forms/wizard/storage-field.tsx';
+import { createsVolumes } from '../../../forms/wizard/storage-order.ts';
+import { useT } from '../../../i18n/index.ts';
+import { useFormat } from '../../../util/use-format.ts';
+import { type Choices, mappingOf } from './mapping.ts';
+import { MappingFields } from './mapping-fields.tsx';
+import { GuestPlan } from './plan-view.tsx';
+
+const steps = ['assistant.mapping', 'assistant.plan', 'assistant.cutover'] as const;
+type Step = (typeof steps)[number];
+
+function useOffers(node: string) {
+  const names = ({ storages }: ReturnType<typeof useWizardStorages>) =>
+    storages.filter(createsVolumes).map(({ storage }) => storage);
+  return {
+    qemu: names(useWizardStorages(node, 'images')),
+    lxc: names(useWizardStorages(node, 'rootdir')),
+    bridges: useBridges(node).bridges,
+  };
+}
+
+export function ImportDialog(props: {
+  selection: { node: string; source: string; guest: string[] };
+  choices: Choices;
+  onChange: (choices: Choices) => void;
+  onClose: () => void;
+}) {
+  const t = useT();
+  const { selection, choices } = props;
+  const [step, setStep] = useState<Step>('assistant.mapping');
+  // A plan without mappings names the storages and networks that the guests use.
+  const survey = useCall(importPlan, selection, { staleTime: 0, enabled: step === 'assistant.mapping' });
+  const mapping = mappingOf(survey.data ?? [], useOffers(selection.node), choices);
+  // The request must be the one that was planned, even if the node's storages have changed since.
+  const [{ plans, params }, setPlanned] = useState({
+    plans: [] as ImportGuestPlan[],
+    params: mapping.params,
+  });
+  const isCutover = step === 'assistant.cutover';
+  const isManual = plans.some(({ manual }) => manual);
+  const [isOff, setOff] = useShownState(isCutover && isManual, false);
+  const [start, setStart] = useShownState(isCutover, '');
+  const go = async (to: Step) => {
+    setStep(to);
+    setOff(false);
+    return stayOpen;
+  };
+  const createPlan = async () => {
+    setPlanned({
+      plans: await api.call(importPlan, { ...selection, ...mapping.params }),
+      params: mapping.params,
+    });
+    return go('assistant.plan');
+  };
+  const enqueue = async () => {
+    await api.call(importEnqueue, {
+      ...selection,
+      ...params,
+      action: isCutover ? 'cutover' : 'rehearsal',
+      guest: plans.map(({ guest }) => guest),
+      'vmid-map': isCutover ? plans.map(({ guest, vmid }) => `${guest}=${vmid}`) : [],
+      ...(isOff ? { 'source-is-off': true } : {}),
+      ...(start === '' ? {} : { start: start === '1' }),
+    });
+    await invalidate(importQueue);
+  };
+  const back = (to: Step) => ({ text: t('storageWizard.back'), run: () => go(to) });
+  const ready = plans.filter((plan) => plan.ready);
+  const isBlocked = ready.length < plans.length;
+  const skip = { text: t('assistant.skipBlocked'), run: () => setPlanned({ plans: ready, params }) };
+  const pages: Record<Step, StepProps> = {
+    'assistant.mapping': {
+      submit: t('storageWizard.next'),
+      ready: survey.data !== undefined && mapping.isComplete,
+      checking: survey.isFetching,
+      onSubmit: createPlan,
+      children: (
+        <Loaded answer={survey}>
+          {() => (
+            <MappingFields
+              node={selection.node}
+              mapping={mapping}
+              choices={choices}
+              onChange={props.onChange}
+            />
+          )}
+        </Loaded>
+      ),
+    },
+    'assistant.plan': {
+      submit: t('assistant.rehearse'),
+      ready: true,
+      checks: isBlocked
+        ? [{ state: 'error', text: t('assistant.someBlocked'), remedy: ready.length > 0 ? skip : undefined }]
+        : [],
+      others: [
+        { text: t('assistant.toCutover'), disabled: isBlocked, run: () => go('assistant.cutover') },
+        back('assistant.mapping'),
+      ],
+      onSubmit: enqueue,
+      children: (
+        <>
+          <p>{t('assistant.planHelp')}</p>
+          {plans.map((plan) => (
+            <GuestPlan key={plan.guest} plan={plan} />
+          ))}
+        </>
+      ),
+    },
+    'assistant.cutover': {
+      submit: t('assistant.startCutover'),
+      danger: true,
+      ready: !isManual || isOff,
+      others: [back('assistant.plan')],
+      onSubmit: enqueue,
+      children: (
+        <>
+          <p>{t(isManual ? 'assistant.cutoverManual' : 'assistant.cutoverHelp')}</p>
+          <Totals plans={plans} />
+          <SelectField
+            id="cutover-start"
+            label={t('assistant.start')}
+            value={start}
+            onChange={setStart}
+            choices={[
+              { value: '', label: t('assistant.startAsBefore') },
+              { value: '1', label: t('word.yes') },
+              { value: '0', label: t('word.no') },
+            ]}
+          />
+          {isManual ? (
+            <CheckField id="cutover-off" label={t('assistant.isOff')} value={isOff} onChange={setOff} />
+          ) : null}
+        </>
+      ),
+    },
+  };
+  return (
+    <StepDialog
+      title={t('assistant.importFrom', { source: selection.source })}
+      steps={steps}
+      current={step}
+      onClose={props.onClose}
+      {...pages[step]}
+    />
+  );
+}
+
+function Totals({ plans }: { plans: readonly ImportGuestPlan[] }) {
+  const t = useT();
+  const format = useFormat();
+  return (
+    <Facts
+      rows={[
+        [t('tab.guests'), plans.map((plan) => guestDisplayName(plan)).join(', ')],
+        [t('assistant.needed'), format.bytes(plans.reduce((sum, { needed }) => sum + needed, 0))],
+        [t('assistant.longestDowntime'), format.duration(Math.max(...plans.map(({ downtime }) => downtime)))],
+      ]}
+    />
+  );
+}

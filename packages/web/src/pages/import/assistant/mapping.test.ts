@@ -1,0 +1,38 @@
+import { expect, it } from 'vitest';
+import { mappingOf, noChoices } from './mapping.ts';
+
+const offers = { qemu: ['images', 'both'], lxc: ['both'], bridges: ['vmbr0'] };
+const guest = (type: 'qemu' | 'lxc', storage: string, network: string) => ({
+  guest: type,
+  name: type,
+  type,
+  vmid: 100,
+  volumes: [{ key: 'disk', from: storage, size: 1, needed: 1 }],
+  nics: [{ key: 'net0', from: network }],
+});
+
+it('proposes the storage and bridge with the same name', () => {
+  expect(mappingOf([guest('qemu', 'both', 'vmbr0')], offers, noChoices)).toMatchObject({
+    isComplete: true,
+    params: { 'storage-map': ['both=both'], 'network-map': ['vmbr0=vmbr0'], 'vmid-map': [] },
+  });
+});
+
+it('offers only the storages that accept every guest of the source storage', () => {
+  const guests = [guest('qemu', 'images', 'vmbr0'), guest('lxc', 'images', 'vmbr0')];
+  expect(mappingOf(guests, offers, noChoices).storages).toEqual([
+    { from: 'images', offered: ['both'], to: 'both' },
+  ]);
+});
+
+it('requires a choice for an unknown network', () => {
+  expect(mappingOf([guest('qemu', 'both', 'DMZ')], offers, noChoices).isComplete).toBe(false);
+});
+
+it('sends VLAN 0 and omits the choices for guests that are no longer selected', () => {
+  const choices = { ...noChoices, vlan: new Map([['vmbr0', '0']]), vmid: new Map([['lxc', '200']]) };
+  expect(mappingOf([guest('qemu', 'both', 'vmbr0')], offers, choices).params).toMatchObject({
+    'network-map': ['vmbr0=vmbr0:0'],
+    'vmid-map': [],
+  });
+});
