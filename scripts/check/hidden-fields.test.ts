@@ -74,6 +74,9 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/guest/vm/dialogs/pci-dialog.tsx': [2, cleared],
   'pages/guest/vm/dialogs/reassign-dialog.tsx': [1, dropped],
   'pages/guest/vm/dialogs/remove-device-dialog.tsx': [1, fixed],
+  'pages/import/assistant/adoption-dialog.tsx': [1, steps],
+  'pages/import/assistant/connect-dialog.tsx': [6, dropped],
+  'pages/import/assistant/page.tsx': [2, filter],
   'pages/import/choice-fields.tsx': [4, 'importParams'],
   'pages/import/import-page.tsx': [1, cleared],
   'pages/import/source-field.tsx': [1, fixed],
@@ -88,6 +91,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/node/updates/available.tsx': [1, fixed],
   'pages/permissions/add-permission.tsx': [1, cleared],
   'pages/permissions/role-dialog.tsx': [1, fixed],
+  'pages/san/san-wizard.tsx': [1, fixed],
 };
 
 interface Node {

@@ -79,7 +79,7 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   ],
   firewall: [vm],
   // Create the files that the reader would have copied from the old node.
-  'from-proxmox': [
+  'proxmox-reference': [
     `${ct} && pct config 101 | grep -v ^digest > 101.conf && cp -a "$IMAGES/101" . && pct destroy 101`,
     'cp -a 101 "$IMAGES/"',
     'mkdir "$IMAGES/120" && cp disk1.qcow2 "$IMAGES/120/vm-120-disk-0.qcow2"',

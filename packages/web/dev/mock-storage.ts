@@ -42,7 +42,33 @@ const backupsOn = (storage: string, vmid: number) =>
 const keyFile =
   '{"kdf":null,"created":"2026-12-01T01:00:00+00:00","modified":"2026-12-01T01:00:00+00:00","data":"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=","fingerprint":"0e:ab:d4:46"}';
 
+const lun = (number: number, contents: object) => ({
+  wwid: `36001405a1b2c3d4e5f6071829304a5b${number}`,
+  size: 2048 * GiB,
+  state: 'optimal',
+  'paths-active': 2,
+  'paths-total': 2,
+  'path-list': [
+    { device: 'sdb', state: 'active', address: '192.0.2.1:3260' },
+    { device: 'sdc', state: number === 1 ? 'failed' : 'active', address: '198.51.100.1:3260' },
+  ],
+  ...contents,
+});
+const luns = [
+  lun(1, { usage: 'lvm', vgname: 'san', 'used-by-storage': 'san', state: 'degraded', 'paths-active': 1 }),
+  lun(2, { usage: 'other', detail: 'VMFS_volume_member' }),
+  lun(3, { usage: 'lvm', vgname: 'old' }),
+  lun(4, { usage: 'unused' }),
+];
+const initiator = { state: 'ok', 'iscsi-initiator-name': 'iqn.1993-08.org.debian:01:5f3a9c' };
+
 export const storageRoutes: readonly Route[] = [
+  ['GET /cluster/san/status', () => ok({ luns: [], nodes: { pve1: initiator } })],
+  ['GET /nodes/pve1/san/report', () => ok({ luns })],
+  ['GET /nodes/pve1/san/luns', () => ok(luns)],
+  ['POST /nodes/pve1/san/probe', () => ok({ targets: [], luns })],
+  ['GET /nodes/pve1/import-assistant/sources', () => ok([])],
+  ['GET /nodes/pve1/import-assistant/queue', () => ok([])],
   [
     'GET /nodes/([^/]+)/scan/nfs',
     (_, __, { server = '' }) =>

@@ -49,6 +49,7 @@ export const datacenterPages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  { name: 'datacenter-import', path: '/datacenter/import' },
   { name: 'datacenter-cluster', path: '/datacenter/cluster' },
   { name: 'datacenter-ha', path: '/datacenter/ha' },
   { name: 'datacenter-storage', path: '/datacenter/storage' },

@@ -70,6 +70,7 @@ export const nodePages: readonly PageScenario[] = [
       await settle(page);
     },
   },
+  { name: 'node-multipath', path: '/node/pve1/disks?part=multipath' },
   {
     name: 'node-system-ups',
     path: '/node/pve1/system',

@@ -38,7 +38,7 @@ function filesReachableWithout(part: Part): string[] {
     if (name === 'frame/palette/settings.ts') continue;
     if (text === undefined || seen.has(name)) continue;
     seen.add(name);
-    const guarded = new RegExp(`lazyPage\\([^()]*'${part}'[^()]*, \\(\\) => import\\('[^']+'\\)`, 'g');
+    const guarded = new RegExp(`lazyPage\\([^()]*'${part}'[^()]*,\\s+\\(\\) => import\\('[^']+'\\)`, 'g');
     const open = text.replaceAll(guarded, '').replaceAll(/import type [^;]*;/g, '');
     for (const [, path] of open.matchAll(/(?:from|import\(|import) ?'(\.[^']+)'/g))
       todo.push(join(dirname(name), path as string));

@@ -7,3 +7,7 @@ import type { Translate } from '../i18n/index.ts';
  */
 export const storageTypeName = (type: string, t: Translate): string =>
   type === 'dir' ? t('storage.folder') : (storageTypeInfo(type)?.title ?? type);
+
+/** Whether files can be added to and removed from a storage. An ESXi host is only read. */
+export const isWritableStorage = ({ type }: { readonly type: string | undefined }): boolean =>
+  type !== 'esxi';

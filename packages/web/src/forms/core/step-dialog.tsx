@@ -12,11 +12,20 @@ export function StepDialog({
   ...props
 }: FormDialogProps & { steps: readonly PlainKey[]; current: PlainKey }) {
   const t = useT();
+  // The first field may be below a long plan, and focusing it would scroll past the text.
+
   return (
     <FormDialog
       wide
       failed=""
-      header={<DialogSteps label={t('storageWizard.steps')} steps={steps} current={current} />}
+      header={
+        <DialogSteps
+          label={t('storageWizard.steps')}
+          steps={steps}
+          current={current}
+          focus="form > :nth-child(-n + 3) :is(input:enabled, select)"
+        />
+      }
       {...props}
     />
   );

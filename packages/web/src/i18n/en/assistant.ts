@@ -56,6 +56,8 @@ export const assistant = {
     'A blocked guest cannot be imported. Correct the cause, then go back and plan again.',
   'assistant.skipBlocked': 'Leave out blocked guests',
   'assistant.rehearsal': 'Rehearsal',
+  'assistant.bootTimeout': 'Seconds for the rehearsal to boot',
+  'assistant.bootTimeoutHelp': 'Without the guest agent, the screen is captured after this time.',
   'assistant.rehearse': 'Start rehearsal',
   'assistant.cutover': 'Cutover',
   'assistant.toCutover': 'Continue to cutover',
@@ -93,6 +95,7 @@ export const assistant = {
   'importQueue.resumeTitle': 'Resume the import of {{name}}?',
   'importQueue.resumeBody': 'It continues when its turn comes.',
   'importQueue.resumeCutover': 'If the original is running, it is shut down and copied from the beginning.',
+  'importQueue.revert': 'Revert',
   'importQueue.revertTitle': 'Revert the import of {{name}}?',
   'importQueue.revertWarning': 'Data written since the cutover stays here and does not reach the original.',
   'importQueue.revertBody':

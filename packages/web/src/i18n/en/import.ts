@@ -48,6 +48,8 @@ export const importing = {
     '{{key}}: the disk {{value}} cannot be read. Export it again as a single, uncompressed file.',
   'import.warning.efi-state-lost':
     'The UEFI variables are not included in the file. If the guest does not boot, select the boot loader in the UEFI menu.',
+  'import.warning.guest-is-running':
+    'The original may be running. Shut it down first, or use the import assistant.',
   'import.warning.manifest-missing': 'The file contains no checksums. Its integrity cannot be verified.',
   'import.warning.more-machines':
     'The file contains {{value}} virtual machines. Only the first one is imported.',

@@ -20,6 +20,9 @@ export const storages = {
     'A directory on a NAS or server, shared by all nodes. Guests migrate without copying their disks.',
   'storageHelp.nvmeof':
     'Connects all nodes to an NVMe array over TCP. For shared LVM on it, use Connect SAN.',
+  'storageHelp.esxi':
+    'Reads the VMs of an ESXi host. The import assistant can also add this storage, and shows the fingerprint.',
+  'storageHelp.ofImports': 'For imports only',
   'storageHelp.ofAll': 'Shared by all nodes',
   'storageHelp.ofBackups': 'For backups only',
   'storageHelp.ofNode': 'On the node',
@@ -61,6 +64,9 @@ export const storages = {
   'storageOption.ioTimeout': 'Seconds to wait for a path',
   'storageOption.ioTimeoutHelp': 'I/O fails after this time without a path. -1 waits forever.',
   'storageOption.multipath': 'Use multipath for every LUN',
+  'storageOption.skipVerification': 'Do not verify the certificate',
+  'storageOption.skipVerificationHelp':
+    'Another server could then obtain the password. Enter the fingerprint instead.',
   'storageOption.portal': 'Portal',
   'storageOption.preallocation': 'Preallocation',
   'storageOption.onVolumeRemove': 'When a volume is removed',

@@ -47,6 +47,8 @@ export const importing = {
     '{{key}}: ディスク {{value}} を読み取れません。圧縮なしの単一ファイルとしてエクスポートし直してください。',
   'import.warning.efi-state-lost':
     'UEFI 変数はファイルに含まれていません。ゲストが起動しない場合は、UEFI メニューでブートローダを選択してください。',
+  'import.warning.guest-is-running':
+    '元の VM が実行中の可能性があります。先にシャットダウンするか、インポートアシスタントを使用してください。',
   'import.warning.manifest-missing': 'ファイルにチェックサムが含まれていないため、整合性を検証できません。',
   'import.warning.more-machines':
     'ファイルに仮想マシンが {{value}} 台含まれています。インポートされるのは最初の 1 台だけです。',

@@ -21,6 +21,9 @@ export const storages = {
     'NAS やサーバのディレクトリをすべてのノードで共有します。ディスクをコピーせずにマイグレーションできます。',
   'storageHelp.nvmeof':
     'すべてのノードを TCP で NVMe のストレージ装置に接続します。共有の LVM を作成するには「SAN に接続」を使用します。',
+  'storageHelp.esxi':
+    'ESXi ホストの VM を読み取ります。インポートアシスタントから追加すると、フィンガープリントも表示されます。',
+  'storageHelp.ofImports': 'インポート専用',
   'storageHelp.ofAll': 'すべてのノードで共有',
   'storageHelp.ofBackups': 'バックアップ専用',
   'storageHelp.ofNode': 'ノード内',
@@ -63,6 +66,9 @@ export const storages = {
   'storageOption.ioTimeoutHelp':
     'パスがないままこの時間が過ぎると、I/O が失敗します。-1 の場合は無期限に待ちます。',
   'storageOption.multipath': 'すべての LUN でマルチパスを使用',
+  'storageOption.skipVerification': '証明書を検証しない',
+  'storageOption.skipVerificationHelp':
+    '別のサーバにパスワードを盗まれるおそれがあります。代わりにフィンガープリントを指定してください。',
   'storageOption.portal': 'ポータル',
   'storageOption.preallocation': '事前割り当て',
   'storageOption.onVolumeRemove': 'ボリューム削除時の動作',

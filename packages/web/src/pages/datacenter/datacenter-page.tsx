@@ -7,6 +7,11 @@ import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
 import { datacenterTabs, unusedClusterTabs } from './tabs.ts';
 
+const ImportAssistant = lazyPage(
+  ['assistant', 'guests', 'rights', 'storages'],
+  () => import('../import/assistant/page.tsx'),
+);
+
 const tabs: Readonly<Record<string, ComponentType>> = {
   summary: lazyPage('health', () => import('./summary.tsx')),
   health: lazyPage('health', () => import('./health/health-page.tsx')),
@@ -30,7 +35,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
   acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
   sdn: lazyPage(['sdn', 'guests', 'rights'], () => import('./sdn/sdn-page.tsx')),
-  import: lazyPage(['assistant', 'guests', 'storages'], () => import('../import/assistant/page.tsx')),
+  import: ImportAssistant,
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
   timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),

@@ -82,6 +82,7 @@ const warningTexts: Readonly<Record<string, string>> = {
   'disk-missing': 'import.warning.disk-missing',
   'disk-unsupported': 'import.warning.disk-unsupported',
   'efi-state-lost': 'import.warning.efi-state-lost',
+  'guest-is-running': 'import.warning.guest-is-running',
   'manifest-missing': 'import.warning.manifest-missing',
   'more-machines': 'import.warning.more-machines',
   'no-disks': 'import.warning.no-disks',

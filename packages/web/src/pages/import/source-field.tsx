@@ -7,6 +7,7 @@ import { useUnseen } from '../../api/visibility.ts';
 import { useStorages, useVolumes, volumeName } from '../../api/volumes.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
+import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 
 const UploadDialog = lazy(() =>
@@ -28,6 +29,7 @@ export function SourceField(props: {
   const { storages, loaded: storagesLoaded } = useStorages(node, 'import');
   const { volumes, loaded, refetch } = useVolumes(node, 'import');
   const [uploading, setUploading] = useState(false);
+  const writable = storages.filter(isWritableStorage);
   const known = volumes.some((file) => file.volid === volume);
   const empty =
     loaded && volumes.length === 0 ? (unseenFiles?.title ?? t('import.noFiles')) : t('import.choose');
@@ -61,7 +63,7 @@ export function SourceField(props: {
           })),
         ]}
       >
-        {storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
+        {writable.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
           <Button variant="secondary" icon={<UploadIcon />} onClick={() => setUploading(true)}>
             {t('upload.open')}
           </Button>
@@ -71,7 +73,7 @@ export function SourceField(props: {
         <Suspense fallback={null}>
           <UploadDialog
             node={node}
-            storages={storages.map((entry) => entry.storage)}
+            storages={writable.map((entry) => entry.storage)}
             content="import"
             onClose={() => setUploading(false)}
             onDone={(volid) => {

@@ -21,6 +21,7 @@ import type { MenuEntry } from '../../components/tables/row-menu.tsx';
 import { Time } from '../../components/time.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
+import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 
 const UploadDialog = lazy(() =>
@@ -85,7 +86,9 @@ export function StorageContent({
   const [open, setOpen] = useState<Open>();
   const answer = useCall(volumeList, { node, storage, content });
   const { refetch } = answer;
-  const isShared = useResources().rows.some((row) => row.storage === storage && row.shared === 1);
+  const { rows } = useResources();
+  const isWritable = isWritableStorage({ type: rows.find((row) => row.storage === storage)?.plugintype });
+  const isShared = rows.some((row) => row.storage === storage && row.shared === 1);
   useEffect(
     () =>
       onTaskEnd((task) => {
@@ -94,7 +97,7 @@ export function StorageContent({
     [node, isShared, refetch],
   );
   const createLink = createGuestLinks[content];
-  const kind = uploadable.find((type) => type === content);
+  const kind = uploadable.find((type) => isWritable && type === content);
   const actions =
     kind && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
       <>
@@ -238,13 +241,17 @@ export function StorageContent({
     ...(kind && hasAreaPrivilege('storage', 'Datastore.Allocate')
       ? [{ key: 'copy', label: t('copy.open'), onClick: () => setOpen({ dialog: 'copy', volume }) }]
       : []),
-    {
-      key: 'remove',
-      label: t('action.remove'),
-      danger: true,
-      reason: volume.protected ? t('reason.protected') : undefined,
-      onClick: () => setOpen({ dialog: 'remove', volume }),
-    },
+    ...(isWritable
+      ? [
+          {
+            key: 'remove',
+            label: t('action.remove'),
+            danger: true,
+            reason: volume.protected ? t('reason.protected') : undefined,
+            onClick: () => setOpen({ dialog: 'remove', volume }),
+          },
+        ]
+      : []),
   ];
   return (
     <>

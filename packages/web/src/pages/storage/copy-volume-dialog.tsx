@@ -9,6 +9,7 @@ import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { fileNameHelp, isFileName } from '../../forms/file-name.ts';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 
 /** Dialog for copying or moving a file to another storage, node or file name. */
@@ -24,7 +25,7 @@ export default function CopyVolumeDialog(props: {
   const { node, storage, content, volume } = props;
   const nodes = useNodeNames();
   const [target, setTarget] = useShownState(nodes.length > 1, node);
-  const { storages } = useStorages(target, content);
+  const storages = useStorages(target, content).storages.filter(isWritableStorage);
   const [wanted, setWanted] = useState('');
   // Default to a storage other than the source, because users usually want the same file in a different
   // location.

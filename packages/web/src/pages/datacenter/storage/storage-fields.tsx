@@ -53,6 +53,10 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   datastore: { label: 'storageOption.datastore', mono },
   port: { label: 'storageOption.port' },
   fingerprint: { label: 'storageOption.fingerprint', help: 'storageOption.fingerprintHelp', mono },
+  'skip-cert-verification': {
+    label: 'storageOption.skipVerification',
+    help: 'storageOption.skipVerificationHelp',
+  },
   username: { label: 'storageOption.username' },
   password: { label: 'storageOption.password' },
   domain: { label: 'storageOption.domain' },
@@ -100,7 +104,14 @@ const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
-  ...(['on-volume-remove', 'virtual-hosted', 'proxy', 'fuse', 'fast-io-fail-tmo'] as const),
+  ...([
+    'on-volume-remove',
+    'virtual-hosted',
+    'proxy',
+    'fuse',
+    'skip-cert-verification',
+    'fast-io-fail-tmo',
+  ] as const),
 ]);
 
 type Found = Readonly<Partial<Record<StorageOption, readonly string[]>>>;

@@ -17,7 +17,11 @@ const typeGroups = [
     title: 'storageHelp.ofAll',
     types: typeNames.filter((type) => isShared(type) && supportsDiskImages(type)),
   },
-  { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !supportsDiskImages(type)) },
+  {
+    title: 'storageHelp.ofBackups',
+    types: typeNames.filter((type) => !supportsDiskImages(type) && type !== 'esxi'),
+  },
+  { title: 'storageHelp.ofImports', types: ['esxi'] },
 ] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
 
 /** Help text that describes the typical use of each storage type. */
@@ -26,6 +30,7 @@ const help: Readonly<Record<StorageTypeName, PlainKey>> = {
   cephfs: 'storageHelp.cephfs',
   cifs: 'storageHelp.cifs',
   dir: 'storageHelp.dir',
+  esxi: 'storageHelp.esxi',
   iscsi: 'storageHelp.iscsi',
   iscsidirect: 'storageHelp.iscsidirect',
   lvm: 'storageHelp.lvm',

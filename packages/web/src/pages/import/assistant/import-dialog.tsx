@@ -15,7 +15,7 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useBridges } from '../../../forms/bridge-field.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { StepDialog, type StepProps } from '../../../forms/core/step-dialog.tsx';
-import { CheckField, SelectField } from '../../../forms/fields.tsx';
+import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
 import { stayOpen } from '../../../forms/form-dialog.tsx';
 import { useWizardStorages } from '../../../forms/wizard/storage-field.tsx';
 import { createsVolumes } from '../../../forms/wizard/storage-order.ts';
@@ -59,6 +59,7 @@ export function ImportDialog(props: {
   const isManual = plans.some(({ manual }) => manual);
   const [isOff, setOff] = useShownState(isCutover && isManual, false);
   const [start, setStart] = useShownState(isCutover, '');
+  const [bootSeconds, setBootSeconds] = useShownState(!isCutover, '');
   const go = async (to: Step) => {
     setStep(to);
     setOff(false);
@@ -78,6 +79,7 @@ export function ImportDialog(props: {
       action: isCutover ? 'cutover' : 'rehearsal',
       guest: plans.map(({ guest }) => guest),
       'vmid-map': isCutover ? plans.map(({ guest, vmid }) => `${guest}=${vmid}`) : [],
+      ...(bootSeconds === '' ? {} : { timeout: Number(bootSeconds) }),
       ...(isOff ? { 'source-is-off': true } : {}),
       ...(start === '' ? {} : { start: start === '1' }),
     });
@@ -123,6 +125,15 @@ export function ImportDialog(props: {
           {plans.map((plan) => (
             <GuestPlan key={plan.guest} plan={plan} />
           ))}
+          <NumberField
+            id="rehearsal-timeout"
+            label={t('assistant.bootTimeout')}
+            help={t('assistant.bootTimeoutHelp')}
+            placeholder="120"
+            min={1}
+            value={bootSeconds}
+            onChange={setBootSeconds}
+          />
         </>
       ),
     },

@@ -87,7 +87,7 @@ export function RevertDialog({ node, entry: { id, name, action }, onClose }: Ent
   return (
     <ConfirmDialog
       title={t('importQueue.revertTitle', { name })}
-      confirm={t('action.revert')}
+      confirm={t('importQueue.revert')}
       run={() => api.call(importRevert, { node, id, confirm }).finally(refresh)}
       onClose={onClose}
     >

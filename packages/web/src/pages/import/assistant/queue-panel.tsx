@@ -33,7 +33,7 @@ import {
 const actionLabels = {
   rehearsal: 'assistant.rehearsal',
   cutover: 'assistant.cutover',
-  revert: 'action.revert',
+  revert: 'importQueue.revert',
 } as const;
 const doneTexts = {
   rehearsal: 'importQueue.rehearsed',
@@ -142,7 +142,7 @@ function Actions({ node, entry }: { node: string; entry: ImportQueueEntry }) {
       {upid ? button('task.openLog', () => showTask(upid)) : null}
       {isPending(entry) ? opens('importQueue.pause', PauseDialog) : null}
       {state === 'paused' || state === 'failed' ? opens('importQueue.resume', ResumeDialog) : null}
-      {entry.revertible ? opens('action.revert', RevertDialog) : null}
+      {entry.revertible ? opens('importQueue.revert', RevertDialog) : null}
       {state === 'running' ? null : opens('importQueue.forget', ForgetDialog)}
       {dialog}
     </span>
