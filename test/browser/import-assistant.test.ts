@@ -86,7 +86,7 @@ test('rehearses, cuts over and reverts a VM of Proxmox VE', async () => {
   const original = () => pve.lab.admin.get(`${pve.lab.node.path}/qemu/120/config`);
   const { type: _type, fingerprint, 'host-key': hostKey, ...login } = pve.settings;
   await logInAsRoot();
-  await chooseInMenu(page, 'Create guest', 'Import assistant');
+  await chooseInMenu(page, 'Create VM or container', 'Import assistant');
   const bodies: string[] = [];
   page.on('request', (request) => bodies.push(request.url() + request.postData()));
   await button('Connect source').click();
@@ -183,7 +183,7 @@ test('adopts a guest once its old host is named, and imports its user', async ()
   await logInAsRoot();
   await page.locator('h1').waitFor();
   await page.keyboard.press('Control+k');
-  await page.getByRole('dialog').getByRole('combobox').fill('config.db');
+  await page.locator('#palette-input').fill('config.db');
   await page.getByRole('option', { name: /^Adopt from config.db/ }).click();
   await fill('database', { path });
   await button('Next').click();

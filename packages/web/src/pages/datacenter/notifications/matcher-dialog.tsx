@@ -41,7 +41,7 @@ function Form(props: { stored: Options; onClose: () => void }) {
     const keepsRules = !isNew && isSame(rules, rulesOf(stored));
     const options = {
       ...(keepsRules ? {} : ruleOptions(rules)),
-      target,
+      target: [...target],
       disable: enabled ? '' : true,
     };
     if (isNew) await api.call(matchers.create, { ...form.valuesWith(options), name });
