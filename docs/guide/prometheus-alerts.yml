@@ -42,7 +42,7 @@ groups:
         # An iSCSI storage always reports its LUNs as used.
         expr: |
           max by (job, id) (pve_disk_usage_bytes{id=~"storage/.*"} / (pve_disk_size_bytes > 0)) > 0.9
-          unless on (job, id) pve_storage_info{plugintype=~"iscsi|iscsidirect"}
+          unless on (job, id) pve_storage_info{plugintype=~"iscsi|iscsidirect|nvmeof"}
         for: 10m
         labels: { severity: warning }
         annotations:

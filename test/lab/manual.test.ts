@@ -31,6 +31,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^vzdump (copy|restore-disk|restore-config|boot-test) /, 'names a backup or storage of the reader'],
   [/ (san|tank)(:|$)/, 'needs a storage of the reader'],
   [/\/disks\/(lvmthin|zfs)\b/, 'needs empty disks'],
+  [/^pvesm san |\/cluster\/multipath/, 'needs a SAN: test/lab/san.test.ts'],
   [/remote-migrate/, 'needs another cluster: test/integration/migration/remote.test.ts'],
   [/test-watchdog/, 'restarts the machine'],
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],

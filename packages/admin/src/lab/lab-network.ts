@@ -17,7 +17,7 @@ import {
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { hasProgram } from '@ryokan/server/network/host/manager.ts';
+import { hasProgram } from '@ryokan/server/host/process/tools.ts';
 import { Problem } from '../terminal.ts';
 import type { Machine } from './lab-machine.ts';
 

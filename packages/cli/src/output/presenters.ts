@@ -13,6 +13,7 @@ import { firewallStatus, networkStatus } from './network-presenters.ts';
 import { quotaTable } from './quota-presenter.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
+import { sanProbe, sanStatus } from './san-presenters.ts';
 import { scriptPresenters } from './script-presenters.ts';
 import { sdnCreated, sdnDiff, sdnStatus } from './sdn-presenters.ts';
 import { type Column, table } from './table.ts';
@@ -283,9 +284,12 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvesm reclaimable': reclaimableList,
   'pvesm adopt-backups': adoptionList('adopted'),
   'pvesm adoptable': adoptionList('pvesm adopt-backups would adopt'),
+  'pvesm san probe': sanProbe,
+  'pvesm san status': sanStatus,
   'pvesm scan nfs': scanLines('path', 'options'),
   'pvesm scan cifs': scanLines('share', 'description'),
   'pvesm scan iscsi': scanLines('target', 'portal'),
+  'pvesm scan nvmeof': scanLines('subsysnqn', 'portals'),
   'pvesm scan lvm': scanLines('vg'),
   'pvesm scan lvmthin': scanLines('lv'),
   'pvesm scan zfs': scanLines('pool'),

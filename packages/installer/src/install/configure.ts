@@ -60,6 +60,7 @@ export async function createIdentity(machine: Machine, { system }: Plan): Promis
   const machineId = randomUUID().replaceAll('-', '');
   await writeInTarget(machine, '/etc/machine-id', `${machineId}\n`, 0o444);
   await writeInTarget(machine, '/var/lib/systemd/random-seed', randomBytes(32), 0o600);
+  await createInitiatorNames(machine);
   const sshHostKeys: Record<string, string> = {};
   for (const type of ['ecdsa', 'ed25519', 'rsa']) {
     const file = join(machine.target, `etc/ssh/ssh_host_${type}_key`);
@@ -77,6 +78,15 @@ export async function createIdentity(machine: Machine, { system }: Plan): Promis
     sshHostKeys[type] = (await readFile(`${file}.pub`, 'utf8')).trim();
   }
   return { machineId, sshHostKeys };
+}
+
+/** open-iscsi and nvme-cli keep these files. nvme-cli would use the board's UUID, which is not always unique. */
+async function createInitiatorNames(machine: Machine): Promise<void> {
+  const iscsiName = `iqn.1993-08.org.debian:01:${randomBytes(6).toString('hex')}`;
+  await writeInTarget(machine, '/etc/iscsi/initiatorname.iscsi', `InitiatorName=${iscsiName}\n`, 0o600);
+  const hostId = randomUUID();
+  await writeInTarget(machine, '/etc/nvme/hostid', `${hostId}\n`);
+  await writeInTarget(machine, '/etc/nvme/hostnqn', `nqn.2014-08.org.nvmexpress:uuid:${hostId}\n`);
 }
 
 const scriptOrderings = {

@@ -146,6 +146,16 @@ describe('install', () => {
     expect(matching(/update-initramfs|efibootmgr/)).toEqual([]);
   });
 
+  it('gives each installation its own initiator names', async () => {
+    const names: string[] = [];
+    for (const _ of [1, 2]) {
+      const { start, read } = prepare(ext4);
+      await start();
+      names.push(read('etc/iscsi/initiatorname.iscsi'), read('etc/nvme/hostnqn'), read('etc/nvme/hostid'));
+    }
+    expect(new Set(names).size).toBe(6);
+  });
+
   it.each(Object.entries({ ext4, ...mirrors, withZfs }))('names no other disk with %s', async (_, setup) => {
     const { start, commands, inputs } = prepare(setup, { bootMode: 'uefi' });
     await start();

@@ -34,6 +34,8 @@ export const sampleFiles: Readonly<Record<string, string>> = {
     'photos\n\tmap node=pve1,path=/srv/photos\n\nmusic\n\tmap node=pve1,path=/srv/music\n',
   'virtual-guest/cpu-models.conf':
     'cpu-model: avx\n\tflags +avx;+avx2\n\thidden 0\n\treported-model kvm64\n\ncpu-model: plain\n\thidden 1\n',
+  'multipath.cfg':
+    'wwid: 36001405a\n\talias first\n\tpaths-expected 2\n\nwwid: 36001405b\n\tno-path-retry queue\n',
   'datacenter.cfg':
     '#Rack 3%3A left\n\ncrs: ha=static\nkeyboard: ja\nmac_prefix: BC:24:11\nmigration: network=192.0.2.0/24,type=secure\n',
   'nodes/one/config': '#First node\nstartall-onboot-delay: 10\n',

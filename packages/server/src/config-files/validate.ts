@@ -14,6 +14,7 @@ import { fileLines, type LineProblem } from '../config-store/documents/file-text
 import { scanOptions } from '../config-store/documents/options-document.ts';
 import { usedGuestIdProblems } from '../config-store/documents/used-guest-ids.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
+import { overridesProblems } from '../storage/san/multipath-config.ts';
 import { parseVzdumpCron } from '../tasks/vzdump-cron.ts';
 import { firstBinaryLine } from './file-content.ts';
 import { firewallFields, firewallProblems } from './firewall-problems.ts';
@@ -30,6 +31,7 @@ const textChecks: Partial<Record<DocumentName, Check>> = {
   users: (text) => parseUserConfig(text).problems,
   cronJobs: (text) => parseVzdumpCron(text).problems,
   usedGuestIds: usedGuestIdProblems,
+  multipathOverrides: overridesProblems,
   cephConf: cephConfProblems,
   datacenterOptions: (text) => optionFileProblems(clusterOptionsSet.params.properties, text),
   nodeOptions: (text) => optionFileProblems(nodeConfigSet.params.properties, text),

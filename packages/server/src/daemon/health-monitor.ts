@@ -35,6 +35,8 @@ import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../stora
 import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
 import { smartCheck } from '../storage/disks/smart-health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
+import { readClusterStatus } from '../storage/san/cluster-status.ts';
+import { sanInitiatorsCheck, sanPathsCheck } from '../storage/san/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */
 export function createHealthMonitor(services: Services, daemon: () => DaemonServices): HealthMonitor {
@@ -100,6 +102,8 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
       (name) => resources.get(`storage/${settings.node}/${name}`)?.status,
       services.measureStorages,
     ),
+    sanPathsCheck(services),
+    sanInitiatorsCheck(services, () => readClusterStatus(services)),
     cephHealthCheck(services),
     cephVersionCheck(services),
     smartCheck(),

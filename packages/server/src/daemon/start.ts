@@ -62,6 +62,7 @@ import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
 import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { unmountUnusedCephFs } from '../storage/activation/unused-mounts.ts';
+import { watchMultipath } from '../storage/san/apply.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
 import { assembleDaemon, type Daemon } from './assemble.ts';
 import {
@@ -169,6 +170,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromComponent('firewall', daemon.firewall),
     fromStarter('SDN addresses', () => watchAddresses(services)),
     fromStarter('port forwarding', () => watchPortForwards(services)),
+    fromStarter('multipath', () => watchMultipath(services)),
     fromStarter('Ceph', () => followCephConfig(services)),
     // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover
     // file.

@@ -28,6 +28,7 @@ import { onLocalStorage, onLocalStorageOf } from '../placement/storages.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import { completePendingFailover } from '../replication/run.ts';
 import { replicaLock } from '../replication/target/replica.ts';
+import { assertNoQueuedWrites } from '../storage/san/outage.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
 import { restoreBaseImages } from './base-images.ts';
@@ -171,6 +172,7 @@ export async function migrateGuest(
     );
   await withLockedGuest(services, vmid, task, async (guest) => {
     await assertTargetConfigured(services, guest, target);
+    await assertNoQueuedWrites(services, strategy.volumesIn(guest.config));
     // Planned under the lock, because a scheduled snapshot may have been taken during the wait.
     const replica = await planReplica(services, strategy, guest, target);
     // A failover may remove the lock of this migration, unlike that of an earlier one to another cluster.
@@ -230,6 +232,7 @@ export async function startMigration(
       for (const { volid } of onLocalStorageOf(services, strategy.volumesIn(guest.config), settings.node))
         if (await volumeExists(services, volid)) return false;
       if ((await strategy.mountedSharedVolumes?.(services, vmid, guest.config))?.length) return false;
+      await assertNoQueuedWrites(services, strategy.volumesIn(guest.config));
       await handOver(store, { type, vmid, from: settings.node, to: target }, user, (file) => {
         assertGuestUnlocked(file.properties, type);
         return file;

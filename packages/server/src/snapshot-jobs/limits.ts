@@ -36,7 +36,7 @@ const texts: Readonly<Record<Kind, (guests: string) => Text>> = {
 };
 
 /** Storage types that have no snapshots of their own, and so depend on the image format. */
-const plainTypes: readonly string[] = ['dir', 'nfs', 'cifs', 'lvm', 'iscsi', 'iscsidirect'];
+const plainTypes: readonly string[] = ['dir', 'nfs', 'cifs', 'lvm', 'iscsi', 'iscsidirect', 'nvmeof'];
 
 function limitsOf({ store, storage }: Services, { type, vmid, file }: SnapshotGuest): Kind[] {
   const configOf = (volid: string) => storage.config(parseVolumeId(volid).storage);

@@ -139,6 +139,7 @@ export async function createDefinition(
   assertDeduplicationEnabled(config);
   assertMasterKeyHasEncryptionKey(config);
   assertStorageIdUnused(parseStorageConfigStrict(currentText(context)), storage);
+  assertSubsystemUnused(parseStorageConfigStrict(currentText(context)), config);
   const folders = await authorizeStorageFolders(context, config, context.author);
   await prepareBackend?.();
   await probeStorage(context, type, config, fresh);
@@ -296,8 +297,19 @@ function assertStorageIdUnused(configs: readonly StorageConfig[], storage: strin
   }
 }
 
+/** Two storages would share the controllers of the subsystem, and keep resetting each other's timeouts. */
+function assertSubsystemUnused(configs: readonly StorageConfig[], { properties }: StorageConfig): void {
+  const other = configs.find(
+    (config) => properties.subsysnqn && config.properties.subsysnqn === properties.subsysnqn,
+  );
+  if (other)
+    throw new ParameterError({
+      subsysnqn: msg('san.subsystemTaken')`Storage '${other.storage}' already connects to this subsystem.`,
+    });
+}
+
 /** Throws if an option or content type is not supported by the storage type. */
-function assertSupportedOptions(
+export function assertSupportedOptions(
   name: string,
   { options, content }: StorageType,
   values: PropertyValues,

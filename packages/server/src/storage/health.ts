@@ -23,7 +23,7 @@ const nearlyFull = 0.8;
 /** A storage that will be full within this many days gets a warning at any level. */
 const soonDays = 14;
 /** These types report all of their space as used, because their LUNs are allocated on the server. */
-const lunTypes: readonly string[] = ['iscsi', 'iscsidirect'];
+const lunTypes: readonly string[] = ['iscsi', 'iscsidirect', 'nvmeof'];
 
 /** Skips the storages that `node` no longer measures, because their last measurement would never change. */
 export function storageUsageCheck(

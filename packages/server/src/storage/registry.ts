@@ -28,6 +28,7 @@ import {
   createNetworkDirDriver,
   createNfsDriver,
 } from './drivers/network/network-folder.ts';
+import { createNvmeDriver } from './drivers/nvmeof.ts';
 import { createRbdDriver } from './drivers/rbd.ts';
 import { createZfsDriver } from './drivers/zfspool.ts';
 
@@ -80,6 +81,7 @@ const types: Record<string, StorageType> = {
   lvm: typeOf('lvm', createLvmDriver),
   lvmthin: typeOf('lvmthin', createLvmThinDriver),
   nfs: typeOf('nfs', createNfsDriver),
+  nvmeof: typeOf('nvmeof', createNvmeDriver),
   pbs: typeOf('pbs', createPbsDriver),
   rbd: typeOf('rbd', createRbdDriver),
   s3: typeOf('s3', createS3Driver),

@@ -87,8 +87,13 @@ export function readCifsShares(text: string): { share: string; description: stri
   });
 }
 
-export async function iscsiTargets(portal: string): Promise<{ target: string; portal: string }[]> {
+/** Without `keepsRecords`, open-iscsi replaces its records of the portal's targets, including their credentials. */
+export async function iscsiTargets(
+  portal: string,
+  { keepsRecords = false } = {},
+): Promise<{ target: string; portal: string }[]> {
   const args = ['--mode', 'discovery', '--type', 'sendtargets', '--portal', portal];
+  if (keepsRecords) args.push('--op', 'nonpersistent');
   return readIscsiTargets(await queryServer('iscsiadm', args, portal));
 }
 

@@ -234,7 +234,16 @@ export const disksLvmCreate = defineMethod({
   verb: 'POST',
   path: `${base}/lvm`,
   description: 'Creates a volume group on an unused disk.',
-  params: Type.Object({ node: Node(), device: device('The disk.'), name, add_storage: addStorage }),
+  params: Type.Object({
+    node: Node(),
+    device: Type.String({
+      pattern: '/dev/[a-zA-Z0-9/]+|/dev/disk/by-id/[a-zA-Z0-9][a-zA-Z0-9._:-]*',
+      description:
+        'The disk, or the `by-id` path of a LUN. The storage on such a LUN is shared by all nodes.',
+    }),
+    name,
+    add_storage: addStorage,
+  }),
   returns: Type.String(),
   permission: modify,
   proxyTo: 'node',

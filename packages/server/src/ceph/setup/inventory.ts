@@ -1,4 +1,5 @@
 /** Collects the facts about this node that the setup needs: packages, networks, disks, memory and clock. */
+
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -18,6 +19,7 @@ import { natBridge } from '../../network/nat-bridge.ts';
 import { backingDisks } from '../../storage/disks/backing-disks.ts';
 import type { Disk } from '../../storage/disks/disk.ts';
 import { readNodeDisks } from '../../storage/disks/read.ts';
+import { isRemoteNvme } from '../../storage/san/topology.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { fsidOf, hasMonitors, isPurged, readCephConf } from '../config/documents.ts';
 import {
@@ -175,7 +177,7 @@ async function readCandidateDisks(services: CephServices): Promise<CephInventory
 /** A LUN of a SAN, or a disk that is passed to a guest, can be in use although it has no known signature. */
 export async function isAvailable(services: CephServices, disk: Disk): Promise<boolean> {
   if (disk.used !== undefined || disk.usage.length > 0 || disk.size < minOsdDiskBytes) return false;
-  if (['iscsi', 'fc', 'fcoe'].includes(disk.transport ?? '')) return false;
+  if (['iscsi', 'fc', 'fcoe'].includes(disk.transport ?? '') || isRemoteNvme(disk.path)) return false;
   try {
     await assertDeviceNotAttached(services, disk.path);
     return true;

@@ -1,4 +1,5 @@
 /** The section types of each file in the section format, and their options. storage.cfg has a syntax of its own. */
+
 import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { realmSyncJobCreate } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { dirMappings, pciMappings, usbMappings } from '@ryokan/api/methods/cluster/cluster-mapping.ts';
@@ -13,6 +14,7 @@ import {
 import { snapshotJobCreate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { haGroupCreate, haResourceCreate, haRuleCreate } from '@ryokan/api/methods/ha/ha.ts';
 import { replicationCreate } from '@ryokan/api/methods/migration/replication.ts';
+import { multipathCreate, multipathSettings } from '@ryokan/api/methods/storage/multipath.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
 import {
   fixedRealmFields,
@@ -142,5 +144,9 @@ export const sectionSchemas: ReadonlyMap<string, SectionSchema> = new Map<string
   [catalog.pciMappings.path(), mapping(pciMappings.create)],
   [catalog.usbMappings.path(), mapping(usbMappings.create)],
   [catalog.directoryMappings.path(), mapping(dirMappings.create)],
+  [
+    catalog.multipath.path(),
+    { types: { wwid: { fields: multipathSettings, id: multipathCreate.params.properties.wwid } } },
+  ],
   [catalog.cpuModels.path(), { types: { 'cpu-model': { fields: cpuFields.properties } } }],
 ]);

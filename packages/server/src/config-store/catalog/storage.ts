@@ -21,6 +21,18 @@ export const storageDocuments = {
     inJoinPreview: true,
     shown: { to: ['Datastore.Audit'], everywhere: true },
   }),
+  multipath: defineDocument({
+    path: 'multipath.cfg',
+    ...setting,
+    onJoin: 'merge',
+    shown: { to: ['Sys.Audit'] },
+  }),
+  multipathOverrides: defineDocument({
+    path: 'multipath-overrides.conf',
+    ...setting,
+    onJoin: 'replace',
+    shown: { to: ['Sys.Audit'] },
+  }),
   storagePassword: defineDocument({ path: 'priv/storage/{storage}.pw', ...credential }),
   storageEncryptionKey: defineDocument({ path: 'priv/storage/{storage}.enc', ...credential }),
   storageMasterKey: defineDocument({ path: 'priv/storage/{storage}.master.pem', ...credential }),

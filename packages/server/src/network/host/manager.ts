@@ -3,11 +3,12 @@
  * ifupdown2.
  */
 
-import { accessSync, constants, existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
+import { hasProgram } from '../../host/process/tools.ts';
 import { systemFile } from '../../host/system-files.ts';
 import { deviceAttribute } from '../bridge.ts';
 import { draftPath, interfacesPath } from './draft.ts';
@@ -46,17 +47,6 @@ export function ifupdown2Setting(name: string): string | undefined {
 export function assertNetworkEditable(): void {
   const reason = readOnlyReason();
   if (reason) throw new RyokanError('unsupported', reason);
-}
-
-export function hasProgram(name: string): boolean {
-  return (process.env.PATH ?? '').split(delimiter).some((folder) => {
-    try {
-      accessSync(join(folder, name), constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
 }
 
 export type NetworkManager = 'NetworkManager' | 'netplan' | 'systemd-networkd';

@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { msg } from '@ryokan/api/text.ts';
+import { hasProgram } from '../../host/process/tools.ts';
 import { interfaces, type NetworkInterface } from '../bridge.ts';
 import { InterfacesFile } from '../interfaces-file.ts';
 import { convertedText, isIpv6Auto } from './conversion.ts';
@@ -12,7 +13,7 @@ import { definitionsIn, hasAddress, type InterfaceDefinition } from './definitio
 import { draftPath, interfacesPath, readNetworkFiles } from './draft.ts';
 import { connectedGuests } from './guest-ports.ts';
 import { includedFiles } from './included-files.ts';
-import { hasProgram, ifupdown2Setting } from './manager.ts';
+import { ifupdown2Setting } from './manager.ts';
 import { pendingManagerChange } from './migration/migration.ts';
 import { isError, type NetworkProblem, networkProblems } from './problems.ts';
 import { checkInterfacesSyntax } from './syntax.ts';

@@ -157,10 +157,10 @@ export class DriverCache {
     running.fileSystem = fileSystem;
   }
 
-  /** Activates the iSCSI storage that an LVM volume group is based on, if there is one. */
+  /** Activates the iSCSI or NVMe storage that an LVM volume group is based on, if there is one. */
   private async activateBase({ properties: { base } }: StorageConfig): Promise<void> {
     if (base === undefined) return;
     const { storage } = parseVolumeId(base);
-    if (this.config(storage).type === 'iscsi') await this.driver(storage);
+    if (['iscsi', 'nvmeof'].includes(this.config(storage).type)) await this.driver(storage);
   }
 }

@@ -1,10 +1,15 @@
 /** Volume groups on SAN LUNs, for the `base` option of `lvm` storages. */
+
 import { realpath } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import type { StorageConfig } from '../driver.ts';
 import type { StorageManager } from '../manager.ts';
+import { sparePaths } from '../san/lvm-filter.ts';
+import { readSanDevices } from '../san/topology.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
 import { readSignatures } from './read.ts';
@@ -20,18 +25,33 @@ export async function ensureVolumeGroupOnLun(
   assertUnused?: (device: string) => Promise<void>,
 ): Promise<void> {
   const { storage } = parseVolumeId(base);
-  if (manager.config(storage).type !== 'iscsi')
+  const config = manager.config(storage);
+  if (config.type === 'nvmeof') assertOffersNoImages(config);
+  else if (config.type !== 'iscsi')
     throw new ParameterError({
-      base: msg('storage.baseType')`storage '${storage}' is not of type iscsi`,
+      base: msg('storage.baseType')`storage '${storage}' is not of type iscsi or nvmeof`,
     });
   await manager.info(base);
-  const device = await realpath(await manager.path(base));
+  const linked = await realpath(await manager.path(base));
+  const scanned = sparePaths(readSanDevices()).get(basename(linked));
+  const device = scanned === undefined ? linked : `/dev/${scanned}`;
   for (const { pv_name: path, vg_name: name } of await lvmReport('pvs', ['pv_name', 'vg_name']))
     if (name === group && (await realpath(path)) === device) return;
-  await assertUnused?.(device);
+  for (const path of new Set([linked, device])) await assertUnused?.(path);
   if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
   if (device.startsWith('/dev/dm-')) return createGroupOnMultipath(device, base, group);
   await createVolumeGroup(device, group, { undo: () => {}, log: () => {} });
+}
+
+/** A guest that got the whole LUN as its disk could read and overwrite all volumes of the group. */
+export function assertOffersNoImages({ storage, properties }: StorageConfig): void {
+  if (properties.content === 'none') return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'san.offersImages',
+    )`Storage '${storage}' offers the LUNs of this target as guest disks. Set its content to 'none' first.`,
+  );
 }
 
 /** The disk list of the node has no multipath devices, so this checks for signatures directly. */

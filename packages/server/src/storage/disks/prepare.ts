@@ -29,7 +29,7 @@ const mib = 1024 ** 2;
  * Number of bytes to zero at the start of a disk, where RAID controllers and boot loaders store their
  * signatures.
  */
-const wipeLengthBytes = 200 * mib;
+export const wipeLengthBytes = 200 * mib;
 
 export function diskUndos(table: UndoTable): void {
   table.onLocal(clearUndo, async (args, { interrupted }) => {
@@ -109,7 +109,7 @@ export async function createThinPool(device: string, name: string, task: TaskCon
 
 const roundUp = (size: number, unit: number): number => Math.ceil(size / unit) * unit;
 
-async function assertVolumeGroupNameUnused(name: string): Promise<void> {
+export async function assertVolumeGroupNameUnused(name: string): Promise<void> {
   if (!(await lvmReport('vgs', ['vg_name'])).some((row) => row.vg_name === name)) return;
   throw new RyokanError('exists', msg('disk.groupExists')`The volume group '${name}' already exists.`);
 }

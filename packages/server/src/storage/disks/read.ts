@@ -1,4 +1,5 @@
 /** Reads the list of disks on this node. */
+
 import { constants } from 'node:fs';
 import { open, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,6 +8,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
+import { sparePaths, unreachableDevices, withPartitions } from '../san/lvm-filter.ts';
+import { readSanDevices } from '../san/topology.ts';
 import { lvmReport } from '../tools/lvm.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import { type BlockDevice, type Disk, type DiskOwners, deviceColumns, disksOf, isBusy } from './disk.ts';
@@ -56,12 +59,25 @@ async function readOwners(): Promise<DiskOwners> {
   ]);
   const grouped = volumes.filter((row) => row.vg_name !== '');
   return {
-    volumeGroups: new Map(grouped.map((row) => [row.pv_name, row.vg_name])),
+    volumeGroups: withUnscannedDevices(new Map(grouped.map((row) => [row.pv_name, row.vg_name]))),
     osds: osdsIn(grouped),
     pools: new Set(pools.map(({ name }) => name)),
     poolMembers: new Map(pools.length > 0 ? await poolMembers().catch(noneFor('zfs_member')) : []),
     unknown,
   };
+}
+
+/** Adds the SAN devices that LVM skips, which would otherwise look unused. */
+function withUnscannedDevices(groups: Map<string, string>): Map<string, string> {
+  const luns = readSanDevices();
+  for (const [spare, used] of sparePaths(luns))
+    for (const device of withPartitions([used])) {
+      const group = groups.get(`/dev/${device}`);
+      if (group !== undefined) groups.set(`/dev/${device.replace(used, spare)}`, group);
+    }
+  for (const device of withPartitions(unreachableDevices(luns)))
+    groups.set(`/dev/${device}`, '(query failed)');
+  return groups;
 }
 
 /**
@@ -139,8 +155,8 @@ export async function isHeldExclusively(path: string): Promise<boolean> {
 }
 
 /** Returns the types of the signatures that are on the device itself. */
-export async function readSignatures(path: string): Promise<string[]> {
-  const { stdout } = await run('wipefs', ['--no-act', '--noheadings', '--output', 'TYPE', path]);
+export async function readSignatures(path: string, timeout?: number): Promise<string[]> {
+  const { stdout } = await run('wipefs', ['--no-act', '--noheadings', '--output', 'TYPE', path], { timeout });
   return [...new Set(stdout.split(/\s+/).filter(Boolean))];
 }
 

@@ -9,7 +9,7 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
 import { imageSizeOf } from '../images/qemu-img.ts';
-import { withPort } from './iscsi-sessions.ts';
+import { withPort } from '../san/portals.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
 export const createIscsiDirectDriver = (config: StorageConfig): StorageDriver =>

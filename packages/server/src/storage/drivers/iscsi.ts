@@ -7,8 +7,13 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readTextIfPresent } from '../../host/files.ts';
 import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
+import { isVolumeOf } from '../san/configured.ts';
+import { IscsiSessions } from '../san/iscsi-sessions.ts';
+import { ensureMap } from '../san/multipathd.ts';
+import { withPort } from '../san/portals.ts';
+import { devicesOf, isOfTarget, readSanDevices, type SanDevice } from '../san/topology.ts';
+import { isOn } from '../storage-config.ts';
 import { grantDeviceToGuestUser } from './device.ts';
-import { IscsiSessions, withPort } from './iscsi-sessions.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
 /** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
@@ -23,6 +28,7 @@ const sectorSize = 512;
 class IscsiTarget implements LunBackend {
   private readonly target: string;
   private readonly sessions: IscsiSessions;
+  private readonly managesMultipath: boolean;
 
   constructor(
     { properties }: StorageConfig,
@@ -30,6 +36,7 @@ class IscsiTarget implements LunBackend {
     private readonly root: string,
   ) {
     this.target = properties.target ?? '';
+    this.managesMultipath = isOn(properties['managed-multipath']);
     this.sessions = new IscsiSessions(this.target, withPort(properties.portal ?? ''), host.runFolder);
   }
 
@@ -53,11 +60,14 @@ class IscsiTarget implements LunBackend {
         devicesByAddress.set(address, [...(devicesByAddress.get(address) ?? []), device]);
     }
     const luns: Lun[] = [];
+    const managed = this.managedLuns();
     for (const [address, disks] of devicesByAddress) {
       const multipath = disks.flatMap((disk) => multipathOf(this.root, disk)?.device ?? []);
       const devices = [...new Set([...multipath, ...disks])];
       const names = devices.flatMap((device) => links.get(device) ?? []).map((link) => `${address}.${link}`);
-      const name = names.sort().at(-1);
+      // A managed LUN has its final name before its multipath device exists.
+      const wwid = managed.find((lun) => devicesOf(lun).some((device) => devices.includes(device)))?.wwid;
+      const name = wwid === undefined ? names.sort().at(-1) : `${address}.dm-uuid-mpath-${wwid}`;
       if (name === undefined) continue;
       const attribute = (file: string) => text(join(this.root, blockDevices, devices[0] ?? '', file));
       const size = Number(await attribute('size')) * sectorSize;
@@ -66,7 +76,15 @@ class IscsiTarget implements LunBackend {
     return luns;
   }
 
+  private managedLuns(): SanDevice[] {
+    return this.managesMultipath
+      ? readSanDevices(this.root).filter((lun) => isOfTarget(lun, this.target))
+      : [];
+  }
+
   async prepare(name: string): Promise<void> {
+    const managed = this.managedLuns().find((lun) => isVolumeOf(lun, `:${name}`, this.root));
+    if (managed) await ensureMap(managed.wwid);
     await grantDeviceToGuestUser(this.path(name));
   }
 

@@ -63,6 +63,8 @@ class LunDriver implements StorageDriver {
       independentClones: [],
       resize: false,
       directIo: true,
+      // With io_uring, a killed QEMU exits while its writes still wait for a path, and HA would no longer fence them.
+      avoidIoUring: backend.path ? 'always' : undefined,
       thin: false,
       incrementalSend: false,
       attributes: [],
@@ -135,9 +137,7 @@ class LunDriver implements StorageDriver {
   private async refuse(): Promise<never> {
     throw new RyokanError(
       'unsupported',
-      msg(
-        'storage.fixedLuns',
-      )`storage '${this.storage}': the disks of an iSCSI target are managed on its server`,
+      msg('storage.fixedLuns')`storage '${this.storage}': the disks of a SAN are managed on its server`,
     );
   }
 

@@ -6,34 +6,37 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool, type Tool } from '../../host/process/tools.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
 import { imageInUseError } from '../errors.ts';
+import { sparePaths, unreachableDevices, withPartitions } from '../san/lvm-filter.ts';
+import { readSanDevices } from '../san/topology.ts';
 
 /** Filter patterns that skip guest disk devices, whose volume groups do not belong to the node. */
 const rejectGuestDisks = '"r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"';
 
 /**
- * Returns a setting that skips guest disks and keeps the administrator's filters. `current` is the output of
+ * Returns a setting that skips guest disks and the devices `skipped`, and keeps the administrator's filters. `current` is the output of
  * `lvmconfig`. A device must pass both `filter` and `global_filter`, so an unused one is preferred. Within one
  * filter, a pattern that accepts any alias of a device overrides the rejection.
  */
-export function deviceFilter(current: string): string {
+export function deviceFilter(current: string, skipped: readonly string[] = []): string {
+  const rejected = [rejectGuestDisks, ...skipped.map((device) => `"r|^/dev/${device}$|"`)].join(',');
   const patternsOf = (key: string) => new RegExp(`^${key}=\\[?(.*?)\\]?$`, 'm').exec(current)?.[1] ?? '';
   const unused = ['filter', 'global_filter'].find((key) => ['', '"a|.*|"'].includes(patternsOf(key)));
-  return unused ? `${unused}=[${rejectGuestDisks}]` : `filter=[${rejectGuestDisks},${patternsOf('filter')}]`;
+  return unused ? `${unused}=[${rejected}]` : `filter=[${rejected},${patternsOf('filter')}]`;
 }
 
 /** How long the filters from lvm.conf are cached. */
 const filterTtlMs = 30_000;
-let cachedFilter: { readonly setting: string; readonly readAt: number } | undefined;
+let cachedFilter: { readonly current: string; readonly readAt: number } | undefined;
 
 /** Returns the LVM configuration overrides. Times are reported in seconds since the epoch. */
-async function configuration(): Promise<string> {
+async function configuration(skipped: readonly string[]): Promise<string> {
   if (!cachedFilter || performance.now() - cachedFilter.readAt > filterTtlMs) {
     const args = ['--typeconfig', 'full', 'devices/filter', 'devices/global_filter'];
     const { stdout } = await runTool('lvmconfig', args, { timeout: 120_000 });
-    cachedFilter = { setting: deviceFilter(stdout), readAt: performance.now() };
+    cachedFilter = { current: stdout, readAt: performance.now() };
   }
   // By default, the LVM of Debian 13 moves the error messages of a JSON report from stderr into the report.
-  return `devices { ${cachedFilter.setting} } report { time_format="%s" } log { report_command_log=0 }`;
+  return `devices { ${deviceFilter(cachedFilter.current, withPartitions(skipped))} } report { time_format="%s" } log { report_command_log=0 }`;
 }
 
 /**
@@ -44,8 +47,22 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   // Run commands that change LVM state in their own process group. Killing such a command midway could leave
   // devices suspended, and any access to those devices would then block forever.
   const options = { timeout, ownProcessGroup: !isReport, waitsWhileWorking: !isReport };
-  const work = async () =>
-    (await runTool(command, ['--config', await configuration(), ...args], options)).stdout;
+  const runWithout = async (skipped: readonly string[]) =>
+    (await runTool(command, ['--config', await configuration(skipped), ...args], options)).stdout;
+  const work = async () => {
+    const luns = readSanDevices();
+    // A disk that the caller names must be scanned, whichever path of its LUN it is.
+    const spare = [...sparePaths(luns)].map(([device, used]) =>
+      args.includes(`/dev/${device}`) ? used : device,
+    );
+    const unreachable = unreachableDevices(luns);
+    return runWithout([...spare, ...unreachable]).catch((error: unknown) => {
+      // The group may be on a LUN whose paths are about to return, so its own commands wait for them.
+      if (unreachable.length > 0 && error instanceof ExecError && groupNotFound.test(error.stderr))
+        return runWithout(spare);
+      throw error;
+    });
+  };
   try {
     if (isReport) return await cachedInOperation([command, ...args].join(' '), work);
     return await work().finally(clearOperationCache);
@@ -54,9 +71,11 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   }
 }
 
+const groupNotFound = /Volume group "([^"]+)" not found/;
+
 function translateError(error: ExecError): unknown {
   const { stderr } = error;
-  const group = /Volume group "([^"]+)" not found/.exec(stderr)?.[1];
+  const group = groupNotFound.exec(stderr)?.[1];
   if (group !== undefined) {
     return new RyokanError(
       'state',

@@ -48,6 +48,7 @@ import { reclaim } from './messages/reclaim.ts';
 import { recovery } from './messages/recovery.ts';
 import { remote } from './messages/remote.ts';
 import { replication } from './messages/replication.ts';
+import { san } from './messages/san.ts';
 import { sdnConfig } from './messages/sdn-config.ts';
 import { sdnIpam } from './messages/sdn-ipam.ts';
 import { sdnNode } from './messages/sdn-node.ts';
@@ -101,6 +102,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...pci,
   ...pveSource,
   ...qemu,
+  ...san,
   ...sshKeys,
   ...storage,
   ...system,

@@ -1,4 +1,5 @@
 /** Handlers for the node's physical disks and for the storages created on them. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   disksMembers,
@@ -30,6 +31,7 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import { isLabNode } from '../../../host/node-settings.ts';
+import { initializeLun, requireLunAt } from '../../../node/san/initialize.ts';
 import type { Services } from '../../../node/services.ts';
 import type { PropertyValues } from '../../../storage/definitions.ts';
 import { createDefinition, removeFromNode } from '../../../storage/definitions.ts';
@@ -224,14 +226,25 @@ function createHandlers(table: HandlerTable, services: Services): void {
     },
   });
 
+  const isLun = (device: string) => device.startsWith('/dev/disk/by-id/');
   table.onTask(disksLvmCreate, {
     async check(params, call) {
       checkNewStorage(params, call);
-      await assertAvailable(params.device);
+      assertOwnsDisks(services);
+      if (isLun(params.device)) requireLunAt(params.device);
+      else await assertAvailable(params.device);
     },
     async run(params, task) {
-      await createVolumeGroup(params.device, params.name, task);
-      await add(params, 'lvm', { vgname: params.name }, task);
+      const { device, name } = params;
+      if (isLun(device))
+        await initializeLun(services, { wwid: requireLunAt(device).wwid, group: name }, task);
+      else await createVolumeGroup(device, name, task);
+      await add(
+        params,
+        'lvm',
+        { vgname: name, ...(isLun(device) ? { shared: true, nodes: undefined } : {}) },
+        task,
+      );
     },
   });
 

@@ -1,4 +1,5 @@
 /** Handlers that scan for shares, targets and pools that a new storage could use. */
+
 import {
   scanCifs,
   scanIndex,
@@ -6,9 +7,11 @@ import {
   scanLvm,
   scanLvmThin,
   scanNfs,
+  scanNvme,
   scanPbs,
   scanZfs,
 } from '@ryokan/api/methods/storage/storage-scan.ts';
+import { nvmeSubsystems } from '../../../storage/san/nvme.ts';
 import {
   cifsShares,
   iscsiTargets,
@@ -31,6 +34,7 @@ export function scanHandlers(table: HandlerTable): void {
     datastores({ server, port, fingerprint }, { username, password }),
   );
   table.on(scanIscsi, ({ portal }) => iscsiTargets(portal));
+  table.on(scanNvme, ({ portal }) => nvmeSubsystems(portal));
   table.on(scanLvm, () => volumeGroups());
   table.on(scanLvmThin, ({ vg }) => thinPools(vg));
   table.on(scanZfs, () => zfsPools());

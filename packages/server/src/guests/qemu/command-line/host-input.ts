@@ -23,6 +23,8 @@ export interface ResolvedVolume {
   /** False if the storage does not support O_DIRECT, in which case the host's page cache is used. */
   readonly directIo?: boolean;
   readonly avoidIoUring?: StorageCapabilities['avoidIoUring'];
+  /** True if I/O errors usually mean that the paths to a SAN are down, so that the VM should wait for them. */
+  readonly pausesOnError?: boolean;
   /** True if the file's size rules out O_DIRECT at present. The page cache is used, even with `aio=native`. */
   readonly isMisaligned?: boolean;
   /** False if the volume is not a SCSI disk and so cannot handle SCSI passthrough (`scsiblock`). */

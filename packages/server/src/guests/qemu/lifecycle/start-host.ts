@@ -15,6 +15,7 @@ import { recreateFile } from '../../../host/files.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
+import { managedPathState } from '../../../storage/san/outage.ts';
 import { isShared } from '../../../storage/storage-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { haGuests } from '../../core/ha-start.ts';
@@ -169,6 +170,9 @@ async function locateVolume(services: GuestServices, drive: DriveValue): Promise
     ...(format === 'luks' ? { keyId: keyId(volume.vmid ?? 0) } : {}),
     ...(capabilities.directIo ? {} : { directIo: false }),
     avoidIoUring: capabilities.avoidIoUring,
+    ...(source.driver === 'host_device' && managedPathState(services, drive.file)
+      ? { pausesOnError: true }
+      : {}),
     ...(isCdrom(drive) ? { readOnly: true } : await layersOf(services, drive.file, format)),
   };
 }

@@ -78,6 +78,8 @@ export interface FailingDisk {
   /** True if QEMU paused the VM, false if it reported the error to the guest. */
   readonly paused: boolean;
   readonly storage?: DiskStorage | undefined;
+  /** Present if the disk is on a SAN whose paths the datacenter manages. */
+  readonly paths?: 'connected' | 'lost' | undefined;
 }
 
 /** The storage of a failing disk. `space` is absent if the storage does not report its usage. */
@@ -94,6 +96,10 @@ export function failingDiskText(disk: FailingDisk): Text {
     return msg(
       'qemu.diskNoSpace',
     )`disk ${name}: no space left${spaceText(storage)}. The guest is paused, and no data was lost. Free up space, and the guest continues automatically`;
+  if (disk.paused && disk.paths === 'lost')
+    return msg(
+      'san.guestPaused',
+    )`disk ${name}: all paths to the SAN are down. The guest is paused, and continues automatically when a path returns`;
   const fails =
     storage && !storage.space
       ? msg(

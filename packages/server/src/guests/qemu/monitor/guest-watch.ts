@@ -11,8 +11,14 @@ import type { QmpClient, QmpEvent } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { hasBitmapsToSave, holdExit, isFleecing, releaseExit } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
-import { failingDiskText, stateText, unresponsiveQemuText } from './guest-warning.ts';
-import { type BlockCounters, BlockErrors, canResumeAfterNoSpace, failingDisks } from './io-errors.ts';
+import { type FailingDisk, failingDiskText, stateText, unresponsiveQemuText } from './guest-warning.ts';
+import {
+  type BlockCounters,
+  BlockErrors,
+  canResumeAfterNoSpace,
+  canResumeAfterPathLoss,
+  failingDisks,
+} from './io-errors.ts';
 
 /** Events that indicate a change of run state or a disk error. */
 const stateEvents: ReadonlySet<string> = new Set([
@@ -34,6 +40,9 @@ export const qmpResponseTimeoutMs = 3_000;
  */
 const noTimeoutMs = 2 ** 31 - 1;
 
+/** An error that has another cause than the paths pauses the VM again at once, which must not become a busy loop. */
+const pathRetryIntervalMs = 10_000;
+
 export class GuestWatch {
   /** The last run state that QEMU reported, such as running, paused, prelaunch or io-error. */
   qmpstatus = '';
@@ -52,6 +61,7 @@ export class GuestWatch {
   private readonly errors: BlockErrors;
   private refreshing: Promise<void> | undefined;
   private refreshAgain = false;
+  private pathRetryAt = 0;
   private poweringOff: Promise<void> | undefined;
 
   /** Subscribes to QMP events. Call `refresh` to fetch the initial state. */
@@ -218,7 +228,7 @@ export class GuestWatch {
     const errors = this.errors.current();
     if (this.qmpstatus !== 'io-error' && errors.size === 0) return stateText(this.qmpstatus);
     const disks = await failingDisks(this.services, this.vmid, this.qmp, errors);
-    if (this.qmpstatus === 'io-error' && canResumeAfterNoSpace(disks)) await this.resumeAfterSpaceFreed();
+    if (this.qmpstatus === 'io-error' && this.shouldResume(disks)) await this.resumeAfterIoError();
     return disks.length === 0 ? undefined : joinTexts(disks.map(failingDiskText), '\n');
   }
 
@@ -237,8 +247,15 @@ export class GuestWatch {
     }
   }
 
-  /** Resumes a VM whose storage has free space again. Does nothing while a task holds the guest lock. */
-  private async resumeAfterSpaceFreed(): Promise<void> {
+  private shouldResume(disks: readonly FailingDisk[]): boolean {
+    if (!canResumeAfterPathLoss(disks)) return canResumeAfterNoSpace(disks);
+    if (performance.now() < this.pathRetryAt) return false;
+    this.pathRetryAt = performance.now() + pathRetryIntervalMs;
+    return true;
+  }
+
+  /** Resumes a VM whose storage works again. Does nothing while a task holds the guest lock. */
+  private async resumeAfterIoError(): Promise<void> {
     const { locks, log } = this.services;
     const { vmid } = this;
     try {
@@ -247,7 +264,7 @@ export class GuestWatch {
         await this.qmp.execute('cont');
       };
       await guestLock({ locks }, 'qemu', vmid, { lockTimeoutMs: 0, allowsBackground: true }, resume);
-      log.info({ vmid }, 'there is room on the storage again: the guest goes on');
+      log.info({ vmid }, 'resumed a guest whose storage works again');
     } catch (error) {
       if (error instanceof RyokanError && error.code === 'locked') return;
       log.warn({ vmid, reason: messageOf(error) }, 'a guest could not be let go on');

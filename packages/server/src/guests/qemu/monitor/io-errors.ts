@@ -1,7 +1,9 @@
 /** Tracks the I/O errors of a running VM's disks and checks whether a full storage has free space again. */
+
 import { Type } from '@ryokan/api/schema/types.ts';
 import { readTextIfPresent, recreateFile } from '../../../host/files.ts';
 import { inspectJson } from '../../../host/records/json-record.ts';
+import { managedPathState } from '../../../storage/san/outage.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
 import { refersToVolume, salvageDrive } from '../drive-value.ts';
@@ -151,8 +153,9 @@ export async function failingDisks(
   return Promise.all(
     [...found].map(async ([key, { operation, reason, noSpace, paused }]) => {
       const volid = volumeOf(key, properties[key]);
-      const storage = volid === undefined ? undefined : await storageOf(services, volid);
-      return { key, operation, reason, noSpace, paused, volid, storage };
+      const paths = volid === undefined ? undefined : managedPathState(services, volid);
+      const storage = volid === undefined || paths === 'lost' ? undefined : await storageOf(services, volid);
+      return { key, operation, reason, noSpace, paused, volid, storage, paths };
     }),
   );
 }
@@ -190,4 +193,10 @@ export function canResumeAfterNoSpace(disks: readonly FailingDisk[]): boolean {
     paused.length > 0 &&
     paused.every(({ noSpace, storage }) => noSpace && storage?.space && hasSpaceToResume(storage.space))
   );
+}
+
+/** Returns true if the VM was paused only by disks on a SAN, and each of them has a path again. */
+export function canResumeAfterPathLoss(disks: readonly FailingDisk[]): boolean {
+  const paused = disks.filter((disk) => disk.paused);
+  return paused.length > 0 && paused.every(({ noSpace, paths }) => !noSpace && paths === 'connected');
 }

@@ -12,12 +12,13 @@ import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
+import { hasProgram } from '../../../host/process/tools.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { interfaceExists } from '../../bridge.ts';
 import { convertedText } from '../conversion.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
-import { hasProgram, type NetworkManager, otherManager } from '../manager.ts';
+import { type NetworkManager, otherManager } from '../manager.ts';
 import { configurationOf, type KernelLink, type KernelRoute } from './configuration.ts';
 
 /** Migration record, stored next to the interfaces file from the first draft on. */

@@ -108,6 +108,7 @@ const mergeRules: Partial<Record<DocumentName, MergeRule>> = {
   },
   poolQuotas: each(catalog.poolQuotas, mergeQuotas),
   usedGuestIds: each(catalog.usedGuestIds, mergeLines),
+  multipath: each(catalog.multipath, mergeSections),
   cpuModels: each(catalog.cpuModels, mergeSections),
   pciMappings: each(catalog.pciMappings, mergeMappings),
   usbMappings: each(catalog.usbMappings, mergeMappings),

@@ -50,11 +50,11 @@ export const storage = {
   'storage.keptUnreadable': '読み取れません',
   'storage.metadataLimit':
     'ストレージ「{0}」のシンプールは、メタデータ領域の {1} % を使用しているため、新しいボリュームを作成できません。次のコマンドで増やしてください: lvextend --poolmetadatasize +1G VG/POOL',
-  'storage.fixedLuns': 'ストレージ「{0}」: iSCSI ターゲットのディスクは、サーバ側で管理します。',
+  'storage.fixedLuns': 'ストレージ「{0}」: SAN のディスクは、サーバ側で管理します。',
   'storage.flatVolumeName': '「{1}」は {0} のボリューム名として正しくありません。',
   'storage.folderLink': '{0} は、シンボリックリンクでストレージの外を指しています。',
   'storage.foreignReferences': '受信したイメージが壊れているか、ほかのファイルを参照しています。',
-  'storage.baseType': 'ストレージ「{0}」のタイプは iscsi ではありません。',
+  'storage.baseType': 'ストレージ「{0}」のタイプは iscsi でも nvmeof でもありません。',
   'storage.foreignContent':
     'タイプ「{0}」のストレージには、コンテンツタイプ「{1}」を保存できません (対応: {2})。',
   'storage.foreignKey':

@@ -113,8 +113,12 @@ function addDriveDevice(guest: CommandLineContext, drive: ConfiguredDrive, args:
 type Properties = Record<string, OptionValue>;
 
 /** Returns the device properties that all disks share. They do not apply to CD-ROM drives. */
-function diskProperties(drive: ConfiguredDrive): Properties {
-  const { cache, werror, rerror } = drive.options;
+function diskProperties(guest: CommandLineContext, drive: ConfiguredDrive): Properties {
+  const { cache = 'none' } = drive.options;
+  // The page cache drops data that it has failed to write back, so QEMU could not repeat such a write.
+  const canRetry = cache !== 'writeback' && cache !== 'unsafe';
+  const policy = canRetry && guest.host.volumes[drive.key]?.pausesOnError ? 'stop' : undefined;
+  const { werror = policy, rerror = policy } = drive.options;
   return {
     'write-cache': !(cache === 'writethrough' || cache === 'directsync'),
     werror,
@@ -152,7 +156,7 @@ function addVirtioDisk(
 ): void {
   const iothread = addIothread(drive, args);
   const place = pciAddressOf(guest, drive.key);
-  args.device('virtio-blk-pci', { ...common, ...place, iothread, ...diskProperties(drive) });
+  args.device('virtio-blk-pci', { ...common, ...place, iothread, ...diskProperties(guest, drive) });
 }
 
 function addScsiDrive(
@@ -189,7 +193,7 @@ function addScsiDrive(
     ...properties,
     // Determines the disk's name under /dev/disk/by-id in the guest.
     device_id: common.drive,
-    ...diskProperties(drive),
+    ...diskProperties(guest, drive),
     vendor: options.vendor,
     product: options.product,
     wwn: options.wwn,
@@ -218,7 +222,7 @@ function addAtaDrive(
   }
   args.device('ide-hd', {
     ...properties,
-    ...diskProperties(drive),
+    ...diskProperties(guest, drive),
     model: decoded(drive, 'model'),
     wwn: options.wwn,
     rotation_rate: options.ssd ? 1 : undefined,

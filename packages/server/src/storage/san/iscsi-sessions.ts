@@ -1,22 +1,17 @@
 /** Keeps this node logged in to an iSCSI target through all of its portals, with open-iscsi. */
+
 import { lookup } from 'node:dns/promises';
-import { stat, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
-import { join } from 'node:path';
-import { ensureDir, readTextIfPresent } from '../../host/files.ts';
+import { readTextIfPresent } from '../../host/files.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import { waitForUdev } from '../tools/udev.ts';
+import { isDue, reachable, splitPortal } from './portals.ts';
 
 const commandTimeoutMs = 30_000;
-const connectTimeoutMs = () => 2000 * storageTimeoutFactor();
 /** Exit codes of iscsiadm(8). */
 const exitCodes = { sessionExists: 15, nothingFound: 21 };
 /** While a session exists, these steps run at most once per interval for all processes of the node. */
 const intervalsMs = { discovery: 60_000, rescan: 10_000 };
-
-/** Appends the default iSCSI port to a portal address that has no port. */
-export const withPort = (portal: string): string => (/:\d+$/.test(portal) ? portal : `${portal}:3260`);
 
 export class IscsiSessions {
   constructor(
@@ -111,15 +106,8 @@ export class IscsiSessions {
     );
   }
 
-  private async isDue(step: keyof typeof intervalsMs): Promise<boolean> {
-    const path = join(this.runFolder, `last-${step}`);
-    const last = (await stat(path).catch(() => undefined))?.mtimeMs ?? 0;
-    if (Math.abs(Date.now() - last) < intervalsMs[step]) return false;
-    // A full system disk must not take the storage offline.
-    await ensureDir(this.runFolder)
-      .then(() => writeFile(path, ''))
-      .catch(() => {});
-    return true;
+  private isDue(step: keyof typeof intervalsMs): Promise<boolean> {
+    return isDue(this.runFolder, step, intervalsMs[step]);
   }
 }
 
@@ -132,30 +120,8 @@ async function iscsiadm(args: readonly string[], ...otherOkCodes: readonly numbe
   ).stdout;
 }
 
-function splitPortal(portal: string): { readonly host: string; readonly port: number } {
-  const colon = portal.lastIndexOf(':');
-  return { host: portal.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(portal.slice(colon + 1)) };
-}
-
 async function addressesOf(portal: string): Promise<string[]> {
   const { host, port } = splitPortal(portal);
   const found = await lookup(host, { all: true }).catch(() => [{ address: host }]);
   return found.map(({ address }) => `${address} ${port}`);
-}
-
-/** Returns the distinct portals that accept a connection. iscsiadm would retry each of the others for minutes. */
-async function reachable(portals: readonly string[]): Promise<string[]> {
-  const probe = (portal: string) =>
-    new Promise<string[]>((resolve) => {
-      const socket = connect({ ...splitPortal(portal), timeout: connectTimeoutMs() });
-      const finish = (result: string[]) => () => {
-        socket.destroy();
-        resolve(result);
-      };
-      socket
-        .on('connect', finish([portal]))
-        .on('timeout', finish([]))
-        .on('error', finish([]));
-    });
-  return (await Promise.all([...new Set(portals)].map(probe))).flat();
 }

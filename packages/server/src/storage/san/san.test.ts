@@ -1,0 +1,160 @@
+/** Uses a fake sysfs with the layout of Linux 6.12. test/lab/san.test.ts uses the real kernel and tools. */
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { testServices } from '../../node/testing/services.ts';
+import { writeConfigFiles } from './apply.ts';
+import { combineReports } from './cluster-status.ts';
+import { readContents } from './contents.ts';
+import { duplicateInitiators, sanPathsCheck } from './health.ts';
+import { sparePaths, unreachableDevices } from './lvm-filter.ts';
+import { createEntry, overridesProblems, readEntries, removeEntry, updateEntry } from './multipath-config.ts';
+import { nvmePortalsOf, parseDiscovery } from './nvme.ts';
+import { readSanDevices } from './topology.ts';
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'ryokan-san-'));
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+function put(folder: string, files: Record<string, string>): void {
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, folder, name)), { recursive: true });
+    writeFileSync(join(root, folder, name), `${text}\n`);
+  }
+}
+
+function addPath(disk: string, host: number, { target = 'iqn.a', state = 'running' } = {}): void {
+  const place = `sys/devices/host${host}/session${host}/target${host}:0:0/${host}:0:0:1`;
+  put(place, { state, wwid: 'naa.6001' });
+  put('sys/class', { [`iscsi_session/session${host}/targetname`]: target, [`block/${disk}/size`]: '2048' });
+  symlinkSync(join(root, place), join(root, 'sys/class/block', disk, 'device'));
+}
+
+test('shows LVM one path of a LUN, and keeps to the path that volumes use', () => {
+  const spare = () => [...sparePaths(readSanDevices(root), root)];
+  addPath('sda', 1);
+  addPath('sdb', 2);
+  addPath('sdc', 3, { target: 'iqn.other-disk-with-the-same-wwid' });
+  expect(spare()).toEqual([['sdb', 'sda']]);
+  put('sys/class/block', { 'sdb/holders/dm-3': '' });
+  expect(spare()).toEqual([['sda', 'sdb']]);
+});
+
+test('hides a multipath device from LVM only while it has no path', () => {
+  addPath('sda', 1, { state: 'blocked' });
+  put('sys/class/block/dm-0', { 'dm/uuid': 'mpath-36001', 'slaves/sda': '' });
+  expect(unreachableDevices(readSanDevices(root))).toEqual(['dm-0', 'sda']);
+  addPath('sdb', 2);
+  expect(unreachableDevices(readSanDevices(root))).toEqual([]);
+});
+
+test('reports a LUN that is absent, lacks a path or has none', async () => {
+  const services = testServices();
+  const text =
+    'nvmeof: base\n\tsubsysnqn nqn.a\n\tportals 192.0.2.1,192.0.2.2\n\nlvm: san\n\tvgname san\n\tbase base:nvme-uuid.1\n';
+  await services.store.commit([], [{ path: 'storage.cfg', text }]);
+  const findings = async () =>
+    (await sanPathsCheck(services, root).run()).map(
+      (found) => `${found.severity} ${found.subject} ${found.text}`,
+    );
+  const connect = (id: number, state: string) =>
+    put(`sys/class/nvme/nvme${id}`, {
+      transport: 'tcp',
+      subsysnqn: 'nqn.a',
+      state,
+      [`nvme1c${id}n1/ana_state`]: 'optimized',
+    });
+  expect(await findings()).toEqual(['danger storage/san This node does not see LUN uuid.1.']);
+  put('sys/class/block/nvme1n1', { wwid: 'uuid.1' });
+  connect(1, 'live');
+  expect(await findings()).toEqual(['warning storage/san LUN uuid.1 has 1 of 2 paths.']);
+  connect(2, 'live');
+  expect(await findings()).toEqual([]);
+  for (const id of [1, 2]) connect(id, 'connecting');
+  expect(await findings()).toEqual(['danger storage/san LUN uuid.1 has no working path.']);
+});
+
+test('combines the worst state of a LUN, silent nodes and duplicate initiator names', async () => {
+  const { luns, nodes } = await combineReports(testServices(), ['a', 'b', 'c'], async (node) => {
+    if (node === 'c') throw new Error('offline');
+    return {
+      'iscsi-initiator-name': 'iqn.same',
+      luns: [{ wwid: '36001', native: 0, state: node === 'a' ? 'degraded' : 'optimal' }],
+    };
+  });
+  expect(luns).toMatchObject([{ state: 'degraded', nodes: { b: { state: 'optimal' } } }]);
+  expect(nodes.c?.state).toBe('no-report');
+  expect(duplicateInitiators(nodes, ['iscsi'])).toMatchObject([{ name: 'iqn.same' }]);
+  expect(duplicateInitiators(nodes, ['nvmeof'])).toEqual([]);
+});
+
+test('creates, changes and removes multipath entries', async () => {
+  const [{ store }, edit] = [testServices(), { author: 'test' }];
+  await createEntry(store, { wwid: '36001', alias: 'one' }, edit);
+  for (const entry of [
+    { wwid: '36001' },
+    { wwid: '36002', alias: 'one' },
+    { wwid: 'one' },
+    { wwid: 'eui.1' },
+  ])
+    await expect(createEntry(store, entry, edit)).rejects.toThrow();
+  await updateEntry(store, { wwid: '36001', 'paths-expected': 4 }, ['alias'], edit);
+  expect(readEntries(store)).toEqual([{ wwid: '36001', 'paths-expected': 4 }]);
+  await expect(removeEntry(store, '36001', { ...edit, digest: 'old' })).rejects.toThrow();
+  await removeEntry(store, '36001', edit);
+  expect(readEntries(store)).toEqual([]);
+});
+
+test.each([
+  'multipaths {\n}',
+  'defaults { a b }',
+  'defaults {\n',
+  '}',
+  'a b',
+  'defaults {\nmultipaths {\n}\n}',
+])('rejects the overrides %j', (text) => expect(overridesProblems(text)).toHaveLength(1));
+
+test("writes its own multipath files, and never an administrator's", async () => {
+  const overrides = 'devices { # array\n device {\n  product "A{2}#"\n }\n}\n';
+  const entries = [{ wwid: '36001', alias: 'one' }];
+  expect(await writeConfigFiles(root, entries, overrides)).toBe(true);
+  expect(await writeConfigFiles(root, entries, overrides)).toBe(false);
+  await writeConfigFiles(root, [], '');
+  put('', { 'ryokan-overrides.conf': 'mine' });
+  await expect(writeConfigFiles(root, entries, '')).rejects.toThrow('not written by Ryokan');
+  expect(readdirSync(root).map((name) => readFileSync(join(root, name), 'utf8'))).toEqual(['mine\n']);
+});
+
+test('recognizes a blank LUN, data without a signature and a VMFS partition', async () => {
+  const [path, disk] = [join(root, 'lun'), Buffer.alloc(8 * 1024 ** 2)];
+  await expect(readContents(path, disk.length)).rejects.toThrow();
+  const contentsWith = (hex: string, offset: number) => {
+    disk.write(hex, offset, 'hex');
+    writeFileSync(path, disk);
+    return readContents(path, disk.length);
+  };
+  expect(await contentsWith('00', 0)).toEqual([]);
+  expect(await contentsWith('01', disk.length - 9)).toEqual(['data']);
+  disk.write('55aa', 510, 'hex');
+  expect(await contentsWith('00000000fb0000000008000000100000', 446)).toEqual(['VMFS', 'dos']);
+});
+
+test('reads NVMe portals in canonical form, and drops announced ones that are invalid', () => {
+  expect(nvmePortalsOf('[2001:DB8:0::1],[2001:db8::1]:4420')).toEqual(['[2001:db8::1]:4420']);
+  const record = { subtype: 'nvme subsystem', trtype: 'tcp', subnqn: 'nqn.a ', trsvcid: '4420 ' };
+  const records = ['192.0.2.1 ', '--help', 'fe80::1'].map((traddr) => ({ ...record, traddr }));
+  expect(parseDiscovery(JSON.stringify({ records }))).toEqual([
+    { subsysnqn: 'nqn.a', portals: '192.0.2.1:4420' },
+  ]);
+});
