@@ -90,7 +90,7 @@ export async function startFileServers(): Promise<void> {
  * Returns a function that swaps this kernel's devices of a volume group for those of a second, simulated node. Each
  * node then keeps the device-mapper tables that it loaded itself, as it would on a SAN.
  */
-export function nodeSwitch(group: 'data' | 'thick'): () => Promise<void> {
+export function nodeSwitch(group: string): () => Promise<void> {
   let parked: { name: string; uuid: string; table: string }[] = [];
   const dmsetup = async (args: readonly string[], input = '') =>
     (await run('dmsetup', ['--noudevsync', ...args], { input })).stdout;

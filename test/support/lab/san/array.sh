@@ -1,0 +1,36 @@
+#!/bin/bash
+# Exports the files /srv/{iscsi,nvmeof}{1,2} through two portals each, with the kernel's targets.
+set -eu
+modprobe -a iscsi_target_mod target_core_file nvmet-tcp
+truncate --size 256M /srv/{iscsi,nvmeof}{1,2}
+# The second LUN has the partition table of a VMware datastore.
+for file in /srv/{iscsi,nvmeof}2; do sgdisk --new=1:0:0 --typecode=1:fb00 "$file"; done
+
+cd /sys/kernel/config
+group=$PWD/target/iscsi/iqn.2003-01.org.example:disks/tpgt_1
+subsystem=$PWD/nvmet/subsystems/nqn.2014-08.org.example:disks
+for n in 1 2; do
+  disk=$PWD/target/core/fileio_0/disk$n
+  mkdir -p "$disk" "$group/lun/lun_$n" "$subsystem/namespaces/$n"
+  # The target follows the size of a block device, but not that of a file.
+  echo "fd_dev_name=$(losetup --find --show /srv/iscsi$n)" >"$disk/control"
+  echo "$n" >"$disk/wwn/vpd_unit_serial"
+  echo 1 >"$disk/enable"
+  ln -s "$disk" "$group/lun/lun_$n/disk"
+  echo -n "/srv/nvmeof$n" >"$subsystem/namespaces/$n/device_path"
+  echo "00000000-0000-4000-8000-00000000000$n" >"$subsystem/namespaces/$n/device_uuid"
+  echo 1 >"$subsystem/namespaces/$n/buffered_io"
+  echo 1 >"$subsystem/namespaces/$n/enable"
+done
+echo 'devices { global_filter = ["r|/dev/loop|"] }' >/etc/lvm/lvmlocal.conf
+
+echo 1 >"$subsystem/attr_allow_any_host"
+for n in 1 2; do
+  mkdir "$group/np/192.0.2.1$n:3260" "nvmet/ports/$n"
+  for pair in trtype=tcp adrfam=ipv4 "traddr=192.0.2.1$n" trsvcid=4420; do
+    echo "${pair#*=}" >"nvmet/ports/$n/addr_${pair%=*}"
+  done
+  ln -s "$subsystem" "nvmet/ports/$n/subsystems/"
+done
+echo 0 | tee "$group"/attrib/{authentication,demo_mode_write_protect}
+echo 1 | tee "$group"/attrib/{generate_node_acls,cache_dynamic_acls} "$group/enable"
