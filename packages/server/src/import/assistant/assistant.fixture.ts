@@ -14,7 +14,7 @@ import { type EnqueueRequest, enqueue } from './requests.ts';
 import { runEntry } from './run.ts';
 import type { DiskReader, GuestDescription, ImportSource, PowerState } from './source.ts';
 
-export const root: Caller = { user: 'root@pam', isRoot: true, can: () => true, authorize() {} };
+export const root = partial<Caller>({ user: 'root@pam', isRoot: true, can: () => true, authorize() {} });
 export const brokenLink = new RyokanError('unavailable', 'connection reset');
 
 export class ImportWorld {
@@ -39,7 +39,10 @@ export class ImportWorld {
     this.services = testServices({
       paths: dataPaths(this.folder),
       storage: this.storage(),
-      locks: { with: (name, work) => (name === 'import-queue' ? this.effect('queue', work) : work()) },
+      locks: {
+        with: <T>(name: string, work: () => Promise<T>) =>
+          name === 'import-queue' ? this.effect('queue', work) : work(),
+      },
       tasks: {
         get: (upid: string) => this.tasks.get(upid) as TaskRow | undefined,
         stop: async () => {},

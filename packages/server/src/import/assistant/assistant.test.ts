@@ -314,7 +314,7 @@ describe('the plan', () => {
       const authorize = (path: string) => {
         if (!can(path)) throw forbidden(path, []);
       };
-      const { ready } = await plan(targets, { user: 'a@pve', isRoot: false, can, authorize });
+      const { ready } = await plan(targets, { ...root, user: 'a@pve', isRoot: false, can, authorize });
       expect(ready, denied).toBe(denied === '/unrelated' ? 1 : 0);
     }
   });

@@ -37,7 +37,7 @@ export const assistant = {
   'assistant.firewallOff':
     'データセンターのファイアウォールを有効にするまで、ゲストのルールは適用されません。',
   'assistant.noSpace': 'インポートにはストレージ「{1}」に最大 {0} が必要ですが、空き容量は {2} です。',
-  'assistant.interrupted': 'インポートを中断しました。',
+  'assistant.interrupted': 'インポートは一時停止または切り戻しにより終了しました。',
   'assistant.otherGuest':
     'インポート元のゲスト「{0}」は「{1}」ではなくなっているため、操作しません。名前を変更した場合は元の名前に戻してください。',
   'assistant.viewKept':
