@@ -93,7 +93,6 @@ const texts: Readonly<Record<string, Key>> = {
   imgdel: 'task.imgdel',
   imgcopy: 'task.imgcopy',
   imgreclaim: 'task.imgreclaim',
-  guestimport: 'task.guestimport',
   guestadopt: 'task.guestadopt',
   imgrecover: 'task.imgrecover',
   imgexport: 'task.imgexport',

@@ -124,7 +124,6 @@ export const frame = {
   'task.cephdestroymds': 'Ceph metadata server {{id}} – Destroy',
   'task.diskinit': '{{id}} – Initialize disk',
   'task.imgreclaim': '{{id}} – Reclaim space',
-  'task.guestimport': 'Import guest ({{id}})',
   'task.guestadopt': 'Adopt guests',
   'task.imgrecover': '{{id}} – Add set-aside volume',
   'task.lvmcreate': '{{id}} – Create volume group',

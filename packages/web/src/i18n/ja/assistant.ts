@@ -100,7 +100,7 @@ export const assistant = {
   'importQueue.resumeBody': '順番が来ると処理を続行します。',
   'importQueue.resumeCutover': '元のゲストが実行中の場合は、シャットダウンして最初からコピーします。',
   'importQueue.revert': '切り戻し',
-  'importQueue.revertTitle': '「{{name}}」のインポートを切り戻しますか?',
+  'importQueue.revertTitle': '「{{name}}」の切り戻しを実行しますか?',
   'importQueue.revertWarning': '切り替え後に書き込まれたデータはこちらに残り、元のゲストには反映されません。',
   'importQueue.revertBody':
     'インポートしたゲストを停止してロックします。途中までのコピーは削除します。その後、アシスタントがシャットダウンした元のゲストを起動します。',

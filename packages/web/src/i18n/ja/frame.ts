@@ -124,7 +124,6 @@ export const frame = {
   'task.cephdestroymds': 'Ceph メタデータサーバ {{id}} – 削除',
   'task.diskinit': '{{id}} – ディスクの初期化',
   'task.imgreclaim': '{{id}} – 容量の解放',
-  'task.guestimport': 'ゲストのインポート ({{id}})',
   'task.guestadopt': 'ゲストの引き継ぎ',
   'task.imgrecover': '{{id}} – 退避済みボリュームの追加',
   'task.lvmcreate': '{{id}} – ボリュームグループの作成',
