@@ -123,8 +123,9 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
 
   test('reads the snapshot of a linked clone, and changes the version after a write', async () => {
     const path = image('clone.qcow2');
+    const snapshot = 'before';
     await run('qemu-img', ['create', '-f', 'qcow2', '-F', 'raw', '-b', '../100/disk.raw', path]);
-    await run('qemu-img', ['snapshot', '-c', 'before', path]);
+    await run('qemu-img', ['snapshot', '-c', snapshot, path]);
     const version = async () => {
       const disk = await reader.openDisk(volume('clone.qcow2'), '');
       await disk.close();
@@ -134,7 +135,7 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
     expect(await version()).toBe(first);
     await run('qemu-io', ['-c', 'write -z 0 1M', path]);
     expect(await version()).not.toBe(first);
-    expect(await hashFrom(await reader.openDisk({ ...volume('clone.qcow2'), snapshot: 'before' }, ''))).toBe(
+    expect(await hashFrom(await reader.openDisk({ ...volume('clone.qcow2'), snapshot }, ''))).toBe(
       sha256(content),
     );
   });
