@@ -119,7 +119,7 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
     await control?.disableAutostart(id);
     expect(await control?.readAutostart(id)).toEqual({ ...autostart, startAction: 'none' });
     await control?.shutDown(id);
-    await waitFor(async () => (await source.powerState(id)) === 'off', { what: 'the shutdown' });
+    await waitFor(async () => (await source.powerState(id)) === 'off', { timeout: 60, what: 'the shutdown' });
     await control?.shutDown(id);
     await control?.restoreAutostart(id, autostart);
     await control?.start(id);
@@ -216,6 +216,51 @@ describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, ()
       });
       terminal.close();
       await admin.run('POST', `${guest}/status/stop`);
+    },
+  );
+
+  test.each([
+    [410, 'esx', 12],
+    [411, 'folder', 2],
+  ] as const)(
+    'creates VM %i in a cutover from the source %s, with %i disks in order',
+    async (vmid, source, count) => {
+      const disks = Array.from({ length: count }, (_, index) => join(work, `${index}.raw`));
+      for (const disk of disks) await writeFile(disk, Buffer.alloc(content.length + 512, disk));
+      const vmx = { firmware: 'efi', 'vtpm.present': 'TRUE', 'ethernet0.present': 'FALSE' };
+      const vm = await vcsim.addVm({ name: source, disks, vmx, running: source === 'esx' });
+      const assistant = `${node.path}/import-assistant`;
+      if (source === 'folder')
+        await admin.call('PUT', `${assistant}/sources/folder`, {
+          type: 'vmx',
+          path: vcsim.folders.LocalDS_0,
+        });
+      const guest = source === 'esx' ? vm.id : 'folder/folder.vmx';
+      const options = {
+        storage: 'local',
+        'vmid-map': `${guest}=${vmid}`,
+        start: 0,
+        'source-is-off': Number(source === 'folder'),
+      };
+      await admin.call('POST', `${assistant}/queue`, { action: 'cutover', source, guest, ...options });
+      const finished = async () =>
+        (await admin.get<{ vmid: number; state: string; problem?: string }[]>(`${assistant}/queue`)).find(
+          (entry) => entry.vmid === vmid && ['done', 'failed'].includes(entry.state),
+        );
+      const { state, problem } = await waitFor(finished, { timeout: 300, every: 500, what: 'the cutover' });
+      expect(state, problem).toBe('done');
+      expect(await vm.powerState()).toBe('poweredOff');
+      const config = await admin.get<Record<string, string>>(`${node.path}/qemu/${vmid}/config`);
+      expect(config).toMatchObject({
+        efidisk0: expect.stringMatching(/^local:/),
+        tpmstate0: expect.stringMatching(/^local:/),
+        smbios1: expect.stringContaining('564d0102'),
+      });
+      for (const [index, disk] of disks.entries()) {
+        const volume =
+          /^local:([^,]+)/.exec(config[index < 6 ? `sata${index}` : `scsi${index - 6}`] ?? '')?.[1] ?? '';
+        await run('qemu-img', ['compare', '-f', 'raw', disk, join(node.dataDir, 'storage/images', volume)]);
+      }
     },
   );
 

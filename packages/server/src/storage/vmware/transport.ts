@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { retryWhile } from '../../util/wait-until.ts';
 import { CertificateError, hostOf, TlsAgent, type TlsServer } from '../datastore/tls-agent.ts';
@@ -84,7 +84,7 @@ export class Transport {
       cause instanceof CertificateError ? 'failed' : 'unavailable',
       msg(
         'vmware.connection',
-      )`The connection to the VMware server '${this.target.server}' failed: ${messageOf(cause)}`,
+      )`The connection to the VMware server '${this.target.server}' failed: ${textOf(cause)}`,
       { cause },
     );
   }
