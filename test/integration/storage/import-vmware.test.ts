@@ -199,7 +199,7 @@ describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, ()
       await node.cli('qm', 'import', String(vmid), volid, '--storage', 'local');
       const guest = `${node.path}/qemu/${vmid}`;
       const config = await admin.get<Record<string, string>>(`${guest}/config`);
-      expect(config.description).toContain(name);
+      expect(config['display-name']).toBe(name);
       const volume = /^local:([^,]+)/.exec(config.scsi0 ?? config.sata0 ?? '')?.[1] ?? '';
       await run('qemu-img', [
         'compare',

@@ -78,6 +78,7 @@ func main() {
 	for _, entity := range objects.All("Datastore") {
 		folders[entity.(*simulator.Datastore).Name] = entity.(*simulator.Datastore).Summary.Url
 	}
+	service.ServeMux = http.NewServeMux()
 	service.ServeMux.HandleFunc("GET /folder/", func(w http.ResponseWriter, r *http.Request) {
 		file := filepath.Join(folders[r.URL.Query().Get("dsName")], strings.TrimPrefix(r.URL.Path, "/folder/"))
 		_, noSession := r.Cookie(soap.SessionCookieName)

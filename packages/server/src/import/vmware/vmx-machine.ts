@@ -36,7 +36,11 @@ export function recognizeVmx(
     if (value && /^usb.*\.autoconnect\.device\d$/.test(key))
       warnings.add('device-not-imported', 'USB', value);
   const { drives, config } = attachDrives(vmx, efi, String(machine.config.ostype), warnings);
-  // A VM name is a host name, so a Japanese name survives only in the notes.
+  // A VM name is a host name, which cannot be Japanese. The display name is limited in length, so the notes get it too.
+  const displayName = name
+    ?.slice(0, 64)
+    .replace(/[\p{C}\p{Z}]/gu, ' ')
+    .trim();
   const description = [name === machine.config.name ? '' : name, vmx.get('annotation')]
     .filter(Boolean)
     .join('\n\n')
@@ -49,6 +53,7 @@ export function recognizeVmx(
     config: {
       ...machine.config,
       ...config,
+      ...(displayName && name !== machine.config.name ? { 'display-name': displayName } : {}),
       ...(description ? { description } : {}),
       ...(uuid ? { smbios1: `uuid=${uuid}` } : {}),
     },

@@ -60,6 +60,7 @@ test('maps the firmware, identity and network of a Windows VM', async () => {
   const { config, nics, notes, blockers } = await described(windows, scsiDisks(1));
   expect(config).toMatchObject({
     name: 'file-server',
+    'display-name': 'file server',
     ostype: 'win11',
     cores: '4',
     sockets: '2',
