@@ -52,7 +52,12 @@ export function importedVmid({ store }: GuestServices, { identity, vmid }: Entry
 export async function ensureClaim(job: Job): Promise<void> {
   const { services, entry, task, targets } = job;
   if (readClaim(services, entry)) return;
-  const text = serializeConfigFile(newConfigFile({ lock: 'create', description: markerOf(entry) }));
+  // Without these options, a quota would charge their defaults.
+  const { config } = await job.describe();
+  const size = Object.entries(config).filter(([key]) => ['memory', 'sockets', 'cores'].includes(key));
+  const text = serializeConfigFile(
+    newConfigFile({ ...Object.fromEntries(size), lock: 'create', description: markerOf(entry) }),
+  );
   const claim = async (vmid: number) => {
     await job.save({ vmid, disks: {} });
     const { store, settings } = services;
