@@ -1,33 +1,284 @@
-/** Runs in the node of test/lab/san.test.ts, where the volume groups `iscsi` and `nvmeof` are on the array. */
-import { describe, expect, it } from 'vitest';
-import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { testServices } from '../../../packages/server/src/node/testing/services.ts';
+/**
+ * Runs in the node of test/lab/san.test.ts. The tests build on each other. Each protocol gets a storage and a volume
+ * group of its own name.
+ */
+import { constants } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { GuestWatch } from '../../../packages/server/src/guests/qemu/monitor/guest-watch.ts';
+import { connectQmp } from '../../../packages/server/src/guests/qemu/qmp/client.ts';
+import {
+  assertCanDisconnect,
+  listControllers,
+  listIscsiTargets,
+} from '../../../packages/server/src/node/san/connections.ts';
+import { growStorage } from '../../../packages/server/src/node/san/grow.ts';
+import { probe } from '../../../packages/server/src/node/san/probe.ts';
+import { rescan } from '../../../packages/server/src/node/san/rescan.ts';
+import { setUpSan } from '../../../packages/server/src/node/san/setup.ts';
+import { createDefinition, updateDefinition } from '../../../packages/server/src/storage/definitions.ts';
+import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
+import { applyMultipath } from '../../../packages/server/src/storage/san/apply.ts';
+import { sanPathsCheck } from '../../../packages/server/src/storage/san/health.ts';
+import { updateEntry } from '../../../packages/server/src/storage/san/multipath-config.ts';
 import { assertNoQueuedWrites } from '../../../packages/server/src/storage/san/outage.ts';
+import { readReport } from '../../../packages/server/src/storage/san/report.ts';
+import { volumeGroups } from '../../../packages/server/src/storage/scan.ts';
 import { twoNodeChecks } from '../../../packages/server/src/storage/testing/conformance-two-nodes.ts';
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { retryWhile } from '../../../packages/server/src/util/wait-until.ts';
+import { sleep } from '../../support/node/wait.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 import { nodeSwitch } from './backends.ts';
+import { client, context, onArray, openStore, services, sh, storage, store, task } from './san-node.ts';
 
-for (const group of ['iscsi', 'nvmeof']) {
-  const config = { storage: group, type: 'lvm', properties: { vgname: group, shared: '1' } };
-  const createDriver = () => createLvmDriver(config, minimalDriverHost('/run/san-test'));
-  const removeVolumes = async () => {
-    await nodeSwitch(group)();
-    await run('lvremove', ['--force', group]);
-  };
-  driverConformance(group, async () => storageSubject(createDriver, removeVolumes, nodeSwitch(group)), [
-    twoNodeChecks,
-  ]);
+const { node } = context;
+const protocols = ['iscsi', 'nvmeof'] as const;
+const wwids = {
+  iscsi: (lun: number) => `36001405${lun}`.padEnd(33, '0'),
+  nvmeof: (lun: number) => `uuid.00000000-0000-4000-8000-00000000000${lun}`,
+};
+const portals = { iscsi: '192.0.2.11', nvmeof: '192.0.2.11,192.0.2.12' };
+const disk = 'vm-200-disk-0';
 
-  describe(group, () => {
-    const handOver = async () => {
-      const services = testServices();
-      await services.store.commit([], [{ path: 'storage.cfg', text: `lvm: san\n\tvgname ${group}\n` }]);
-      await assertNoQueuedWrites(services, [{ volid: 'san:vm-200-disk-0' }]);
-    };
-    it('keeps a guest whose writes are queued', () =>
-      expect(handOver()).rejects.toThrow('may still hold writes'));
-    it('releases a guest whose writes have ended', handOver);
+const eventually = (check: () => Promise<unknown>) =>
+  retryWhile(() => true, check, { timeoutMs: 180_000, intervalMs: 2000 });
+const forBoth = (script: string) => `for p in ${protocols.join(' ')}; do\n${script}\ndone`;
+const setUp = (transport: (typeof protocols)[number], lun: number, options = {}) =>
+  setUpSan(
+    services,
+    {
+      node,
+      storage: transport,
+      transport,
+      portal: portals[transport],
+      wwid: wwids[transport](lun),
+      ...options,
+    },
+    client,
+    task,
+  );
+
+/** Drops the packets to these portals, and restores the others. */
+const cut = (...hosts: number[]) =>
+  onArray(
+    `nft 'destroy table ip cut; table ip cut { chain input { type filter hook input priority 0; ${hosts.map((host) => `ip daddr 192.0.2.${host} drop;`).join(' ')} }; }'`,
+  );
+
+const waitForState = (state: string) =>
+  eventually(async () => {
+    const used = (await readReport(services)).luns.filter((lun) => lun['used-by-storage']);
+    expect(used.map((lun) => lun.state)).toEqual([state, state]);
   });
+
+async function setTimeouts(retry: string, seconds: number): Promise<void> {
+  await updateEntry(store, { wwid: wwids.iscsi(2), 'no-path-retry': retry }, [], context);
+  await updateDefinition(context, 'nvmeof-base', { values: { 'fast-io-fail-tmo': seconds }, remove: [] });
+  await applyMultipath(services);
 }
+
+/** Runs a command on the array for each disk. As the first volume of its group, it starts at 1 MiB. */
+const onBackingStores = (command: string) =>
+  onArray(`for disk in /dev/loop1 /srv/nvmeof2; do ${command}; done`);
+const readDisks = () => onBackingStores('dd if=$disk bs=1 skip=1M count=3 status=none');
+
+/** Cuts all paths and kills a guest that has written "ooo". Its new instance then writes "new" on the array. */
+async function queueWrites(): Promise<void> {
+  await waitForState('optimal');
+  await sh(
+    forBoth(`mkdir -p /sys/fs/cgroup/200; rm -f /run/$p.{in,out}; mkfifo /run/$p.in
+    qemu-io -f raw --nocache --aio=native /dev/$p/${disk} <>/run/$p.in &>/run/$p.out &
+    echo $! >/sys/fs/cgroup/200/cgroup.procs
+    until grep -qs 'qemu-io>' /run/$p.out; do kill -0 $!; sleep 1; done`),
+  );
+  await cut(11, 12);
+  await waitForState('failed');
+  await sh(forBoth("echo 'write -P 111 0 4k' >/run/$p.in"));
+  await eventually(() =>
+    sh(forBoth(`grep ' 1$' /sys/block/$(basename $(realpath /dev/$p/${disk}))/inflight`)),
+  );
+  await sh('echo 1 >/sys/fs/cgroup/200/cgroup.kill');
+  await onBackingStores('printf new | dd of=$disk bs=1 seek=1M conv=notrunc,fsync');
+}
+
+beforeAll(openStore);
+
+describe('setup:', () => {
+  it('keeps the initiator names that were set before the packages were installed', async () => {
+    expect(await readReport(services)).toMatchObject({
+      'iscsi-initiator-name': 'iqn.2003-01.org.example:node',
+      'nvme-host-nqn': 'nqn.2014-08.org.example:node',
+    });
+  });
+
+  it('recognizes VMFS, refuses it without a confirmation and leaves no connection behind', async () => {
+    const { luns = [] } = await probe(services, { node, portal: portals.nvmeof, transport: 'nvmeof' });
+    expect(luns.map(({ usage, detail }) => detail ?? usage).sort()).toEqual(['VMFS, gpt, PMBR', 'unused']);
+    await expect(setUp('iscsi', 2)).rejects.toThrow('VMware datastore');
+    expect([...listIscsiTargets(services), ...listControllers(services)]).toEqual([]);
+  });
+
+  it('erases a confirmed LUN and adds shared LVM on it', async () => {
+    await sh("echo '# of the administrator' >/etc/multipath.conf");
+    for (const protocol of protocols) {
+      await setUp(protocol, 2, { erase: wwids[protocol](2) });
+      await storage.allocate(protocol, { vmid: 200, format: 'raw', size: 8 * 1024 ** 2 });
+    }
+    await waitForState('optimal');
+    expect(listIscsiTargets(services)).toMatchObject([{ state: 'logged-in' }, { state: 'logged-in' }]);
+    expect(listControllers(services)).toMatchObject([{ namespaces: 2 }, { namespaces: 2 }]);
+    expect(await sh('cat /etc/multipath.conf')).toBe('# of the administrator');
+  });
+
+  it('finds a volume group on a LUN with two paths and no multipath device', async () => {
+    await ensureVolumeGroupOnLun(storage, `iscsi-base:0.0.1.scsi-${wwids.iscsi(1)}`, 'plain');
+    await expect(sh('vgs plain')).rejects.toThrow('not found');
+    await createDefinition(context, 'lvm', 'plain', { vgname: 'plain' });
+  });
+
+  it('extends the storages after their LUNs have grown', async () => {
+    await onArray(`truncate --size 512M /srv/{iscsi,nvmeof}2; losetup --set-capacity /dev/loop1
+      echo 1 | tee /sys/kernel/config/nvmet/subsystems/*/namespaces/2/revalidate_size`);
+    for (const protocol of protocols) await growStorage(services, protocol, client, task);
+    expect(await sh('vgs --noheadings --options vg_size iscsi nvmeof')).toMatch(/^508.00m\s+508.00m$/);
+  });
+});
+
+describe('outage:', () => {
+  it('loses no write while each path is cut in turn, and reports the lost path', async () => {
+    const flags = constants.O_WRONLY | constants.O_SYNC;
+    const files = await Promise.all(protocols.map((group) => open(`/dev/${group}/${disk}`, flags)));
+    let [written, isWriting] = ['', true];
+    const writer = (async () => {
+      for (; isWriting; await sleep(500)) {
+        const block = `${written.length}\n`.padStart(4096, '.');
+        await Promise.all(files.map((file) => file.write(block, written.length)));
+        written += block;
+      }
+    })();
+    for (const host of [11, 12]) {
+      await cut(host);
+      await waitForState('degraded');
+      const before = written.length;
+      await eventually(async () => expect(written.length).toBeGreaterThan(before + 4096));
+      expect(JSON.stringify(await sanPathsCheck(services).run())).toContain('has 1 of 2 paths');
+      const controller = listControllers(services).find(({ state }) => state === 'live')?.controller ?? '';
+      await expect(assertCanDisconnect({ node, controller })).rejects.toThrow('no other working path');
+      await cut();
+      await waitForState('optimal');
+    }
+    isWriting = false;
+    await writer;
+    for (const file of files) await file.close();
+    const stored = await onBackingStores(
+      `dd if=$disk bs=4096 skip=256 count=${written.length / 4096} status=none`,
+    );
+    expect(stored === written + written).toBe(true);
+  });
+
+  it('pauses a VM while all paths are down, and continues it afterwards', async () => {
+    // Writes itself to the second sector of both disks with the BIOS, and halts.
+    const write = (drive: string) => `b80103bb007cb90200ba${drive}00cd13`;
+    const bootSector = `${`31c08ec0${write('80')}${write('81')}faf4`.padEnd(1020, '0')}55aa`;
+    const text = protocols.map((group, index) => `virtio${index}: ${group}:${disk}\n`).join('');
+    await store.commit([], [{ path: `nodes/${node}/qemu-server/200.conf`, text }]);
+    await setTimeouts('fail', 1);
+    const drives = protocols.flatMap((group, index) => [
+      `-blockdev host_device,node-name=drive-virtio${index},filename=/dev/${group}/${disk},cache.direct=on,aio=native`,
+      `-device virtio-blk-pci,id=virtio${index},drive=drive-virtio${index},werror=stop,rerror=stop`,
+    ]);
+    await sh(`echo ${bootSector} | busybox xxd -r -p | dd of=/dev/iscsi/${disk} conv=fsync
+      qemu-system-x86_64 -nodefaults -display none -m 16 -S -daemonize -qmp unix:/run/qmp,server=on,wait=off ${drives.join(' ')}`);
+    const qmp = await connectQmp('/run/qmp', { timeout: 120_000 });
+    const watch = new GuestWatch(services, 200, qmp, () => {});
+    try {
+      await cut(11, 12);
+      await qmp.execute('cont');
+      await waitForState('failed');
+      await eventually(async () => {
+        await watch.refresh();
+        expect(`${watch.qmpstatus} ${watch.warning}`).toMatch(/^io-error .*continues automatically/);
+      });
+      await cut();
+      await eventually(async () => {
+        await watch.refresh();
+        const stored = await onBackingStores('od -An -v -tx1 -j 1049088 -N 512 $disk');
+        expect([watch.qmpstatus, stored.replace(/\s/g, '')]).toEqual(['running', bootSector.repeat(2)]);
+      });
+    } finally {
+      await qmp.execute('quit').catch(() => {});
+      await cut();
+    }
+  });
+
+  it('stays responsive and keeps a killed guest while its writes are queued', async () => {
+    const handOver = (group: string) => assertNoQueuedWrites(services, [{ volid: `${group}:${disk}` }]);
+    await sh(
+      'vgs local || { truncate --size 64M /srv/local; vgcreate local $(losetup --find --show /srv/local); }',
+    );
+    await setTimeouts('queue', -1);
+    await queueWrites();
+    try {
+      const refusals = protocols.map((group) =>
+        expect(handOver(group)).rejects.toThrow('may still hold writes'),
+      );
+      expect(await volumeGroups()).toEqual([{ vg: 'local' }]);
+      await Promise.all(refusals);
+      expect(await sh('cat /sys/fs/cgroup/200/cgroup.events')).toContain('populated 1');
+      expect(await readDisks()).toBe('newnew');
+    } finally {
+      await cut();
+    }
+    for (const group of protocols) await eventually(() => handOver(group));
+    await eventually(async () => expect(await readDisks()).toBe('oooooo'));
+  });
+
+  it('queues the writes of a guest under HA', async () => {
+    const query = (request: string) =>
+      sh(
+        `perl -e 'socket(S, 1, 1, 0) && connect(S, pack("S Z*", 1, "/run/guard")) or die; syswrite(S, "${request}\\n"); print <S>'`,
+      );
+    // The test plays the heartbeat process. `!` is the method `reset`.
+    await sh(`modprobe softdog; mkfifo /run/heartbeat; sync
+      /checkout/dist/ryokan-guard serve /run/guard /dev/watchdog 600000 15 /sys/fs/cgroup -- sh -c 'cat 3<&0 <> /run/heartbeat' &>/run/guard.log &`);
+    await eventually(() => query('guests 200!'));
+    await sh('echo sent $(cut -d. -f1 /proc/uptime)000000000 >/run/heartbeat');
+    await eventually(async () => expect(await query('status')).toContain('"alive"'));
+    await queueWrites();
+  });
+});
+
+describe('reset:', () => {
+  it('reconnects, and has discarded the queued writes', async () => {
+    await cut();
+    for (const group of protocols) await eventually(() => storage.path(`${group}:${disk}`));
+    await waitForState('optimal');
+    expect(await sh(forBoth(`head --bytes 3 /dev/$p/${disk}`))).toBe('newnew');
+  });
+
+  it('creates a multipath device for every LUN with managed-multipath', async () => {
+    await updateDefinition(context, 'iscsi-base', { values: { 'managed-multipath': true }, remove: [] });
+    const volid = `iscsi-base:0.0.1.dm-uuid-mpath-${wwids.iscsi(1)}`;
+    expect((await storage.list('iscsi-base')).map((volume) => volume.volid)).toContain(volid);
+    await rescan(services, task);
+    expect(await sh(`pvs ${await storage.path(volid)}`)).toContain('plain');
+  });
+});
+
+describe('conformance:', () => {
+  beforeAll(async () => {
+    // The suite simulates the second node by swapping device nodes, with which udev would interfere.
+    await sh(
+      'lvremove --force iscsi nvmeof; systemctl stop systemd-udevd-{control,kernel}.socket systemd-udevd; rm -f /run/udev/control',
+    );
+    process.env.DM_DISABLE_UDEV = '1';
+  });
+  for (const group of protocols) {
+    const config = { storage: group, type: 'lvm', properties: { vgname: group, shared: '1' } };
+    const createDriver = () => createLvmDriver(config, minimalDriverHost('/run/san-test'));
+    driverConformance(group, async () => storageSubject(createDriver, nodeSwitch(group), nodeSwitch(group)), [
+      twoNodeChecks,
+    ]);
+  }
+});

@@ -34,3 +34,6 @@ for n in 1 2; do
 done
 echo 0 | tee "$group"/attrib/{authentication,demo_mode_write_protect}
 echo 1 | tee "$group"/attrib/{generate_node_acls,cache_dynamic_acls} "$group/enable"
+
+# The tests in the node control the array through this shell. Only the two machines are on the cable.
+busybox nc -ll -p 23 -e /usr/bin/env --default-signal bash &>/dev/null &

@@ -87,7 +87,8 @@ export class SanMachine {
       udevadm settle
       for host in ${hosts[this.name].join(' ')}; do ip address replace 192.0.2.$host/24 dev ens10; done
       ip link set ens10 up
-      printf '127.0.0.1 localhost\\n192.0.2.1 array\\n192.0.2.2 node\\n' >/etc/hosts
+      # The journal would take a fifth of the emulated CPU.
+      systemctl stop systemd-journald{.socket,-dev-log.socket,.service}
       # Each context switch empties the emulator's caches.
       echo 30000000 >/sys/kernel/debug/sched/base_slice_ns
       mount --mkdir -t 9p -o trans=virtio,msize=512000,cache=loose,ro checkout /checkout`);
@@ -95,18 +96,14 @@ export class SanMachine {
   }
 
   /** Runs a shell script that stops at the first error. Returns its output, and appends it to `commands.log`. */
-  async sh(script: string): Promise<string> {
+  async sh(script: string, timeoutSeconds = 1800): Promise<string> {
     const log = (text: unknown) =>
       appendFileSync(
         join(this.folder, 'commands.log'),
         `${new Date().toISOString().slice(11, 19)} ${text}\n`,
       );
     log(`${this.name}# ${script}`);
-    const output = runInGuest(
-      this.file('qga'),
-      `set -e; export HOME=/root PATH=$PATH:/checkout/dist:/checkout/dist/bin\n${script}`,
-      1200,
-    );
+    const output = runInGuest(this.file('qga'), `set -e; export HOME=/root\n${script}`, timeoutSeconds, 3000);
     await output.then(log, log);
     return output;
   }

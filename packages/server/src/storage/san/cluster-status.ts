@@ -10,7 +10,6 @@ import {
 import { withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
-import type { CallServices } from '../../cluster/rpc/node-calls.ts';
 import type { SanContext } from './configured.ts';
 import { readEntries } from './multipath-config.ts';
 import { readReport } from './report.ts';
@@ -20,7 +19,7 @@ export type SanStatus = ResultOf<typeof clusterSanStatus>;
 export const nodeNamesOf = ({ store, settings }: SanContext): string[] =>
   Object.keys(readMembers(store)?.nodes ?? { [settings.node]: true }).sort();
 
-export function readClusterStatus(services: SanContext & CallServices): Promise<SanStatus> {
+export function readClusterStatus(services: SanContext): Promise<SanStatus> {
   const client = clusterClient(services, { signal: AbortSignal.timeout(10_000) });
   return combineReports(services, nodeNamesOf(services), (node) =>
     node === services.settings.node ? readReport(services) : client.getOnce(node, sanReport, { node }),

@@ -16,7 +16,7 @@ import { readInitiator } from './initiator.ts';
 import { entriesOfNode } from './multipath-config.ts';
 import { type CheckedPath, readCheckedPaths } from './multipathd.ts';
 import { nvmePortalsOf } from './nvme.ts';
-import { displayNameOf, readSanDevices, type SanDevice } from './topology.ts';
+import { displayNameOf, hasUsablePath, readSanDevices, type SanDevice } from './topology.ts';
 
 type LunHealth = SanReport['luns'][number];
 
@@ -53,25 +53,27 @@ function assess(
   const provider = providerOf(storages, lun);
   const entry = entriesOfNode(context.store, context.settings.node).find((other) => other.wwid === wwid);
   const isMap = lun.multipath === 'map';
-  const pathList = paths.map(({ device, isUsable, anaState, portal }): SanLun['path-list'][number] => {
-    const check = checked?.get(device);
-    return {
-      device,
-      state: isUsable && (!isMap || !checked || check?.isUsable) ? 'active' : 'failed',
-      'checker-state': check?.checker,
-      'ana-state': anaState,
-      'host-wwpn': check?.hostWwpn,
-      'target-wwpn': check?.targetWwpn,
-      address: portal,
-    };
-  });
+  const pathList = paths.map(
+    ({ device, isUsable, isStandby, anaState, portal }): SanLun['path-list'][number] => {
+      const check = checked?.get(device);
+      return {
+        device,
+        state: (isUsable || isStandby) && (!isMap || !checked || check?.isUsable) ? 'active' : 'failed',
+        'checker-state': check?.checker,
+        'ana-state': anaState,
+        'host-wwpn': check?.hostWwpn,
+        'target-wwpn': check?.targetWwpn,
+        address: portal,
+      };
+    },
+  );
   if (isMap) mostPaths.set(wwid, Math.max(paths.length, mostPaths.get(wwid) ?? 0));
   const expected =
     entry?.['paths-expected'] ?? (nvmePortalsOf(provider?.properties.portals).length || mostPaths.get(wwid));
   const active = pathList.filter(({ state }) => state === 'active').length;
   const multipath = multipathKind(lun, wantedWwids(context, [lun]).includes(wwid), entry !== undefined);
   const stateOf = (): LunHealth['state'] => {
-    if (active === 0) return 'failed';
+    if (active === 0 || !hasUsablePath(lun)) return 'failed';
     if (multipath === 'pending') return 'missing';
     if (active < Math.max(paths.length, expected ?? 0)) return 'degraded';
     return isMap && !checked ? 'unknown' : 'optimal';

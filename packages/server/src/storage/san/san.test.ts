@@ -81,6 +81,8 @@ test('reports a LUN that is absent, lacks a path or has none', async () => {
   expect(await findings()).toEqual(['warning storage/san LUN uuid.1 has 1 of 2 paths.']);
   connect(2, 'live');
   expect(await findings()).toEqual([]);
+  put('sys/class/nvme/nvme2', { 'nvme1c2n1/ana_state': 'inaccessible' });
+  expect(await findings()).toEqual([]);
   for (const id of [1, 2]) connect(id, 'connecting');
   expect(await findings()).toEqual(['danger storage/san LUN uuid.1 has no working path.']);
 });

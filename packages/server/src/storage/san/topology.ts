@@ -20,6 +20,8 @@ export interface LunPath {
   /** SCSI channel, target ID and LUN, such as `0.0.1`, or the ID of an NVMe namespace. */
   readonly unit: string;
   readonly anaState?: string | undefined;
+  /** True for a working connection to the passive controller of an NVMe array. */
+  readonly isStandby?: boolean;
 }
 
 export interface SanDevice {
@@ -211,7 +213,8 @@ function readNamespaces(root: string): SanDevice[] {
       if (wwid === '') continue;
       const anaState = attribute(folder, name, 'ana_state') || undefined;
       const isUsable = state === 'live' && (anaState?.endsWith('optimized') ?? true);
-      const path = { device: name, isUsable, size, target, portal, connection, unit, anaState };
+      const isStandby = state === 'live' && anaState === 'inaccessible';
+      const path = { device: name, isUsable, isStandby, size, target, portal, connection, unit, anaState };
       const paths = [...(luns.get(device)?.paths ?? []), path];
       luns.set(device, { wwid, device, multipath: 'native', transport: `nvme-${transport}`, size, paths });
     }

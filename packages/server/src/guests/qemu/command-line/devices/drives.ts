@@ -116,7 +116,7 @@ type Properties = Record<string, OptionValue>;
 function diskProperties(guest: CommandLineContext, drive: ConfiguredDrive): Properties {
   const { cache = 'none' } = drive.options;
   // The page cache drops data that it has failed to write back, so QEMU could not repeat such a write.
-  const canRetry = cache !== 'writeback' && cache !== 'unsafe';
+  const canRetry = cache === 'none' || cache === 'directsync';
   const policy = canRetry && guest.host.volumes[drive.key]?.pausesOnError ? 'stop' : undefined;
   const { werror = policy, rerror = policy } = drive.options;
   return {
