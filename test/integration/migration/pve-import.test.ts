@@ -105,8 +105,8 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     expect(await source.config(200)).toMatchObject({ onboot: 0 });
     expect(await source.status(200)).toMatchObject({ status: 'stopped' });
 
-    await writeFile(join(pve.configFolder, 'user.cfg'), 'pool:moved::200,201::\n');
-    await target.admin.call('POST', `${base}/settings`, { source: 'old' });
+    await writeFile(join(pve.configFolder, 'user.cfg'), 'pool:moved::200,201::\n', { flag: 'a' });
+    await target.node.cli('ryokan', 'import', 'settings', '--source', 'old', '--only', 'pools');
     expect(await target.admin.get('/pools/moved')).toMatchObject({ members: [{ vmid: 200 }] });
 
     await revert(entry);
