@@ -18,7 +18,7 @@ const results: Readonly<Record<string, unknown>> = {
     },
   ],
   pending: { locked: 0, changes: [{ kind: 'zones', id: 'office', state: 'new' }], problems: [] },
-  'private-network': { type: 'evpn', subnet: '10.78.1.0/24', tag: 10002, mtu: 1450, dhcp: 0 },
+  'private-network': { type: 'vxlan', subnet: '10.78.1.0/24', tag: 10002, mtu: 1450, dhcp: 1 },
   'dry-run': { 'interfaces-diff': null, 'frr-diff': null },
   zones: [
     { zone: 'lab', type: 'evpn', controller: 'private', 'vrf-vxlan': 10001, ipam: 'pve', mtu: 1450 },

@@ -47,7 +47,7 @@ export const sdnPrivateCreate = defineMethod({
     ...lockParams,
   }),
   returns: proposal,
-  permission: { and: [allocate('/sdn'), allocate('/sdn/zones'), allocate('/sdn/controllers')] },
+  permission: { and: [allocate('/sdn'), allocate('/sdn/zones')] },
   dryRun: 'documents',
   extension: true,
   cli: { command: 'ryokan sdn create', args: ['vnet'] },

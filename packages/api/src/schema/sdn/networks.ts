@@ -49,6 +49,10 @@ export const zoneFields = {
   tag: optionalInteger(1, 4094, 'Service VLAN of a QinQ zone.'),
   'vlan-protocol': Optional(Enum(['802.1q', '802.1ad'], { description: 'Protocol of the service VLAN.' })),
   peers: optionalFormat('ip-list', 'Tunnel addresses of all nodes.'),
+  'cluster-peers': optionalFlag(
+    'Use the cluster addresses of the nodes as peers, including nodes that join later.',
+  ),
+  'anycast-gateway': optionalFlag('Let each node provide the gateway, DHCP and SNAT for its own guests.'),
   fabric: Optional(FabricId()),
   'vxlan-port': optionalInteger(1, 65535, 'UDP port of the tunnels. By default, 4789.'),
   controller: Optional(ControllerId()),
@@ -83,7 +87,10 @@ export const zoneOptions: Readonly<Record<ZoneType, TypeOptions<keyof typeof zon
     required: ['bridge', 'tag'],
     optional: [...common, 'bridge-disable-mac-learning', 'vlan-protocol'],
   },
-  vxlan: { required: [], optional: [...common, 'peers', 'fabric', 'vxlan-port'] },
+  vxlan: {
+    required: [],
+    optional: [...common, 'peers', 'cluster-peers', 'fabric', 'vxlan-port', 'anycast-gateway', 'dhcp'],
+  },
   evpn: {
     required: ['controller', 'vrf-vxlan'],
     optional: [

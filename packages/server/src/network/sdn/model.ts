@@ -100,6 +100,10 @@ export const findById = <T extends SdnObject>(objects: readonly T[], id: string 
 export const isOnNode = ({ nodes }: Zone | Controller, node: string): boolean =>
   !nodes || splitList(nodes).includes(node);
 
+/** Whether each node of the zone has the gateways in its main routing table. */
+export const hasLocalGateways = (zone: Zone): boolean =>
+  zone.type === 'simple' || Boolean(zone['anycast-gateway']);
+
 /** Parses the values of a repeated option. It skips invalid ones, which validation reports. */
 export function parseEach<T extends TObject>(fields: T, texts: readonly string[] = []): Static<T>[] {
   const values: Static<T>[] = [];

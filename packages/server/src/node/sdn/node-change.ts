@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -41,6 +42,14 @@ const nodeAddresses = ({ membership }: Services): string[] =>
     .flatMap(addressesOf)
     .sort();
 
+const clusterPeers = ({ membership }: Services): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(membership.members?.nodes ?? {}).flatMap(([node, member]) => {
+      const address = addressesOf(member).find((candidate) => !isIpv6(candidate));
+      return address ? [[node, address] as const] : [];
+    }),
+  );
+
 export const configDigest = (services: Services, config: RunningConfig): string =>
   createHash('sha256')
     .update(formatRunningConfig(config))
@@ -53,7 +62,7 @@ export const storedStanzas = (): string =>
 
 export async function planNodeChange(services: Services, config: RunningConfig): Promise<NodeChange> {
   const old = readApplied(services.paths.root);
-  const facts = await readHostFacts(services.settings.node, config, old.plan);
+  const facts = await readHostFacts(services.settings.node, config, old.plan, clusterPeers(services));
   const plan = compileNode(config, {
     ...facts,
     localFrrConfig: readTextIfPresent(systemFile('frr/frr.conf.local')),

@@ -10,7 +10,7 @@ import { netDevicesOf } from '../../guests/network/net-devices.ts';
 import { seesObject } from '../../network/sdn/config/access.ts';
 import { readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { readAllocations, subnetOf } from '../../network/sdn/ipam/state.ts';
-import { findById, isOnNode } from '../../network/sdn/model.ts';
+import { findById, hasLocalGateways, isOnNode } from '../../network/sdn/model.ts';
 
 type Network = ResultOf<typeof sdnTopology>[number];
 
@@ -43,7 +43,7 @@ export function readTopology(store: ConfigStore, ownNode: string, caller: Pick<C
       ]);
       return own.length > 0 ? [{ vmid, node, addresses: [...new Set(addresses)] }] : [];
     });
-    const hasExit = zone.type === 'simple' || Boolean(zone.exitnodes);
+    const hasExit = hasLocalGateways(zone) || Boolean(zone.exitnodes);
     return [
       {
         vnet: id,

@@ -78,11 +78,8 @@ export const sdn = {
     'Other changes are pending, so the network is not applied yet. Review and apply them together afterwards.',
   'sdn.spansNodes':
     'The network spans all nodes through unencrypted tunnels ({{type}}, VNI {{tag}}, MTU {{mtu}}).',
-  'sdn.needsFrr':
-    'NAT in a cluster uses EVPN, which is experimental. First install FRR on every node as described in the manual.',
-  'sdn.oneNode': 'The network connects the guests of this node.',
+  'sdn.oneNode': 'The network connects the guests of this node, and extends to nodes that you add later.',
   'sdn.withDhcp': 'Guests get their addresses by DHCP.',
-  'sdn.withoutDhcp': 'There is no DHCP. Give each guest a static address in the subnet.',
   'sdn.none': 'No software-defined networks',
   'sdn.noneVisible': 'No networks that you may view',
   'sdn.noneBody': 'A private network connects guests without changes to your switch.',
@@ -108,6 +105,8 @@ export const sdn = {
   'sdn.tag': 'VLAN tag or VNI',
   'sdn.vlanProtocol': 'VLAN protocol',
   'sdn.peers': 'Peers',
+  'sdn.clusterPeers': 'Use the cluster nodes as peers',
+  'sdn.anycastGateway': 'Gateway on every node',
   'sdn.fabric': 'Fabric',
   'sdn.port': 'UDP port',
   'sdn.controller': 'Controller',

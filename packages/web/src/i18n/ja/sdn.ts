@@ -80,11 +80,8 @@ export const sdn = {
   'sdn.othersPending':
     'ほかに保留中の変更があるため、自動では適用しません。作成後にまとめて確認し、適用してください。',
   'sdn.spansNodes': '暗号化されないトンネルで全ノードを結びます ({{type}}、VNI {{tag}}、MTU {{mtu}})。',
-  'sdn.needsFrr':
-    'クラスタでの NAT は実験的機能の EVPN を使います。マニュアルに従って、先に各ノードへ FRR をインストールしてください。',
-  'sdn.oneNode': 'このノードのゲスト同士を接続します。',
+  'sdn.oneNode': 'このノードのゲスト同士を接続します。あとで追加したノードでも使えます。',
   'sdn.withDhcp': 'ゲストは DHCP でアドレスを取得します。',
-  'sdn.withoutDhcp': 'DHCP はありません。各ゲストにサブネット内の固定アドレスを設定してください。',
   'sdn.none': 'ソフトウェア定義ネットワークはありません',
   'sdn.noneVisible': '表示できるネットワークはありません',
   'sdn.noneBody': 'プライベートネットワークを使うと、スイッチの設定を変えずにゲスト同士を接続できます。',
@@ -110,6 +107,8 @@ export const sdn = {
   'sdn.tag': 'VLAN タグまたは VNI',
   'sdn.vlanProtocol': 'VLAN プロトコル',
   'sdn.peers': 'ピア',
+  'sdn.clusterPeers': 'クラスタのノードをピアにする',
+  'sdn.anycastGateway': '各ノードにゲートウェイを置く',
   'sdn.fabric': 'ファブリック',
   'sdn.port': 'UDP ポート',
   'sdn.controller': 'コントローラ',

@@ -11,7 +11,6 @@ import * as bridge from '../../../network/bridge.ts';
 import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
 import { pendingChanges } from '../../../network/sdn/config/pending.ts';
 import { sdnWarnings } from '../../../network/sdn/config/validate.ts';
-import * as frr from '../../../network/sdn/routing/frr.ts';
 import { testServices } from '../../../node/testing/services.ts';
 import { createCall } from '../../call.ts';
 import { HandlerTable, Reply } from '../../handler-table.ts';
@@ -20,7 +19,6 @@ import '../../../node/sdn/topology.ts';
 import './private-network.ts';
 
 beforeEach(() => {
-  vi.spyOn(frr, 'isFrrInstalled').mockReturnValue(true);
   vi.spyOn(bridge, 'interfaces').mockResolvedValue([
     {
       name: 'vmbr0',
@@ -57,9 +55,10 @@ function setUp() {
 test('creates a network with DHCP on a single node, in a subnet without a route', async () => {
   const { store, call } = setUp();
   expect(await call(sdnPrivateCreate, { vnet: 'lab', snat: '1' })).toEqual({
-    type: 'simple',
+    type: 'vxlan',
+    tag: 10000,
     subnet: '10.78.2.0/24',
-    mtu: 1500,
+    mtu: 1450,
     dhcp: 1,
   });
   expect(sdnWarnings(prepareApply(store, undefined))).toEqual([]);
@@ -73,21 +72,18 @@ test('gives concurrently created networks of a cluster their own subnets and VNI
     ['1', '1', '0'].map((snat, index) => call(sdnPrivateCreate, { vnet: `net${index}`, snat })),
   );
   const config = prepareApply(store, undefined);
-  const routed = { type: 'evpn', mtu: 1350, mac: expect.any(String) };
-  expect(config.zones).toMatchObject([routed, routed, { type: 'vxlan', peers: '192.0.2.1,192.0.2.2' }]);
-  expect(config.controllers).toHaveLength(1);
+  const zone = { type: 'vxlan', mtu: 1350, dhcp: 'dnsmasq', 'cluster-peers': true };
+  expect(config.zones).toMatchObject([zone, zone, zone]);
   expect(new Set(config.subnets.map(({ cidr }) => cidr)).size).toBe(3);
   expect(sdnWarnings(config)).toEqual([]);
 });
 
-test('refuses outside access in a cluster without FRR and leaves nothing behind', async () => {
-  vi.spyOn(frr, 'isFrrInstalled').mockReturnValue(false);
-  const { store, call, write, node } = setUp();
-  const nodes = { [node]: { id: 1, address: '192.0.2.1' }, other: { id: 2, address: '192.0.2.2' } };
-  await write(membersPath, JSON.stringify({ name: 'test', version: 1, nodes }));
-  await expect(call(sdnPrivateCreate, { vnet: 'lab', snat: '1' })).rejects.toThrow('needs FRR');
-  expect(pendingChanges(store)).toEqual([]);
-  expect(await call(sdnPrivateCreate, { vnet: 'lab', snat: '0' })).toMatchObject({ type: 'vxlan' });
+test('refuses a second IPv4 gateway in a private network', async () => {
+  const { store, call, write } = setUp();
+  await call(sdnPrivateCreate, { vnet: 'lab' });
+  const second = '\nsubnet: lab-10.5.0.0-24\n\tvnet lab\n\tgateway 10.5.0.1\n';
+  await write('sdn/subnets.cfg', `${store.get('sdn/subnets.cfg')?.text}${second}`);
+  expect(() => prepareApply(store, undefined)).toThrow('only one gateway');
 });
 
 test.each([

@@ -45,6 +45,18 @@ test('derives the MTU from the underlay, and warns about one that does not fit',
   expect(compile({ ...vxlan, mtu: 1500 }).plan.problems).toMatchObject([{ kind: 'warning' }]);
 });
 
+test('takes the peers from the cluster only if the zone asks for it', () => {
+  const clusterPeers = { pve1: '192.0.2.1', pve2: '192.0.2.2', pve3: '192.0.2.3' };
+  const vnets = [{ id: 'net', type: 'vnet' as const, zone: 'zone', tag: 10 }];
+  const peers = (zone: Zone) =>
+    compileNode(
+      { ...emptySdnConfig, zones: [zone], vnets },
+      { node: 'pve1', links: [vmbr0], routes: {}, clusterPeers },
+    ).peerTraffic[0]?.peers;
+  expect(peers(vxlan)).toEqual(['192.0.2.2']);
+  expect(peers({ ...vxlan, 'cluster-peers': true })).toEqual(['192.0.2.2', '192.0.2.3']);
+});
+
 test('skips a zone whose bridge is missing', () => {
   expect(compile(vlan, []).plan).toMatchObject({ interfaces: [], problems: [{ zone: 'zone' }] });
 });

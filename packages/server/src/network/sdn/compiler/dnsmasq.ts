@@ -6,6 +6,10 @@ import type { DhcpReservation, PlannedSubnet, PlannedVnet } from './plan.ts';
 /** Finite, so that a changed address or option reaches a running guest. */
 const leaseTime = '12h';
 
+/** A closed subnet gets no default route, which would displace that of a guest's other network device. */
+const isClosed = ({ anycastTunnel }: PlannedVnet, { snat }: PlannedSubnet): boolean =>
+  anycastTunnel !== undefined && !snat;
+
 export function compileDnsmasq(
   vnets: readonly PlannedVnet[],
   reservations: readonly DhcpReservation[],
@@ -22,24 +26,25 @@ export function compileDnsmasq(
     'enable-ra',
     'quiet-ra',
     'quiet-dhcp6',
+    // Forwarded DNS queries would be a way out of a closed zone.
+    ...(vnets.every((vnet) => vnet.subnets.every((subnet) => isClosed(vnet, subnet))) ? ['no-resolv'] : []),
     ...vnets.flatMap((vnet) => [
       `interface=${vnet.name}`,
-      ...vnet.subnets.flatMap((subnet, index) => subnetLines(subnet, `${vnet.name}-${index}`, vnet.mtu)),
+      ...vnet.subnets.flatMap((subnet, index) => subnetLines(subnet, `${vnet.name}-${index}`, vnet)),
     ]),
     ...reservations.flatMap((reservation) => reservationLines(reservation, named)),
     '',
   ].join('\n');
 }
 
-function subnetLines(
-  { cidr, gateway, dnsServer, domain }: PlannedSubnet,
-  tag: string,
-  mtu: number,
-): string[] {
+function subnetLines(subnet: PlannedSubnet, tag: string, vnet: PlannedVnet): string[] {
+  const { cidr, gateway, dnsServer, domain } = subnet;
   const [network = '', prefix] = cidr.split('/');
   if (!gateway) return [];
   const isV6 = isIpv6(network);
-  const options = isV6 ? [] : [`option:router,${gateway}`, `option:mtu,${mtu}`];
+  const options = isV6 ? [] : [`option:mtu,${vnet.mtu}`];
+  if (!isV6 && !isClosed(vnet, subnet)) options.push(`option:router,${gateway}`);
+  const noRouter = isV6 ? `ra-param=${vnet.name},0,0` : `dhcp-option=tag:${tag},option:router`;
   if (domain && !isV6) options.push(`option:domain-name,${domain}`);
   if (dnsServer && isIpv6(dnsServer) === isV6)
     options.push(isV6 ? `option6:dns-server,[${dnsServer}]` : `option:dns-server,${dnsServer}`);
@@ -47,6 +52,7 @@ function subnetLines(
   const size = isV6 ? Math.max(64, Number(prefix)) : netmaskOf(4, Number(prefix));
   return [
     `dhcp-range=set:${tag},${network},static,${size},${leaseTime}`,
+    ...(isClosed(vnet, subnet) ? [noRouter] : []),
     ...options.map((option) => `dhcp-option-force=tag:${tag},${option}`),
   ];
 }

@@ -20,6 +20,8 @@ export interface HostFacts {
   readonly links: readonly HostLink[];
   /** The kernel's route to each peer of a zone or controller. A peer without a route is missing. */
   readonly routes: Readonly<Record<string, { readonly device: string; readonly source: string }>>;
+  /** The IPv4 cluster address of each node. */
+  readonly clusterPeers?: Readonly<Record<string, string>>;
   /** The text of /etc/frr/frr.conf.local. */
   readonly localFrrConfig?: string | undefined;
   /** Private keys by public key. */
@@ -59,6 +61,8 @@ export interface PlannedVnet {
   /** Empty in zones that only switch frames. */
   readonly subnets: readonly PlannedSubnet[];
   readonly dhcp: boolean;
+  /** Set if all nodes have the same gateway. The frames of the node itself must not pass this port. */
+  readonly anycastTunnel?: string | undefined;
   /** The VRF device, and the other devices on which routed packets of the zone arrive. */
   readonly vrf?: { readonly name: string; readonly devices: readonly string[] } | undefined;
 }

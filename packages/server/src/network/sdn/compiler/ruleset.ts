@@ -55,6 +55,26 @@ export function compileRuleset(input: RulesetInput): string {
     ['forward', 'filter hook forward priority 10', forwardRules(input, separated)],
     ['postrouting', 'nat hook postrouting priority srcnat', natRules(input.plan)],
   ] as const;
+  return formatChains(chains);
+}
+
+/**
+ * Returns the chains of the bridge table. They hide each anycast gateway and its DHCP server from the other nodes.
+ * Frames between guests pass neither hook, and the frames of a probe have another EtherType.
+ */
+export function compileBridgeRuleset({ vnets }: NodePlan): string {
+  const tunnels = vnets.flatMap(({ anycastTunnel }) => anycastTunnel ?? []);
+  const drop = (port: string) =>
+    forDevices(tunnels, (set) => [`${port} ${set} ether type { arp, ip, ip6 } drop`]);
+  return formatChains([
+    ['input', 'filter hook input priority 10', drop('iifname')],
+    ['output', 'filter hook output priority 10', drop('oifname')],
+  ]);
+}
+
+function formatChains(
+  chains: readonly (readonly [name: string, hook: string, rules: readonly string[]])[],
+): string {
   return chains
     .filter(([, , rules]) => rules.length > 0)
     .map(
@@ -140,6 +160,14 @@ function forwardRules(
       ...zones.flatMap(({ devices, translated }) =>
         addressMatches('daddr', translated).map((match) => `oifname ${devices} ${match} drop`),
       ),
+      // Without SNAT, replies could arrive at a node that does not have the guest.
+      ...zones
+        .filter(({ vnets }) => vnets.some(({ anycastTunnel }) => anycastTunnel))
+        .flatMap(({ devices, translated }) => [
+          ...addressMatches('saddr', translated).map((match) => `iifname ${devices} ${match} accept`),
+          `iifname ${devices} drop`,
+          `oifname ${devices} drop`,
+        ]),
       `oifname ${set} accept`,
       ...Object.entries(guarded).flatMap(([family, devices]) =>
         devices.map((name) => `meta nfproto ${family} iifname "${name}" oifname != "${name}" drop`),

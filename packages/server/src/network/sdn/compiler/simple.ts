@@ -1,37 +1,43 @@
 /** Compiles simple zones: bridges without ports, whose subnets each node routes by itself. */
 import { createHash } from 'node:crypto';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
-import type { Subnet } from '../model.ts';
+import type { Subnet, Vnet } from '../model.ts';
 import { mergeParts, type PlanPart } from './plan.ts';
 import { vnetOptions } from './stanzas.ts';
 import { switchedVnet, type ZoneInput } from './zone.ts';
 
-export function compileSimpleZone({ zone, vnets, config }: ZoneInput): PlanPart {
-  return mergeParts(
-    vnets.map((vnet) => {
-      const subnets = config.subnets.filter((subnet) => subnet.vnet === vnet.id);
-      const gateways = subnets.flatMap(({ gateway }) => gateway ?? []);
-      const options = [
-        ...subnets.flatMap(addressOptions),
-        `hwaddress ${gatewayMac(vnet.id)}`,
-        ...vnetOptions(vnet, [], zone.mtu),
-        ...(gateways.some((gateway) => !isIpv6(gateway)) ? ['ip-forward on'] : []),
-        ...(gateways.some((gateway) => isIpv6(gateway)) ? ['ip6-forward on'] : []),
-      ];
-      const planned = {
-        ...switchedVnet(vnet, 'none', zone.mtu),
-        dhcp: zone.dhcp !== undefined,
-        subnets: subnets.map(({ cidr, gateway, snat, dnszoneprefix, 'dhcp-dns-server': dnsServer }) => ({
-          cidr,
-          gateway,
-          snat: Boolean(snat),
-          dnsServer,
-          domain: zone.dnszone && [dnszoneprefix, zone.dnszone].filter(Boolean).join('.'),
-        })),
-      };
-      return { interfaces: [{ name: vnet.id, options }], vnets: [planned] };
-    }),
-  );
+export const compileSimpleZone = (input: ZoneInput): PlanPart =>
+  mergeParts(input.vnets.map((vnet) => vnetWithGateways(input, vnet, input.zone.mtu)));
+
+/** Compiles the bridge of a VNet that this node routes. `tunnel` is the port that leads to the other nodes. */
+export function vnetWithGateways(
+  { zone, config }: ZoneInput,
+  vnet: Vnet,
+  mtu: number | undefined,
+  tunnel?: string,
+): PlanPart {
+  const subnets = config.subnets.filter((subnet) => subnet.vnet === vnet.id);
+  const gateways = subnets.flatMap(({ gateway }) => gateway ?? []);
+  const options = [
+    ...subnets.flatMap(addressOptions),
+    `hwaddress ${gatewayMac(vnet.id)}`,
+    ...vnetOptions(vnet, tunnel ? [tunnel] : [], mtu),
+    ...(gateways.some((gateway) => !isIpv6(gateway)) ? ['ip-forward on'] : []),
+    ...(gateways.some((gateway) => isIpv6(gateway)) ? ['ip6-forward on'] : []),
+  ];
+  const planned = {
+    ...switchedVnet(vnet, tunnel ? 'vxlan' : 'none', mtu),
+    anycastTunnel: tunnel,
+    dhcp: zone.dhcp !== undefined,
+    subnets: subnets.map(({ cidr, gateway, snat, dnszoneprefix, 'dhcp-dns-server': dnsServer }) => ({
+      cidr,
+      gateway,
+      snat: Boolean(snat),
+      dnsServer,
+      domain: zone.dnszone && [dnszoneprefix, zone.dnszone].filter(Boolean).join('.'),
+    })),
+  };
+  return { interfaces: [{ name: vnet.id, options }], vnets: [planned] };
 }
 
 function addressOptions({ cidr, gateway, vnet }: Subnet): string[] {

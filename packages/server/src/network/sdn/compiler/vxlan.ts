@@ -2,8 +2,9 @@
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { findById } from '../model.ts';
-import type { PlanPart } from './plan.ts';
+import { findById, isOnNode } from '../model.ts';
+import { mergeParts, type PlanPart } from './plan.ts';
+import { vnetWithGateways } from './simple.ts';
 import { option, vnetOptions } from './stanzas.ts';
 import { defaultMtu, skippedZone, switchedVnet, type ZoneInput } from './zone.ts';
 
@@ -50,19 +51,30 @@ export function compileVxlanZone(input: ZoneInput): PlanPart {
     `mtu ${mtu}`,
   ];
   const vnis = vnets.flatMap(({ tag }) => tag ?? []);
+  const parts = vnets.flatMap((vnet): PlanPart[] => {
+    const port = `vxlan_${vnet.id}`;
+    return [
+      { interfaces: [{ name: port, options: [`vxlan-id ${vnet.tag}`, ...tunnel] }] },
+      zone['anycast-gateway']
+        ? vnetWithGateways(input, vnet, mtu, port)
+        : {
+            interfaces: [{ name: vnet.id, options: vnetOptions(vnet, [port], mtu) }],
+            vnets: [switchedVnet(vnet, 'vxlan', mtu)],
+          },
+    ];
+  });
   return {
-    interfaces: vnets.flatMap((vnet) => [
-      { name: `vxlan_${vnet.id}`, options: [`vxlan-id ${vnet.tag}`, ...tunnel] },
-      { name: vnet.id, options: vnetOptions(vnet, [`vxlan_${vnet.id}`], mtu) },
-    ]),
-    vnets: vnets.map((vnet) => switchedVnet(vnet, 'vxlan', mtu)),
+    ...mergeParts(parts),
     peerTraffic: [{ protocol: 'udp', port: zone['vxlan-port'] ?? defaultPort, peers: remotes, vnis }],
     problems: underlay.mtu && mtu > limit ? [{ zone: zone.id, text: tooLarge, kind: 'warning' }] : [],
   };
 }
 
 function peerUnderlay({ zone, facts }: ZoneInput): Underlay {
-  const peers = splitList(zone.peers ?? '');
+  const members = Object.entries(facts.clusterPeers ?? {}).flatMap(([node, address]) =>
+    zone['cluster-peers'] && isOnNode(zone, node) ? [address] : [],
+  );
+  const peers = [...new Set([...splitList(zone.peers ?? ''), ...members.sort()])];
   const own = facts.links.flatMap(({ addresses }) => addresses.map((cidr) => cidr.split('/')[0]));
   const remotes = peers.filter((peer) => !own.includes(peer));
   const local = peers.find((peer) => own.includes(peer));

@@ -15,6 +15,7 @@ import { dhcpRangeFields } from '@ryokan/api/schema/sdn/networks.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
   findById,
+  hasLocalGateways,
   isOnNode,
   parseEach,
   type SdnConfig,
@@ -61,7 +62,7 @@ const isTunneled = ({ type }: Zone): boolean => type === 'vxlan' || type === 'ev
 
 function* zoneProblems(config: SdnConfig, zone: Zone): Problems {
   const { error, warning } = problemsOf('zones', zone);
-  if (zone.type === 'vxlan' && !zone.peers === !zone.fabric) yield error('peers', peersOrFabric);
+  if (zone.type === 'vxlan') yield* vxlanProblems(config, zone);
   for (const [option, needed] of [
     ['dhcp', 'ipam'],
     ['dns', 'dnszone'],
@@ -90,6 +91,27 @@ function* zoneProblems(config: SdnConfig, zone: Zone): Problems {
     yield warning('exitnodes', noEffect(`exitnodes ${node}`, `nodes ${node}`));
 }
 
+function* vxlanProblems(config: SdnConfig, zone: Zone): Problems {
+  const { error } = problemsOf('zones', zone);
+  const hasPeers = Boolean(zone.peers || zone['cluster-peers']);
+  if (hasPeers === Boolean(zone.fabric)) yield error('peers', peersOrFabric);
+  if (!zone['anycast-gateway']) {
+    if (zone.dhcp) yield error('dhcp', noEffect('dhcp', 'anycast-gateway'));
+    return;
+  }
+  // A gateway reaches only the guests of its own node, so routing between subnets would depend on where they run.
+  const families = config.subnets.flatMap((subnet) =>
+    subnet.zone === zone.id && subnet.gateway ? [parseIp(subnet.gateway)?.family] : [],
+  );
+  if (new Set(families).size < families.length)
+    yield error(
+      'gateway',
+      msg(
+        'sdnConfig.oneGateway',
+      )`a zone with 'anycast-gateway' can have only one gateway per IP version. Add another zone, or use EVPN to route between subnets`,
+    );
+}
+
 function* vnetProblems(vnet: Vnet, zone: Zone): Problems {
   const { error, warning } = problemsOf('vnets', vnet);
   if (vnet.tag === undefined) {
@@ -112,7 +134,7 @@ function* vnetProblems(vnet: Vnet, zone: Zone): Problems {
 /** Returns the nodes whose main routing table gets the subnet. */
 export function routingNodes(subnet: Subnet, zone: Zone): readonly string[] | 'all' {
   if (!subnet.gateway) return [];
-  if (zone.type !== 'simple') return splitList(zone.exitnodes ?? '');
+  if (!hasLocalGateways(zone)) return splitList(zone.exitnodes ?? '');
   return zone.nodes ? splitList(zone.nodes) : 'all';
 }
 
@@ -227,7 +249,7 @@ function* subnetWarnings(subnet: Subnet, zone: Zone): Problems {
     ['dnszoneprefix', 'dnszone'],
   ] as const)
     if (subnet[option] && !zone[needed]) yield warning(option, noEffect(option, needed));
-  if (zone.type !== 'simple' && zone.type !== 'evpn') {
+  if (!hasLocalGateways(zone) && zone.type !== 'evpn') {
     for (const option of ['gateway', 'snat'] as const)
       if (subnet[option])
         yield warning(

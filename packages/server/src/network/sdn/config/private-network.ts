@@ -4,7 +4,6 @@ import { formatIp, overlaps, parseNetwork, parseRange } from '@ryokan/api/ip-add
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { sdnPrivateCreate } from '@ryokan/api/methods/sdn/overview.ts';
-import { zoneOptions } from '@ryokan/api/schema/sdn/networks.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { PendingConfig, SdnConfig } from '../model.ts';
 import { withNewObject } from './objects.ts';
@@ -19,14 +18,12 @@ export interface Site {
   readonly routes: readonly string[];
   /** MTU of the interface that leads to the other nodes. */
   readonly mtu: number;
-  readonly unusedMac: string;
   /** Its subnets and VNIs stay in use until their removal is applied. */
   readonly running: SdnConfig;
 }
 
 export const standardMtu = 1500;
 const tunnelOverheadBytes = 50;
-const privateAsn = 65000;
 const firstVni = 10000;
 /** The later ranges are for sites that route all of 10.0.0.0/8. */
 const subnetPrefixes = ['10.78', '172.29', '192.168'];
@@ -52,68 +49,46 @@ function freeSubnet(config: SdnConfig, { members, routes, running }: Site): stri
   throw subnetNeeded();
 }
 
-function freeVni(config: SdnConfig, { running }: Site, reserved?: number): number {
+function freeVni(config: SdnConfig, { running }: Site): number {
   const used = [config, running].flatMap(({ vnets, zones }) => [
     ...vnets.map(({ tag }) => tag),
     ...zones.map((zone) => zone['vrf-vxlan']),
   ]);
   let vni = firstVni;
-  while (vni === reserved || used.includes(vni)) vni++;
+  while (used.includes(vni)) vni++;
   return vni;
 }
 
 export function proposeNetwork(config: SdnConfig, site: Site, request: Omit<Request, 'vnet'>): Proposal {
-  const isTunneled = site.members.length > 1;
-  if (isTunneled && site.members.some(({ address }) => isIpv6(address)))
+  if (site.members.length > 1 && site.members.some(({ address }) => isIpv6(address)))
     throw new RyokanError(
       'state',
       msg(
         'sdnConfig.privateIpv6',
       )`The cluster uses IPv6, but tunnels need IPv4. Add a VXLAN zone with IPv4 peers instead`,
     );
-  const tunnelType = request.snat ? 'evpn' : 'vxlan';
-  const type = isTunneled ? tunnelType : 'simple';
-  const tag = request.tag ?? (isTunneled ? freeVni(config, site) : undefined);
   return {
-    type,
+    // A single node gets a tunnel too, so that the network extends to the nodes that join it.
+    type: 'vxlan',
     subnet: request.subnet ?? freeSubnet(config, site),
-    ...(tag === undefined ? {} : { tag }),
-    mtu: request.mtu ?? (isTunneled ? Math.min(site.mtu, standardMtu) - tunnelOverheadBytes : standardMtu),
-    dhcp: zoneOptions[type].optional.includes('dhcp') ? 1 : 0,
+    tag: request.tag ?? freeVni(config, site),
+    mtu: request.mtu ?? Math.min(site.mtu, standardMtu) - tunnelOverheadBytes,
+    dhcp: 1,
   };
 }
 
-/** Each network gets its own zone, because the VNets of one zone are routed to each other. */
+/** Each network gets its own zone, which separates it from the others. */
 export function withPrivateNetwork(
   config: PendingConfig,
-  site: Site,
   { vnet: id, snat }: Request,
-  { type, subnet, tag, mtu, dhcp }: Proposal,
+  { type, subnet, tag, mtu }: Proposal,
 ): PendingConfig {
   const network = parseNetwork(subnet);
   if (!network || network.prefix < 8 || network.prefix > 29) throw subnetNeeded();
-  const peers = site.members.map(({ address }) => address).join(',');
-  const nodes = site.members.map(({ node }) => node);
-  const controller = config.controllers.find((other) => other.type === 'evpn' && !other.nodes)?.id;
-  const routing = {
-    controller: controller ?? 'private',
-    'vrf-vxlan': freeVni(config, site, tag),
-    mac: site.unusedMac,
-    exitnodes: nodes.join(','),
-    'exitnodes-primary': nodes[0],
-  };
-  const zone = {
-    mtu,
-    ipam: 'pve',
-    dhcp: dhcp ? 'dnsmasq' : undefined,
-    ...(type === 'vxlan' ? { peers } : {}),
-    ...(type === 'evpn' ? routing : {}),
-  };
-  const gateway = type === 'vxlan' ? undefined : formatIp({ family: 4, value: network.first + 1n });
+  const zone = { mtu, ipam: 'pve', dhcp: 'dnsmasq', 'cluster-peers': true, 'anycast-gateway': true };
+  const gateway = formatIp({ family: 4, value: network.first + 1n });
   let next = withNewObject(config, 'vnets', { id, type: 'vnet' }, { zone: id, tag });
   next = withNewObject(next, 'zones', { id, type }, zone);
-  if (type === 'evpn' && !controller)
-    next = withNewObject(next, 'controllers', { id: routing.controller, type }, { asn: privateAsn, peers });
   const header = { id: `${id}-${subnet.replace('/', '-')}`, type: 'subnet' };
   return withNewObject(next, 'subnets', header, { vnet: id, gateway, snat: snat || undefined });
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
-import { compileRuleset } from '../compiler/ruleset.ts';
+import { compileBridgeRuleset, compileRuleset } from '../compiler/ruleset.ts';
 import { applyRouting } from '../routing/apply.ts';
 import type { AppliedSdn } from './applied.ts';
 import { labelVnets } from './devices.ts';
@@ -23,16 +23,21 @@ export function loadRuleset(paths: DataPaths, { plan, nodeAddresses }: AppliedSd
     const own = hostInterfaceNames();
     const unrelated = own.filter((name) => !plan.interfaces.some((stanza) => stanza.name === name));
     const guarded = { ipv4, ipv6: ipv6 ? unrelated : [] };
-    const chains = compileRuleset({ plan, nodeAddresses, joined: own, guarded });
-    // Nodes can share a network namespace.
-    const name = `ryokan_sdn_${shortHash(paths.root)}`;
-    // The name of this empty chain identifies the loaded rules. Reloading nftables.service removes it with them.
-    const stamp = `rules_${shortHash(chains)}`;
-    const { stdout } = await run('nft', ['list', 'chains', 'inet']);
-    const loaded = stdout.split(/^table inet /m).find((text) => text.startsWith(name));
-    if (chains === '' ? loaded === undefined : loaded?.includes(stamp)) return;
-    const table = `table inet ${name}`;
-    const content = chains && `${table} {\nchain ${stamp} {\n}\n${chains}}\n`;
-    await run('nft', ['-f', '-'], { input: `${table} {}\ndelete ${table}\n${content}` });
+    const families = {
+      inet: compileRuleset({ plan, nodeAddresses, joined: own, guarded }),
+      bridge: compileBridgeRuleset(plan),
+    };
+    const tables = (await run('nft', ['list', 'chains'])).stdout.split(/^(?=table )/m);
+    const scripts = Object.entries(families).flatMap(([family, chains]) => {
+      // Nodes can share a network namespace.
+      const table = `table ${family} ryokan_sdn_${shortHash(paths.root)}`;
+      // The name of this empty chain identifies the loaded rules. Reloading nftables.service removes it with them.
+      const stamp = `rules_${shortHash(chains)}`;
+      const loaded = tables.find((text) => text.startsWith(table));
+      if (chains === '' ? loaded === undefined : loaded?.includes(stamp)) return [];
+      const content = chains && `${table} {\nchain ${stamp} {\n}\n${chains}}\n`;
+      return [`${table} {}\ndelete ${table}\n${content}`];
+    });
+    if (scripts.length > 0) await run('nft', ['-f', '-'], { input: scripts.join('') });
   });
 }

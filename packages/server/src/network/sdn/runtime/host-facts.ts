@@ -14,8 +14,14 @@ import { ownInterfaces, portsOf } from '../compiler/stanzas.ts';
 import type { SdnConfig } from '../model.ts';
 import { sdnInterfacesPath } from './applied.ts';
 
-export async function readHostFacts(node: string, config: SdnConfig, applied: NodePlan): Promise<HostFacts> {
+export async function readHostFacts(
+  node: string,
+  config: SdnConfig,
+  applied: NodePlan,
+  clusterPeers: Readonly<Record<string, string>> = {},
+): Promise<HostFacts> {
   const peers = [...config.zones, ...config.controllers].flatMap((entry) => splitList(entry.peers ?? ''));
+  if (config.zones.some((zone) => zone['cluster-peers'])) peers.push(...Object.values(clusterPeers));
   const [all, routes] = await Promise.all([interfaces(), Promise.all([...new Set(peers)].map(routeTo))]);
   const planned = ownInterfaces(applied).flatMap((stanza) => [stanza.name, ...portsOf(stanza)]);
   const generated = new Set([...planned, ...namesOnlyInSdnFile(all, applied)]);
@@ -33,7 +39,7 @@ export async function readHostFacts(node: string, config: SdnConfig, applied: No
         .map(({ name }) => name)
         .sort(),
     }));
-  return { node, links, routes: Object.fromEntries(routes.flat()) };
+  return { node, links, clusterPeers, routes: Object.fromEntries(routes.flat()) };
 }
 
 function kindOf({ name, kind }: NetworkInterface): HostLink['kind'] {

@@ -39,8 +39,8 @@ export const sdnConfig = {
   'sdnConfig.unknownType': '種類「{0}」には対応していません',
   'sdnConfig.otherType': '種類「{0}」にはオプション「{1}」がありません',
   'sdnConfig.privateSubnet': 'プレフィックス長が 8〜29 の未使用の IPv4 サブネットを指定してください',
-  'sdnConfig.privateNeedsFrr':
-    'クラスタで外部へのアクセスを許可するには FRR が必要です。すべてのノードにパッケージ「frr」と「frr-pythontools」をインストールして「systemctl disable --now frr」を実行するか、外部へのアクセスなしでネットワークを作成してください',
+  'sdnConfig.oneGateway':
+    '「anycast-gateway」を設定したゾーンに置けるゲートウェイは、IPv4 と IPv6 で 1 つずつです。ゾーンを追加するか、サブネット間をルーティングする場合は EVPN を使用してください',
   'sdnConfig.privateIpv6':
     'クラスタは IPv6 を使用していますが、トンネルには IPv4 が必要です。IPv4 のピアで VXLAN ゾーンを追加してください',
   'sdnConfig.exists': 'SDN の {0}「{1}」はすでに存在します',

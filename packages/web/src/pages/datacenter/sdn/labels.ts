@@ -30,6 +30,8 @@ const labels: Readonly<Record<string, PlainKey>> = {
   tag: 'sdn.tag',
   'vlan-protocol': 'sdn.vlanProtocol',
   peers: 'sdn.peers',
+  'cluster-peers': 'sdn.clusterPeers',
+  'anycast-gateway': 'sdn.anycastGateway',
   fabric: 'sdn.fabric',
   fabrics: 'sdn.fabric',
   'vxlan-port': 'sdn.port',

@@ -17,10 +17,8 @@ import { polled, refreshSdn } from './refresh.ts';
 /** Creates a private network, and applies it unless that would also apply other changes. */
 export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  // In a cluster, NAT needs EVPN and its extra packages, so it is not the default there.
   const isSingleNode = useIsSingleNode();
-  const [choice, setSnat] = useState<boolean>();
-  const snat = choice ?? isSingleNode;
+  const [snat, setSnat] = useState(true);
   const { data: proposal, error, isPending } = useCall(sdnPrivateProposal, { snat }, polled);
   const pending = useCall(sdnPending, {}).data;
   const form = useEditForm(sdnPrivateCreate, undefined, { subnet: proposal?.subnet ?? '' });
@@ -28,15 +26,17 @@ export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
   const checks: Check[] = [];
   if (error) checks.push({ state: 'warning', text: localized(textOf(error)) });
   if (pending?.changes.length) checks.push({ state: 'warning', text: t('sdn.othersPending') });
-  if (proposal?.type === 'evpn') checks.push({ state: 'warning', text: t('sdn.needsFrr') });
   if (proposal) {
-    const { type, tag, mtu, dhcp } = proposal;
+    const { type, tag, mtu } = proposal;
     checks.push(
       {
         state: 'info',
-        text: tag ? t('sdn.spansNodes', { type: type.toUpperCase(), tag, mtu }) : t('sdn.oneNode'),
+        text:
+          tag && !isSingleNode
+            ? t('sdn.spansNodes', { type: type.toUpperCase(), tag, mtu })
+            : t('sdn.oneNode'),
       },
-      { state: 'info', text: t(dhcp ? 'sdn.withDhcp' : 'sdn.withoutDhcp') },
+      { state: 'info', text: t('sdn.withDhcp') },
     );
   }
   const create = async () => {
