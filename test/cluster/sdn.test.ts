@@ -1,5 +1,5 @@
 /** Tests software-defined networks with packets on three nodes. The tests build on each other. */
-import { copyFile, mkdir } from 'node:fs/promises';
+import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../support/images/asset-cache.ts';
@@ -32,6 +32,7 @@ beforeAll(async () => {
   await lab.create('vnets', { vnet: 'blue', zone: 'overlay', tag: 100 });
   await lab.create('vnets', { vnet: 'red', zone: 'overlay', tag: 200 });
   await lab.create('zones', { zone: 'routed', type: 'simple', ipam: 'pve', dhcp: 'dnsmasq' });
+  await lab.create('private-network', { vnet: 'private', subnet: '10.4.0.0/24', snat: 1 });
   await lab.create('vnets', { vnet: 'nat', zone: 'routed' });
   await subnet('nat', '10.1.0.0/24', '10.1.0.1', 1);
   await subnet('nat', 'fd00:1::/64', 'fd00:1::1');
@@ -96,7 +97,7 @@ describe('traffic', slow, () => {
       .host('pve3')
       .shell(`nft 'add table ip narrow; add chain ip narrow large { type filter hook input priority -5; };
       add rule ip narrow large ip saddr 10.99.0.2 udp dport 4789 udp length > 1400 drop'`);
-    const log = await apply(/^WARNINGS: 1/).finally(() =>
+    const log = await apply(/^WARNINGS: 2/).finally(() =>
       lab.host('pve3').shell('nft delete table ip narrow'),
     );
     expect(log).toContain(
@@ -117,6 +118,14 @@ describe('traffic', slow, () => {
     await apply(/pve2.*already has an interface/).finally(() => lab.create('rollback', {}));
     expect(await hasLink('pve1', 'taken')).toBe(false);
   });
+
+  test('refuses a subnet that would cut another node off from its DNS server', async () => {
+    const resolver = join(lab.cluster.folder, 'pve3.etc/resolv.conf');
+    await rm(resolver, { force: true });
+    await writeFile(resolver, `nameserver ${outside}\n`);
+    await subnet('green', `${outside}/32`, '10.3.0.1');
+    await apply(/pve3.*would cut the node off/).finally(() => lab.create('rollback', {}));
+  });
 });
 
 describe('faults', slow, () => {
@@ -124,9 +133,11 @@ describe('faults', slow, () => {
     await lab.create('vnets', { vnet: 'extra', zone: 'overlay', tag: 400 });
     await lab.create('zones', { zone: 'harmful', type: 'simple', nodes: 'pve3' });
     await lab.create('vnets', { vnet: 'hole', zone: 'harmful' });
-    // The route of this subnet diverts the packets for pve2.
-    await subnet('hole', '10.99.0.2/32', '10.3.0.1');
-    await apply(/reverted and are still pending/).finally(() => lab.create('rollback', {}));
+    await lab
+      .withUpHook('pve3', 'hole', 'ip route replace 10.99.0.2 dev hole', () =>
+        apply(/reverted and are still pending.*no longer respond/),
+      )
+      .finally(() => lab.create('rollback', {}));
     for (const node of nodes) expect(await hasLink(node, 'extra')).toBe(false);
     expect(await lab.host('pve3').reachesApi('10.99.0.2')).toBe(true);
     expect(await first.pings('10.0.0.3')).toBe(true);
@@ -163,6 +174,10 @@ describe('a VM', slow, () => {
     await expect.poll(addresses, { ...patiently, timeout: 300_000 }).toContain('inet 10.1.0.2/24');
     await inGuest(serial(node), 'ip address add 10.0.0.100/24 dev eth0');
   };
+  const reachesOutside = (node: string) => {
+    const command = `ip route replace ${outside} via 10.4.0.1; ping -c 1 -W 2 ${outside}`;
+    return expect.poll(() => inGuest(serial(node), command), patiently).toContain('1 packets received');
+  };
   const owner = async () =>
     (await lab.admin.get<{ node: string }[]>('/cluster/resources', { type: 'vm' }))[0]?.node;
 
@@ -173,6 +188,7 @@ describe('a VM', slow, () => {
     const devices = {
       net0: 'virtio,bridge=blue',
       net1: 'virtio,bridge=nat',
+      net2: 'virtio,bridge=private',
       ide2: 'lab-shared:iso/tiny.iso,media=cdrom',
     };
     await lab.admin.run('POST', '/nodes/pve3/qemu', {
@@ -184,6 +200,7 @@ describe('a VM', slow, () => {
     });
     await lab.admin.run('POST', '/nodes/pve3/qemu/100/status/start');
     await waitForLease('pve3');
+    await reachesOutside('pve3');
     expect(await inGuest(serial('pve3'), 'cat /sys/class/net/eth0/mtu; nslookup web 10.1.0.1')).toMatch(
       /1450.*10\.1\.0\.2/s,
     );
@@ -198,6 +215,7 @@ describe('a VM', slow, () => {
       .run('POST', '/nodes/pve3/qemu/100/migrate', { target: 'pve2', online: 1 }, 200)
       .finally(() => first.shell('touch /run/network/moved'));
     expect(await echoed).toBe('before\nafter\n');
+    await reachesOutside('pve2');
   });
 
   test('keeps running under HA during an apply, and has its networks after a failover', async () => {
@@ -213,6 +231,7 @@ describe('a VM', slow, () => {
     await lab.power('kill', 'pve2');
     await expect.poll(owner, patiently).not.toBe('pve2');
     await waitForLease((await owner()) ?? '');
+    await reachesOutside((await owner()) ?? '');
     expect(await first.pings('10.0.0.100')).toBe(true);
     await lab.power('start', 'pve2');
     await lab.admin.call('DELETE', '/cluster/ha/resources/vm:100');

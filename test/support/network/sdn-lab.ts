@@ -1,5 +1,7 @@
 /** A lab cluster for SDN, with network namespaces that stand in for guests. */
 import { chmodSync, mkdtempSync } from 'node:fs';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { addressOf, LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -22,6 +24,16 @@ export class Endpoint {
 
   pings(address: string, packetBytes = 100): Promise<boolean> {
     return this.succeeds(`busybox ping -c 1 -W 2 -s ${packetBytes - 28} ${address}`);
+  }
+
+  /** Requests an address with this MAC address, and returns the address, router and MTU of the lease. */
+  async lease(mac: string): Promise<string> {
+    const output = await this.shell(`script=/run/network/lease
+      printf '%s\\n' '#!/bin/sh' '[ $1 = bound ] || exit 0' 'ip address add $ip/$mask dev eth0' \
+        '[ -z "$router" ] || ip route add default via $router' 'echo $ip $router $mtu' > $script
+      chmod +x $script; ip address flush eth0; ip link set eth0 address ${mac}
+      busybox udhcpc -i eth0 -f -q -n -t 30 -T 1 -s $script`);
+    return output.trim();
   }
 
   reachesApi(address: string): Promise<boolean> {
@@ -88,6 +100,16 @@ export class SdnLab {
       `ip address add ${cidr} dev eth0; ip link set eth0 up; ${gateway ? `ip route add default via ${gateway}` : ''}`,
     );
     return endpoint;
+  }
+
+  /** Runs `work` while ifupdown2 calls `script` for one interface of the node. */
+  async withUpHook<T>(node: string, iface: string, script: string, work: () => Promise<T>): Promise<T> {
+    const folder = join(this.cluster.folder, `${node}.etc/network/if-up.d`);
+    await mkdir(folder, { recursive: true });
+    await writeFile(join(folder, 'test'), `#!/bin/sh\n[ "$IFACE" = ${iface} ] || exit 0\n${script}\n`, {
+      mode: 0o755,
+    });
+    return work().finally(() => rm(join(folder, 'test')));
   }
 
   async remove(): Promise<void> {

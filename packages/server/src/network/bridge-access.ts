@@ -5,7 +5,7 @@ import type { Caller } from '../access/caller.ts';
 import { pooledNetworkPaths } from '../access/pool-networks.ts';
 import type { StoreView } from '../config-store/hooks/transaction-hooks.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { readRunningConfig } from './sdn/config/documents.ts';
+import { readRunningOrPending } from './sdn/config/documents.ts';
 import { findById, type Vnet, type Zone } from './sdn/model.ts';
 
 export interface BridgePort {
@@ -18,7 +18,7 @@ export interface BridgePort {
 
 /** Returns the applied VNet of this name, or undefined for any other bridge. */
 export function resolveBridge(store: StoreView, bridge: string): { zone: Zone; vnet: Vnet } | undefined {
-  const { zones, vnets } = readRunningConfig(store);
+  const { zones, vnets } = readRunningOrPending(store);
   const vnet = findById(vnets, bridge);
   const zone = findById(zones, vnet?.zone);
   return vnet && zone && { zone, vnet };

@@ -32,6 +32,7 @@ import {
 } from './dhcp-server.ts';
 import { loadPortRules } from './nat-ports.ts';
 import * as nat from './nat-rules.ts';
+import { forwardingFile } from './sdn/runtime/forwarding-state.ts';
 
 export interface NatBridge {
   readonly name: string;
@@ -182,7 +183,8 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
   await loadPortRules(stored, []);
   await nat.removeRules(stored.name);
   if (!(await nat.otherRulesExist())) {
-    for (const uplink of stored.forwardingEnabled) nat.setForwarding(uplink, false);
+    for (const uplink of stored.forwardingEnabled)
+      if (!uplinksOfVnets(host).includes(uplink)) nat.setForwarding(uplink, false);
   }
   if (interfaceExists(stored.name)) await run('ip', ['link', 'delete', 'dev', stored.name]);
   rmSync(statePath(host), { force: true });
@@ -280,6 +282,8 @@ export const uplinks = async (): Promise<string[]> =>
     destination === 'default' && device ? [device] : [],
   );
 
+const uplinksOfVnets = ({ paths }: NatHost): readonly string[] => forwardingFile.read(paths)?.ipv4 ?? [];
+
 async function ensureLink(bridge: NatBridge): Promise<boolean> {
   const { name, mac, address, prefix } = bridge;
   if (interfaceExists(name)) return false;
@@ -303,7 +307,7 @@ async function ensureLink(bridge: NatBridge): Promise<boolean> {
 async function ensureForwarding(host: NatHost, wanted: NatBridge): Promise<NatBridge> {
   nat.setForwarding(wanted.name, true);
   const off = (await uplinks()).filter((uplink) => !nat.isForwarding(uplink));
-  const forwardingEnabled = [...new Set([...wanted.forwardingEnabled, ...off])];
+  const forwardingEnabled = [...new Set([...wanted.forwardingEnabled, ...uplinksOfVnets(host), ...off])];
   const bridge = { ...wanted, forwardingEnabled };
   if (forwardingEnabled.length > wanted.forwardingEnabled.length) await store(host, bridge);
   for (const uplink of off) nat.setForwarding(uplink, true);

@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
+import { vnetGroups } from './sdn/runtime/vnet-group.ts';
 
 const tablePrefix = 'ryokan_nat_';
 
@@ -15,7 +16,7 @@ export interface NatRules {
   /**
    * Uplinks on which forwarding is enabled only for this bridge. New connections from these uplinks to other
    * interfaces are dropped, just as they were before forwarding was enabled. DNAT traffic, such as ports
-   * published by container engines, still passes.
+   * published by container engines, still passes. VNets have their own rules.
    */
   readonly guarded: readonly string[];
 }
@@ -48,6 +49,7 @@ ${table} {
     iifname "${bridge}" ip saddr != ${subnet} drop
     oifname "${bridge}" ct status dnat accept
     oifname "${bridge}" iifname != "${bridge}" drop
+    oifgroup { ${Object.values(vnetGroups).join(', ')} } accept
     ${guards.join('\n    ')}
   }
 }

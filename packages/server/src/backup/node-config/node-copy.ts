@@ -35,7 +35,7 @@ export const copyName = (node: string): string => `ryokan-node-${node}.sealed`;
 /** Files and directories in the data directory that are backed up in addition to `config.db`. */
 const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
 /** Host files that are included for reference only and are not meant to be restored. */
-const machineFiles = ['/etc/network/interfaces', '/etc/hosts', '/etc/fstab'];
+const machineFiles = ['/etc/network/interfaces', '/etc/network/interfaces.d/sdn', '/etc/hosts', '/etc/fstab'];
 
 /**
  * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are

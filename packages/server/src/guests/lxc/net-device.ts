@@ -11,7 +11,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { deviceMtu } from '../../network/bridge.ts';
 import type { FirewallNetDevice } from '../../network/firewall/compile-guest.ts';
 import { guardGuest } from '../../network/firewall/guard.ts';
-import { assertVnetOnNode } from '../../network/sdn/runtime/guest-port.ts';
+import { waitForVnet } from '../../network/sdn/runtime/guest-port.ts';
 import { assertBridgeExists, type TapSettings } from '../../network/tap.ts';
 import { createVeth, vethName } from '../../network/veth.ts';
 import { generateUniqueMac } from '../core/config/mac-address.ts';
@@ -80,7 +80,7 @@ export async function makeNetDevice(
   const netDevice = parseNetDevice(key, text);
   if (netDevice.bridge === undefined) return undefined;
   const index = netDeviceIndex(key);
-  assertVnetOnNode(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge);
   assertBridgeExists(netDevice.bridge);
   const mtu = netDevice.mtu ?? deviceMtu(netDevice.bridge);
   const name = vethName(vmid, index);

@@ -1,7 +1,7 @@
 /** Keeps the node in its applied SDN state, carries out the steps of an apply, and catches up with one that it missed. */
 import { randomBytes } from 'node:crypto';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import type { AnyText } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { armHa, disarmHa } from '../../ha/pause.ts';
 import { applyFirewall } from '../../network/firewall/guard.ts';
@@ -13,7 +13,7 @@ import { parseRunningConfig, readRunningConfig } from '../../network/sdn/config/
 import { dhcpReservations } from '../../network/sdn/ipam/state.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import { activatePlan } from '../../network/sdn/runtime/activate.ts';
-import { appliedFile, readApplied } from '../../network/sdn/runtime/applied.ts';
+import { appliedFile, isAppliedDamaged, readApplied } from '../../network/sdn/runtime/applied.ts';
 import { syncDhcpServers } from '../../network/sdn/runtime/dhcp.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -21,6 +21,7 @@ import type { Services } from '../services.ts';
 import {
   assertChangeApplicable,
   configDigest,
+  mayDisconnectNode,
   type NodeChange,
   planNodeChange,
   sdnTrialProgress,
@@ -50,6 +51,13 @@ export class SdnAgent {
     const { services } = this;
     return this.queue.run(['state'], async () => {
       try {
+        if (isAppliedDamaged(services.paths.root))
+          throw new RyokanError(
+            'state',
+            msg(
+              'sdnNode.stateDamaged',
+            )`The SDN state of the node is damaged. It is rebuilt as soon as the node has a quorum.`,
+          );
         const applied = readApplied(services.paths.root);
         const results = await Promise.allSettled([
           activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
@@ -74,12 +82,19 @@ export class SdnAgent {
       if (isOnTrial) writeTrialDecision(trialFolder(services), 'revert');
       return { isChanged: isOnTrial, warnings: [] };
     }
-    if (step === 'keep' && isOnTrial) return { isChanged: false, warnings: await this.keep() };
+    if (step === 'keep' && isOnTrial) {
+      await decideNetworkTrial(services, 'keep');
+      await this.startServices();
+      const routed = readApplied(services.paths.root).plan.vnets.find(isRouted);
+      return { isChanged: false, warnings: routed ? await forwardingWarnings(routed.name) : [] };
+    }
     const config = parseRunningConfig(configText);
     const change = await planNodeChange(services, config);
     if (step === 'keep') {
-      if (!change.needsTrial) await this.record(change);
-      return { isChanged: change.needsTrial, warnings: [] };
+      if (change.needsTrial) return { isChanged: true, warnings: [] };
+      await this.record(change);
+      await this.startServices();
+      return { isChanged: false, warnings: [] };
     }
     if (step === 'start') await this.start(id, change, config);
     else if (change.needsTrial || change.conflicts.length > 0 || activeTrial(services)?.sdn)
@@ -94,21 +109,30 @@ export class SdnAgent {
     try {
       const config = readRunningConfig(services.store);
       // A missing document does not prove that the networks were removed.
-      if (config.version === 0 || !this.isDue(config)) return;
+      if ((config.version === 0 && !this.hasJoinedSinceApply()) || !this.isDue(config)) return;
       const change = await planNodeChange(services, config);
       if (change.needsTrial) await this.applyAlone(change, config, signal);
       else await this.record(change);
+      await this.restore();
       this.catchUpFailure = undefined;
     } catch (error) {
       this.catchUpFailure = textOf(error);
     }
   }
 
+  /** A join replaces the node's SDN configuration with that of the cluster, even if the cluster has none. */
+  private hasJoinedSinceApply(): boolean {
+    const { version, nodeAddresses } = readApplied(this.services.paths.root);
+    const nodes = Object.keys(this.services.membership.members?.nodes ?? {});
+    return version > 0 && nodeAddresses.length === 0 && nodes.length > 1;
+  }
+
   private isDue(config: RunningConfig): boolean {
     const applied = readApplied(this.services.paths.root);
     const digest = configDigest(this.services, config);
     const now = performance.now();
-    this.olderSince = config.version < applied.version ? (this.olderSince ?? now) : undefined;
+    const isOlder = config.version < applied.version && !this.hasJoinedSinceApply();
+    this.olderSince = isOlder ? (this.olderSince ?? now) : undefined;
     if (digest === applied.digest) {
       this.catchUpFailure = undefined;
       return false;
@@ -120,7 +144,8 @@ export class SdnAgent {
   private async applyAlone(change: NodeChange, config: RunningConfig, signal: AbortSignal): Promise<void> {
     const { services } = this;
     assertChangeApplicable(services, change);
-    await disarmHa(services, signal);
+    const pausesHa = mayDisconnectNode(change);
+    if (pausesHa) await disarmHa(services, signal);
     try {
       // Another apply may have begun or ended while HA was being disarmed.
       if (activeTrial(services) || readApplied(services.paths.root).digest !== change.old.digest) return;
@@ -131,11 +156,12 @@ export class SdnAgent {
       const progress = () => sdnTrialProgress(services, id);
       await waitUntil(() => ['ready', 'ended'].includes(progress().state), { intervalMs: 200, signal });
       if (progress().state === 'ended') throw new RyokanError('failed', progress().reason ?? '');
-      await this.keep();
+      await decideNetworkTrial(services, 'keep');
+      this.lastTrial = undefined;
       services.log.info({ version: config.version }, 'caught up with the SDN configuration');
     } finally {
       // The daemon rearms HA later if the trial is still running or there is no quorum.
-      if (!activeTrial(services)) await armHa(services).catch(() => {});
+      if (pausesHa && !activeTrial(services)) await armHa(services).catch(() => {});
     }
   }
 
@@ -148,14 +174,9 @@ export class SdnAgent {
       .catch((error: unknown) => services.log.warn({ err: error }, 'the cleanup after an SDN trial failed'));
   }
 
-  private async keep(): Promise<AnyText[]> {
-    await decideNetworkTrial(this.services, 'keep');
+  private async startServices(): Promise<void> {
     await this.restore();
-    const routed = readApplied(this.services.paths.root).plan.vnets.find(isRouted);
-    return [
-      ...(this.serviceFailure ? [this.serviceFailure] : []),
-      ...(routed ? await forwardingWarnings(routed.name) : []),
-    ];
+    if (this.serviceFailure !== undefined) throw new RyokanError('failed', this.serviceFailure);
   }
 
   /** Stores a new version that leaves the node's network as it is. */

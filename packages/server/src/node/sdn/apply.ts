@@ -12,9 +12,9 @@ import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
 import { armHa, disarmHa, sdnApplyLock } from '../../ha/pause.ts';
 import { commitRunning, prepareApply } from '../../network/sdn/config/change.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
-import { formatRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
+import { formatRunningConfig, readRunningOrPending } from '../../network/sdn/config/documents.ts';
 import { sdnWarnings } from '../../network/sdn/config/validate.ts';
-import type { RunningConfig } from '../../network/sdn/model.ts';
+import { isOnNode, type RunningConfig } from '../../network/sdn/model.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { retryWhile, waitUntil } from '../../util/wait-until.ts';
 import type { Services } from '../services.ts';
@@ -49,12 +49,12 @@ export function assertClientStaysConnected(
   remote: string,
 ): void {
   const subnet = subnetOfClient(next, settings.node, remote);
-  if (subnet && !subnetOfClient(readRunningConfig(store), settings.node, remote))
+  if (subnet && !subnetOfClient(readRunningOrPending(store), settings.node, remote))
     throw new RyokanError(
       'state',
       msg(
         'sdnNode.locksOut',
-      )`The subnet ${subnet.cidr} contains your address ${remote}, so you would lose access to the node. Choose another subnet, or run 'ryokan sdn apply' on the node's console.`,
+      )`The subnet ${subnet.cidr} contains your address ${remote}, so you would lose access to the node. Choose another subnet.`,
     );
 }
 
@@ -106,6 +106,13 @@ class ClusterApply {
         this.warnings.push(...textsIn(result, 'warnings').map((text) => onNode(node, text)));
       } catch (error) {
         if (isRefusal(error) || node === this.services.settings.node) throw error;
+        if (lacksSdn(error) && this.config.zones.some((zone) => isOnNode(zone, node)))
+          throw new RyokanError(
+            'state',
+            msg(
+              'sdnNode.oldVersion',
+            )`The version of Ryokan on node '${node}' does not support SDN. Update the node, or limit the zones to other nodes.`,
+          );
         this.warnings.push(catchesUp(node, textOf(error)));
       }
     };
@@ -151,7 +158,14 @@ class ClusterApply {
         { cause },
       );
     }
-    await Promise.all(this.online.map((node) => this.keep(node)));
+    const failures = (await Promise.all(this.online.map((node) => this.keep(node)))).flat();
+    if (failures.length > 0)
+      throw new RyokanError(
+        'failed',
+        msg(
+          'sdnNode.incomplete',
+        )`The SDN configuration is saved, but is not fully in effect. The nodes keep trying. ${joinTexts(failures, ' ')}`,
+      );
   }
 
   private async waitUntilReady(node: string, deadline: number, signal: AbortSignal): Promise<void> {
@@ -177,9 +191,14 @@ class ClusterApply {
     this.task.log(onNode(node, msg('sdnNode.loaded')`loaded on trial`));
   }
 
-  private async keep(node: string): Promise<void> {
+  /** Returns the reason if the configuration is not in effect on the node. */
+  private async keep(node: string): Promise<AnyText[]> {
     try {
-      const result = await this.step(node, 'keep');
+      const result = await retryWhile(
+        (error) => !isRefusal(error),
+        () => this.step(node, 'keep'),
+        { intervalMs: 1000, timeoutMs: commitSeconds * 1000 },
+      );
       if (result.changed)
         throw new RyokanError('state', msg('network.alreadyReverted')`The change has been reverted already.`);
       for (const text of textsIn(result, 'warnings')) this.task.warn(onNode(node, text));
@@ -187,8 +206,9 @@ class ClusterApply {
         ? msg('sdnNode.applied')`applied`
         : msg('sdnNode.unchanged')`no changes`;
       this.task.log(onNode(node, outcome));
+      return [];
     } catch (error) {
-      this.task.warn(catchesUp(node, textOf(error)));
+      return [onNode(node, textOf(error))];
     }
   }
 
@@ -231,9 +251,12 @@ class ClusterApply {
   }
 }
 
-/** A node that is starting, or whose version has no SDN yet, is treated like one that is offline. */
+const lacksSdn = (error: unknown): boolean =>
+  error instanceof NodeRefusal && error.code === 'not-implemented';
+
+/** A node that is starting is treated like one that is offline. */
 const isRefusal = (error: unknown): boolean =>
-  error instanceof NodeRefusal && !['not-implemented', 'unavailable'].includes(error.code);
+  error instanceof NodeRefusal && error.code !== 'unavailable' && !lacksSdn(error);
 
 const catchesUp = (node: string, reason: AnyText) =>
   msg(

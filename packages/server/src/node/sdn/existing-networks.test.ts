@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { writeSystemFile } from '../../host/system-files.ts';
 import { bridgeAclPath } from '../../network/bridge-access.ts';
@@ -8,9 +9,11 @@ import { compileNode } from '../../network/sdn/compiler/compile.ts';
 import { mergeParts } from '../../network/sdn/compiler/plan.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
 import { readRunningConfig } from '../../network/sdn/config/documents.ts';
-import { sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
+import { appliedFile, nothingApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { vnetsWithoutGateway } from '../../network/sdn/runtime/devices.ts';
+import { waitForVnet } from '../../network/sdn/runtime/guest-port.ts';
 import { foreignInterfaces } from '../../network/sdn/runtime/host-facts.ts';
+import { failedDevices } from '../../network/sdn/runtime/reload.ts';
 import { addressTestbed } from './testing/address-testbed.ts';
 
 test('takes a configuration from Proxmox VE into use only with an apply', async () => {
@@ -26,6 +29,33 @@ test('takes a configuration from Proxmox VE into use only with an apply', async 
   expect(bridgeAclPath(bed.store, 'net1')).toBe('/sdn/zones/localnetwork/net1');
   await bed.apply({});
   expect(bridgeAclPath(bed.store, 'net1')).toBe('/sdn/zones/home/net1');
+});
+
+test('checks permissions while the running configuration is damaged, and repairs it with an apply', async () => {
+  const bed = await addressTestbed();
+  await bed.put(100);
+  await bed.write({ 'sdn/.running-config': '{' });
+  expect(() => readRunningConfig(bed.store)).toThrow('ryokan sdn apply');
+  expect(bridgeAclPath(bed.store, 'net1')).toBe('/sdn/zones/home/net1');
+  await bed.apply({});
+  expect(readRunningConfig(bed.store).vnets).toHaveLength(1);
+  expect(bed.addresses(100)).toEqual(['10.0.0.2']);
+});
+
+test('holds a guest until the node has caught up with its VNet', async () => {
+  const { store } = await addressTestbed();
+  const root = mkdtempSync(join(tmpdir(), 'ryokan-sdn-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const waiting = waitForVnet({ store, settings: { node: 'pve1' }, paths: { root } }, 'net1');
+  expect(await Promise.race([waiting, setImmediate('waits')])).toBe('waits');
+  await appliedFile.write(root, { ...nothingApplied, version: 1 });
+  await waiting;
+});
+
+test('counts only the errors of ifupdown2 that concern SDN interfaces', () => {
+  const plan = mergeParts([{ interfaces: ['net1', 'net2'].map((name) => ({ name, options: [] })) }]);
+  const output = 'error: eno2: no such device\nerror: netlink: net1: cannot set mtu\nwarning: net2: slow';
+  expect(failedDevices(plan, output)).toEqual(['net1']);
 });
 
 test('finds the interfaces in the SDN file that belong to neither plan', async () => {

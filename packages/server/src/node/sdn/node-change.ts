@@ -25,7 +25,9 @@ import type { RunningConfig } from '../../network/sdn/model.ts';
 import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
-import { foreignInterfaces, readHostFacts } from '../../network/sdn/runtime/host-facts.ts';
+import { foreignInterfaces, readHostFacts, storedStanzas } from '../../network/sdn/runtime/host-facts.ts';
+import { partialReload } from '../../network/sdn/runtime/reload.ts';
+import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
 
@@ -56,10 +58,6 @@ export const configDigest = (services: Services, config: RunningConfig): string 
     .update(nodeAddresses(services).join())
     .digest('hex');
 
-/** Returns the SDN interfaces file without its version line. */
-export const storedStanzas = (): string =>
-  (readTextIfPresent(sdnInterfacesPath()) ?? '').replace(/^#version:.*\n/, '');
-
 export async function planNodeChange(services: Services, config: RunningConfig): Promise<NodeChange> {
   const old = readApplied(services.paths.root);
   const facts = await readHostFacts(services.settings.node, config, old.plan, clusterPeers(services));
@@ -84,6 +82,7 @@ export async function planNodeChange(services: Services, config: RunningConfig):
     },
     conflicts: [
       ...(problems.length > 0 ? problems : hostConflicts(plan, facts)),
+      ...(needsTrial ? await shadowedAddresses(config, facts.node, nodeAddresses(services)) : []),
       ...removalsInUse(old.plan, plan),
       ...(foreign.length > 0 ? [wouldOverwrite(foreign)] : []),
       ...(routingFailure === undefined ? [] : [routingFailure]),
@@ -91,6 +90,12 @@ export async function planNodeChange(services: Services, config: RunningConfig):
     needsTrial,
   };
 }
+
+/** Returns false if the change touches neither the node's own interfaces nor its routing services. */
+export const mayDisconnectNode = ({ old, next }: NodeChange): boolean =>
+  storedStanzas() !== formatStanzas(old.plan.interfaces) ||
+  JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files) ||
+  !partialReload(old.plan, next.plan, brokenDevices(next.plan));
 
 const wouldOverwrite = (names: string[]): AnyText =>
   msg(

@@ -5,7 +5,6 @@ import { every } from '../../host/every.ts';
 import type { HealthCheck } from '../../host/health-check.ts';
 import { readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { appliedFile } from '../../network/sdn/runtime/applied.ts';
-import { zoneStatuses } from '../../network/sdn/runtime/zone-status.ts';
 import type { ResourceTable } from '../../status/resources.ts';
 import type { Services } from '../services.ts';
 import type { SdnAgent } from './agent.ts';
@@ -26,22 +25,26 @@ const runningRevision = ({ store }: Services) => store.get(catalog.sdnRunning.pa
 const hasApplied = ({ paths }: Services) => existsSync(appliedFile.path(paths.root));
 const usesSdn = (services: Services) => runningRevision(services) !== undefined || hasApplied(services);
 
+export async function nodeZones(services: Services) {
+  const { store, settings, paths } = services;
+  const { zoneStatuses } = await import('../../network/sdn/runtime/zone-status.ts');
+  return zoneStatuses(readRunningConfig(store), settings.node, paths.root);
+}
+
 /** Resolves once the applied state is restored, so that guests start with their rules and DHCP servers in place. */
 export async function watchSdn(services: Services, resources: ResourceTable): Promise<() => Promise<void>> {
   const restore = async () => hasApplied(services) && (await sdnAgent(services)).restore();
   const catchUp = async (signal: AbortSignal) =>
     usesSdn(services) && (await sdnAgent(services)).catchUp(signal);
-  const { store, settings, paths, log } = services;
-  const publish = () =>
-    usesSdn(services) &&
-    resources.setZones(zoneStatuses(readRunningConfig(store), settings.node, paths.root));
+  const { store, log } = services;
+  const publish = async () => usesSdn(services) && resources.setZones(await nodeZones(services));
   await restore();
   const rounds = [
     every('the restoring of the SDN state', checkIntervalMs, restore),
     every('the catch-up with the SDN configuration', checkIntervalMs, catchUp),
     every('the status of the SDN zones', checkIntervalMs, publish, { log, immediately: true }),
   ];
-  const unwatch = services.store.watch('sdn/', () => {
+  const unwatch = store.watch('sdn/', () => {
     for (const round of rounds) round.trigger();
   });
   return async () => {

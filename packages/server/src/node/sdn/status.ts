@@ -9,11 +9,12 @@ import { readPendingConfig } from '../../network/sdn/config/documents.ts';
 import { withoutPasswords } from '../../network/sdn/routing/frr-config.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
+import { storedStanzas } from '../../network/sdn/runtime/host-facts.ts';
 import { vlanBridgeOf } from '../../network/vlan-bridge.ts';
 import { diffLines } from '../../util/line-diff.ts';
 import type { Services } from '../services.ts';
 import type { SdnAgent } from './agent.ts';
-import { planNodeChange, storedStanzas } from './node-change.ts';
+import { planNodeChange } from './node-change.ts';
 
 export function nodeFindings(services: Services, { serviceFailure, catchUpFailure }: SdnAgent): Finding[] {
   const { plan } = readApplied(services.paths.root);

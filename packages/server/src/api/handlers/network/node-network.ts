@@ -34,7 +34,7 @@ import { discardMigration } from '../../../network/host/migration/migration.ts';
 import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
 import { activeTrial } from '../../../network/host/trial/trial.ts';
 import type { InterfacesFile } from '../../../network/interfaces-file.ts';
-import { readRunningConfig } from '../../../network/sdn/config/documents.ts';
+import { readRunningOrPending } from '../../../network/sdn/config/documents.ts';
 import { withVnetRows } from '../../../network/sdn/config/vnet-rows.ts';
 import {
   assertHostsChangeValid,
@@ -56,7 +56,7 @@ function interfaceHandlers(table: HandlerTable, services: DaemonServices): void 
   table.on(nodeNetwork, async ({ node, type }, call) => {
     const { links, definitions, current, draft } = await hostNetwork();
     const all = networkRows(links, definitions, type);
-    const rows = withVnetRows(all, readRunningConfig(services.store), type).filter(
+    const rows = withVnetRows(all, readRunningOrPending(services.store), type).filter(
       (row) => (row.type !== 'bridge' && row.type !== 'vnet') || seesBridge(services.store, call, row.iface),
     );
     const changes = draft === undefined ? '' : changedLines(current, draft).join('\n');

@@ -12,9 +12,7 @@ import {
 } from '@ryokan/api/methods/sdn/status.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { readRunningConfig } from '../../../network/sdn/config/documents.ts';
-import { zoneStatuses } from '../../../network/sdn/runtime/zone-status.ts';
-import { sdnAgent } from '../../../node/sdn/service.ts';
+import { nodeZones, sdnAgent } from '../../../node/sdn/service.ts';
 import type { Services } from '../../../node/services.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -22,30 +20,28 @@ import type { HandlerTable } from '../../handler-table.ts';
 const loadStatus = () => import('../../../node/sdn/status.ts');
 
 export function sdnNodeHandlers(table: HandlerTable, services: Services): void {
-  const { store, settings, paths } = services;
-  const zones = () => zoneStatuses(readRunningConfig(store), settings.node, paths.root);
-  const vnetsOf = (id: string) => {
-    const found = zones().find(({ zone }) => zone === id);
+  const vnetsOf = async (id: string) => {
+    const found = (await nodeZones(services)).find(({ zone }) => zone === id);
     if (found) return found.vnets;
     throw new RyokanError('not-found', msg('sdnNode.noZone')`zone '${id}' does not exist on this node`);
   };
   table.on(nodeSdnIndex, () => ['fabrics', 'vnets', 'zones'].map((name) => ({ name })));
   table.on(nodeSdnZoneIndex, () => ['bridges', 'content', 'ip-vrf'].map((subdir) => ({ subdir })));
   table.on(nodeSdnVnetIndex, () => [{ subdir: 'mac-vrf' }]);
-  table.on(nodeSdnZones, (_params, call) =>
-    zones()
+  table.on(nodeSdnZones, async (_params, call) =>
+    (await nodeZones(services))
       .filter(({ zone }) => call.can(`/sdn/zones/${zone}`, ['SDN.Audit', 'SDN.Allocate'], true))
       .map(({ zone, status }) => ({ zone, status })),
   );
-  table.on(nodeSdnZoneContent, ({ zone }) =>
-    vnetsOf(zone).map(({ vnet, status, reason }) => ({
+  table.on(nodeSdnZoneContent, async ({ zone }) =>
+    (await vnetsOf(zone)).map(({ vnet, status, reason }) => ({
       vnet,
       status,
       ...(reason ? withTexts({ statusmsg: reason }) : {}),
     })),
   );
   table.on(nodeSdnZoneBridges, async ({ zone }) => {
-    if (zone !== 'localnetwork') vnetsOf(zone);
+    if (zone !== 'localnetwork') await vnetsOf(zone);
     return (await loadStatus()).zoneBridges(services, zone);
   });
   table.on(sdnDryRun, async () => (await loadStatus()).pendingDiffs(services));

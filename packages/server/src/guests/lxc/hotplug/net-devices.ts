@@ -2,7 +2,7 @@
 import { lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { run } from '../../../host/process/exec.ts';
 import { guardNetDevice } from '../../../network/firewall/guard.ts';
-import { assertVnetOnNode } from '../../../network/sdn/runtime/guest-port.ts';
+import { waitForVnet } from '../../../network/sdn/runtime/guest-port.ts';
 import { configureTap, removeTap, setTapLink } from '../../../network/tap.ts';
 import { moveIntoContainer, vethName } from '../../../network/veth.ts';
 import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
@@ -61,7 +61,7 @@ async function reconfigure(
 ): Promise<void> {
   const [old, next] = [parseNetDevice(key, before), parseNetDevice(key, after)];
   const name = vethName(vmid, netDeviceIndex(key));
-  assertVnetOnNode(services, next.bridge ?? '');
+  await waitForVnet(services, next.bridge ?? '');
   await guardNetDevice(services, vmid, key, firewallNetDevice(vmid, key, after));
   await configureTap(name, netDeviceSettings(next, next.bridge ?? ''));
   await setTapLink(name, next.link_down !== true);

@@ -5,7 +5,7 @@
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { deviceMtu } from '../../../network/bridge.ts';
-import { assertVnetOnNode } from '../../../network/sdn/runtime/guest-port.ts';
+import { waitForVnet } from '../../../network/sdn/runtime/guest-port.ts';
 import { configureTap, createTap, removeTap, type TapSettings, tapName } from '../../../network/tap.ts';
 import { canUseVhost } from '../../../network/vhost.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -33,7 +33,7 @@ export async function createVmTap(
 ): Promise<ResolvedTap | undefined> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge === undefined) return undefined;
-  assertVnetOnNode(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge);
   const ifname = tapNameOf(vmid, key);
   await createTap(ifname, {
     ...settingsOf(netDevice, netDevice.bridge),
@@ -53,7 +53,7 @@ export async function changeTap(
 ): Promise<void> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge === undefined) return;
-  assertVnetOnNode(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge);
   await configureTap(tapNameOf(vmid, key), settingsOf(netDevice, netDevice.bridge));
 }
 

@@ -15,6 +15,7 @@ import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { uptime } from '../../../host/process/procfs.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
+import { fullReload, type IfupdownCommand } from '../../sdn/runtime/reload.ts';
 import { SdnTrial } from '../../sdn/runtime/trial.ts';
 import { definitionsIn } from '../definition.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
@@ -104,7 +105,8 @@ class Trial {
     const before = await probeConnectivity(this.state.targets);
     await this.store({ ports, deadline: uptime() + this.state.seconds });
     await this.appendLog(msg('network.trialLoads')`loading the new configuration`);
-    const load = () => this.load(this.files.next, () => (this.state.deadline - uptime()) * 1000);
+    const load = (command = fullReload) =>
+      this.load(this.files.next, command, () => (this.state.deadline - uptime()) * 1000);
     await (this.sdn ? this.sdn.load(load) : this.switchManagers('ifupdown2', load));
     for (const line of await restoreGuestPorts(ports)) await this.appendLog(line);
     await this.store({ phase: 'waiting', loadedAt: uptime() });
@@ -157,8 +159,8 @@ class Trial {
     await this.appendLog(msg('network.trialReverts')`reverting: ${reason}`);
     let failure = '';
     // The duration of an SDN trial grows with the number of interfaces.
-    const load = () =>
-      this.load(this.files.old, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
+    const load = (command = fullReload) =>
+      this.load(this.files.old, command, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
     for (let attempt = 1; attempt <= revertAttempts; attempt++) {
       failure = await (this.sdn ? this.sdn.revert(load) : this.switchManagers('manager', load));
       for (const line of await restoreGuestPorts(this.state.ports)) await this.appendLog(line);
@@ -209,14 +211,18 @@ class Trial {
    * not necessarily fatal. ifupdown2 applies as much of the config as it can, and it reports an error even if
    * an interface merely has no hardware.
    */
-  private async load(file: string, remainingMs: () => number): Promise<string> {
+  private async load(file: string, command: IfupdownCommand, remainingMs: () => number): Promise<string> {
     for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);
-    const failure = await this.reload(file, remainingMs);
+    const failure = await this.reload(file, command, remainingMs);
     await solicitRouters(this.routed).catch(() => {});
     return failure;
   }
 
-  private async reload(file: string, remainingMs: () => number): Promise<string> {
+  private async reload(
+    file: string,
+    [program, ...args]: IfupdownCommand,
+    remainingMs: () => number,
+  ): Promise<string> {
     await this.unmountConfig();
     await run('mount', ['--bind', file, interfacesPath()]);
     this.mounted = true;
@@ -224,7 +230,7 @@ class Trial {
     await mkdir(systemFile('iproute2/rt_tables.d'), { recursive: true }).catch(() => {});
     while (remainingMs() > 0) {
       try {
-        await run('ifreload', ['-a'], { timeout: Math.max(1, Math.round(remainingMs())) });
+        await run(program, args, { timeout: Math.max(1, Math.round(remainingMs())) });
         return '';
       } catch (error) {
         if (!(error instanceof ExecError)) throw error;
@@ -232,7 +238,7 @@ class Trial {
         else {
           const lines = error.stderr.split('\n').filter((line) => line !== '');
           for (const line of lines.slice(0, 20)) await this.appendLog(line);
-          return lines.at(-1) ?? error.message;
+          return (this.sdn ? lines.slice(-20).join('\n') : lines.at(-1)) || error.message;
         }
       }
     }

@@ -8,7 +8,13 @@ import { waitUntil } from '../../../util/wait-until.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { assertNewConnection } from '../../new-connection.ts';
-import { type AppliedSdn, appliedFile, readApplied, withSdnSource } from '../../sdn/runtime/applied.ts';
+import {
+  type AppliedSdn,
+  appliedFile,
+  isAppliedDamaged,
+  readApplied,
+  withSdnSource,
+} from '../../sdn/runtime/applied.ts';
 import { convertedText, convertFromIfupdown } from '../conversion.ts';
 import { draftPath, readNetworkFiles } from '../draft.ts';
 import { keepGuestPorts } from '../edit.ts';
@@ -110,7 +116,7 @@ export async function startTrial(
 async function completeDraft(host: TrialHost, draft: string): Promise<string> {
   // The return to another manager restores its file as it was.
   if (pendingManagerChange()?.to === 'manager') return draft;
-  const hasSdn = readApplied(host.paths.root).plan.interfaces.length > 0;
+  const hasSdn = readApplied(host.paths.root).plan.interfaces.length > 0 || isAppliedDamaged(host.paths.root);
   const next = hasSdn ? withSdnSource(convertedText(draft)) : convertedText(draft);
   if (next !== draft) await writeSystemFile(draftPath(), next);
   return next;

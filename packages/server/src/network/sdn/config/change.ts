@@ -7,7 +7,13 @@ import { scanSections } from '../../../config-store/documents/section-document.t
 import { type ConfigStore, ConflictError, queueUpdate, type Write } from '../../../config-store/store.ts';
 import type { PendingConfig, RunningConfig } from '../model.ts';
 import type { Host } from './cluster-rules.ts';
-import { formatRunningConfig, pendingWrites, readPendingConfig, readRunningConfig } from './documents.ts';
+import {
+  formatRunningConfig,
+  pendingWrites,
+  readPendingConfig,
+  readRunningConfig,
+  readRunningOrPending,
+} from './documents.ts';
 import { kinds } from './kinds.ts';
 import { pendingChanges } from './pending.ts';
 import { describeProblem, type SdnProblem } from './problem.ts';
@@ -145,13 +151,13 @@ export function prepareApply(store: ConfigStore, lockToken: string | undefined):
       )`Correct the SDN configuration before you apply it: ${joinTexts(errors.slice(0, 5), '; ')}`,
     );
   const { ipams: _ipams, dns: _dns, ...config } = pending;
-  return { ...config, version: readRunningConfig(store).version + 1 };
+  return { ...config, version: readRunningOrPending(store).version + 1 };
 }
 
 /** Records the result of `prepareApply` as applied. Edits that were made in the meantime stay pending. */
 export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: FinalEdit): Promise<void> =>
   transact(store, edit.author, () => {
-    if (readRunningConfig(store).version >= config.version)
+    if (readRunningOrPending(store).version >= config.version)
       throw new RyokanError(
         'conflict',
         msg(

@@ -7,7 +7,7 @@ import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { interfaces } from '../../bridge.ts';
 import { findById, isOnNode, type SdnConfig, type Subnet, type Vnet } from '../model.ts';
-import { readRunningConfig } from './documents.ts';
+import { readRunningOrPending } from './documents.ts';
 import { routingNodes } from './network-rules.ts';
 import { overlapping, type Problems, problemsOf } from './problem.ts';
 
@@ -18,7 +18,7 @@ export interface Host {
 }
 
 export async function readHost(store: ConfigStore, node: string): Promise<Host> {
-  const { vnets } = readRunningConfig(store);
+  const { vnets } = readRunningOrPending(store);
   const links = (await interfaces())
     .filter(({ name }) => !findById(vnets, name))
     .map(({ name, addresses }) => ({
@@ -111,7 +111,7 @@ export function* lostVnets(
   store: Pick<ConfigStore, 'get' | 'list'>,
   config: SdnConfig,
 ): Iterable<{ vnet: Vnet; vmids: number[] }> {
-  const running = readRunningConfig(store);
+  const running = readRunningOrPending(store);
   const zoneOf = ({ zones, vnets }: SdnConfig, vnet: string) => findById(zones, findById(vnets, vnet)?.zone);
   for (const vnet of running.vnets) {
     const [before, after] = [zoneOf(running, vnet.id), zoneOf(config, vnet.id)];

@@ -2,6 +2,7 @@
 import { checkValue } from '@ryokan/api/check-value.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import {
   formatSections,
@@ -125,6 +126,13 @@ export function parseRunningConfig(text: string | undefined): RunningConfig {
   return { ...(lists as SdnConfig), version: stored?.version ?? 0 };
 }
 
+const runningDocument = catalog.sdnRunning.as(
+  () =>
+    msg(
+      'sdnConfig.runningDamaged',
+    )`/etc/pve/sdn/.running-config is damaged. Run 'ryokan sdn apply' to create it again`,
+);
+
 let cached: { readonly text: string | undefined; readonly config: RunningConfig } | undefined;
 
 /**
@@ -134,10 +142,22 @@ let cached: { readonly text: string | undefined; readonly config: RunningConfig 
 export function readRunningConfig(store: StoreView): RunningConfig {
   const text = store.get(catalog.sdnRunning.path())?.text;
   if (!cached || cached.text !== text) {
-    const isOwn = catalog.sdnRunning.parse(text)?.['applied-by'] === 'ryokan';
+    const isOwn = runningDocument.parse(text)?.['applied-by'] === 'ryokan';
     cached = { text, config: parseRunningConfig(isOwn ? text : undefined) };
   }
   return cached.config;
+}
+
+/**
+ * Falls back to the pending configuration if the running one is damaged, so that permission checks and the apply
+ * that repairs it still work. Nothing may be removed on the basis of the result.
+ */
+export function readRunningOrPending(store: StoreView): RunningConfig {
+  try {
+    return readRunningConfig(store);
+  } catch {
+    return { ...readPendingConfig(store), version: 0 };
+  }
 }
 
 export function formatRunningConfig(config: RunningConfig): string {

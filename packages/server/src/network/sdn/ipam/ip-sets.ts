@@ -5,7 +5,7 @@ import type { Caller } from '../../../access/caller.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import type { SetEntry } from '../../firewall/address.ts';
 import type { FirewallDocument } from '../../firewall/document.ts';
-import { readPendingConfig, readRunningConfig } from '../config/documents.ts';
+import { readPendingConfig, readRunningOrPending } from '../config/documents.ts';
 import { findById, parseEach, type Subnet } from '../model.ts';
 import { readAllocations, readableAllocations } from './state.ts';
 
@@ -34,7 +34,7 @@ function membersOf(store: StoreView, name: string): SetEntry[] | undefined {
   const [id, ...suffix] = name.split('-');
   const members = vnetSets.get(suffix.join('-'));
   if (!members) return undefined;
-  const { vnets, subnets } = readRunningConfig(store);
+  const { vnets, subnets } = readRunningOrPending(store);
   if (!findById(vnets, id) && !findById(readPendingConfig(store).vnets, id)) return undefined;
   return subnets.filter(({ vnet }) => vnet === id).flatMap(members);
 }
@@ -45,7 +45,7 @@ export const withSdnSets = (store: StoreView, cluster: FirewallDocument): Firewa
 });
 
 export function sdnSetReferences(store: StoreView, caller: Pick<Caller, 'can'>) {
-  const ofVnets = readRunningConfig(store)
+  const ofVnets = readRunningOrPending(store)
     .vnets.filter(({ zone, id }) =>
       caller.can(`/sdn/zones/${zone}/${id}`, ['SDN.Audit', 'SDN.Allocate', 'SDN.Use'], true),
     )

@@ -2,7 +2,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import { listOf } from '../../../host/health-check.ts';
-import { readRunningConfig } from '../config/documents.ts';
+import { readRunningOrPending } from '../config/documents.ts';
 import { type Problems, problemsOf } from '../config/problem.ts';
 import { findById, type SdnConfig } from '../model.ts';
 import { addressTaken, moveToSubnets } from './assign.ts';
@@ -15,7 +15,7 @@ export function* allocationProblems(store: StoreView, config: SdnConfig): Proble
     const taken = allocations.find(({ zone, ip }) => zone === subnet.zone && ip === gateway);
     if (taken) yield problemsOf('subnets', subnet).error('gateway', addressTaken(taken.ip));
   }
-  for (const subnet of readRunningConfig(store).subnets) {
+  for (const subnet of readRunningOrPending(store).subnets) {
     if (findById(config.subnets, subnet.id)) continue;
     const lost = allocations.filter(
       (allocation) =>

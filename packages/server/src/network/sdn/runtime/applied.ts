@@ -1,4 +1,5 @@
 /** The SDN state that this node has applied. It is local, so that the node restores its networks without a quorum. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { reviveTexts } from '@ryokan/api/text.ts';
@@ -18,16 +19,27 @@ export interface AppliedSdn {
 
 export const nothingApplied: AppliedSdn = { version: 0, digest: '', nodeAddresses: [], plan: mergeParts([]) };
 
+const list = Type.Array(Type.Unknown());
+
 /** Located by a folder: the data folder, or that of the trial for a state that is not confirmed yet. */
 export const appliedFile = defineStateFile<AppliedSdn, string>({
   path: (folder) => join(folder, 'sdn-applied.json'),
-  schema: Type.Object({ version: Type.Integer(), plan: Type.Object({}) }),
-  onDamage: 'refuse',
+  schema: Type.Object({
+    version: Type.Integer(),
+    nodeAddresses: list,
+    plan: Type.Object({ interfaces: list, vnets: list, peerTraffic: list, problems: list }),
+  }),
+  // The node compiles the state again from the running configuration.
+  onDamage: 'reset',
   mode: 0o600,
 });
 
 export const readApplied = (folder: string): AppliedSdn =>
   reviveTexts(appliedFile.read(folder) ?? nothingApplied) as AppliedSdn;
+
+/** A damaged state reads as empty, which is no reason to remove the rules and services of the VNets. */
+export const isAppliedDamaged = (folder: string): boolean =>
+  existsSync(appliedFile.path(folder)) && appliedFile.read(folder) === undefined;
 
 export const sdnInterfacesPath = (): string => systemFile('network/interfaces.d/sdn');
 

@@ -1,25 +1,12 @@
 /** Enables the forwarding that routed VNets need outside their own bridges, and disables it again after the last one. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Type } from '@ryokan/api/schema/types.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import { defineStateFile } from '../../../host/records/state-file.ts';
-import { uplinks } from '../../nat-bridge.ts';
+import { natBridge, uplinks } from '../../nat-bridge.ts';
 import { isForwarding, setForwarding } from '../../nat-rules.ts';
 import type { NodePlan } from '../compiler/plan.ts';
-
-/** The forwarding switches that were off before. IPv6 has only a switch for the whole host. */
-interface Forwarding {
-  readonly ipv4: readonly string[];
-  readonly ipv6: boolean;
-}
-
-const stateFile = defineStateFile<Forwarding, DataPaths>({
-  path: ({ root }) => join(root, 'sdn-forwarding.json'),
-  schema: Type.Object({ ipv4: Type.Array(Type.String()) }),
-  onDamage: 'refuse',
-});
+import { type Forwarding, forwardingFile } from './forwarding-state.ts';
 
 const none: Forwarding = { ipv4: [], ipv6: false };
 const ipv6Folder = '/proc/sys/net/ipv6/conf';
@@ -32,20 +19,23 @@ export async function syncForwarding(
   plan: NodePlan,
   guard: (enabled: Forwarding) => Promise<void>,
 ): Promise<void> {
-  const before = stateFile.read(paths) ?? none;
+  const before = forwardingFile.read(paths) ?? none;
   const gateways = plan.vnets.flatMap(({ subnets }) => subnets.flatMap(({ gateway }) => gateway ?? []));
   const wanted = gateways.some((gateway) => !gateway.includes(':')) ? [...new Set(await uplinks())] : [];
+  const ofNatBridge = natBridge({ paths })?.forwardingEnabled ?? [];
   const isIpv6Off = ipv6Setting('all', 'forwarding') === '0';
   const next: Forwarding = {
-    ipv4: wanted.filter((device) => before.ipv4.includes(device) || !isForwarding(device)),
+    ipv4: wanted.filter(
+      (device) => [...before.ipv4, ...ofNatBridge].includes(device) || !isForwarding(device),
+    ),
     ipv6: gateways.some((gateway) => gateway.includes(':')) && (before.ipv6 || isIpv6Off),
   };
   const isRouter = isForwarding('all');
   for (const device of before.ipv4)
-    if (!isRouter && !next.ipv4.includes(device)) setForwarding(device, false);
+    if (!isRouter && ![...next.ipv4, ...ofNatBridge].includes(device)) setForwarding(device, false);
   if (before.ipv6 && !next.ipv6) writeFileSync(join(ipv6Folder, 'all/forwarding'), '0');
-  if (JSON.stringify(next) === JSON.stringify(none)) rmSync(stateFile.path(paths), { force: true });
-  else if (JSON.stringify(next) !== JSON.stringify(before)) await stateFile.write(paths, next);
+  if (JSON.stringify(next) === JSON.stringify(none)) rmSync(forwardingFile.path(paths), { force: true });
+  else if (JSON.stringify(next) !== JSON.stringify(before)) await forwardingFile.write(paths, next);
   await guard(isRouter ? { ...next, ipv4: [] } : next);
   for (const device of next.ipv4) setForwarding(device, true);
   if (next.ipv6 && isIpv6Off) enableIpv6Forwarding();

@@ -58,6 +58,10 @@ export function hostInterfaceNames(): string[] {
   return [main, ...included.values()].flatMap(namesIn);
 }
 
+/** Returns the SDN interfaces file without its version line. */
+export const storedStanzas = (): string =>
+  (readTextIfPresent(sdnInterfacesPath()) ?? '').replace(/^#version:.*\n/, '');
+
 export const namesInSdnFile = (): string[] => namesIn(parseFile(sdnInterfacesPath()));
 
 /** Returns the interfaces that somebody else wrote into the SDN file, and that the next plan would remove. */
@@ -73,7 +77,7 @@ function namesOnlyInSdnFile(links: readonly NetworkInterface[], applied: NodePla
   return namesInSdnFile().filter((name) => !known.includes(name));
 }
 
-async function routeTo(peer: string): Promise<[string, { device: string; source: string }][]> {
+export async function routeTo(peer: string): Promise<[string, { device: string; source: string }][]> {
   // ip exits with 2 if there is no route.
   const { stdout } = await run('ip', ['-json', 'route', 'get', peer], { okCodes: [0, 2] });
   const [route] = JSON.parse(stdout.trim() || '[]') as { dev?: string; prefsrc?: string }[];

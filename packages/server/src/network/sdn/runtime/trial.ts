@@ -8,28 +8,33 @@ import { type DataPaths, dataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
 import { interfaces } from '../../bridge.ts';
+import type { NodePlan } from '../compiler/plan.ts';
 import { formatStanzas } from '../compiler/stanzas.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
-import { type AppliedSdn, appliedFile, readApplied, sdnInterfacesPath } from './applied.ts';
+import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
-import { namesInSdnFile } from './host-facts.ts';
+import { namesInSdnFile, storedStanzas } from './host-facts.ts';
+import { failedDevices, fullReload, type IfupdownCommand, partialReload } from './reload.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
   `#version:${version}\n${formatStanzas(plan.interfaces)}`;
 
-/** Reloads the network and resolves with ifupdown2's error message, or with '' on success. */
-type Reload = () => Promise<string>;
+/** Runs ifupdown2 and resolves with its error messages, or with '' on success. */
+type Reload = (command: IfupdownCommand) => Promise<string>;
 
 export class SdnTrial {
   private readonly paths: DataPaths;
   private readonly old: AppliedSdn;
   private readonly next: AppliedSdn;
   private isMounted = false;
+  /** False if the state of the devices may differ from both plans. */
+  private isStateKnown: boolean;
 
   constructor(private readonly folder: string) {
     this.paths = dataPaths(dirname(folder));
     this.old = readApplied(this.paths.root);
     this.next = readApplied(folder);
+    this.isStateKnown = storedStanzas() === formatStanzas(this.old.plan.interfaces);
   }
 
   /** Rejects if a device of the plan did not come up. */
@@ -42,12 +47,13 @@ export class SdnTrial {
     // The rules come first, so that a new gateway is never open to guests.
     await loadRuleset(paths, next);
     await removeOutdated(old.plan, next.plan);
-    const failure = await reload();
+    const failure = await this.switchDevices(old.plan, next.plan, reload);
     await removeLeftovers(old.plan, next.plan);
     await activatePlan(paths, next);
     const broken = [
       ...new Set([
         ...brokenDevices(next.plan),
+        ...failedDevices(next.plan, failure),
         ...(failure ? vnetsWithoutGateway(next.plan, await interfaces()) : []),
       ]),
     ];
@@ -64,10 +70,12 @@ export class SdnTrial {
     const failures = [
       await this.unmount().catch(messageOf),
       await removeOutdated(next.plan, old.plan).catch(messageOf),
-      await reload(),
+      await this.switchDevices(next.plan, old.plan, reload),
       await removeLeftovers(next.plan, old.plan, namesInSdnFile()).catch(messageOf),
-      await activatePlan(paths, old).catch(messageOf),
+      isAppliedDamaged(paths.root) ? '' : await activatePlan(paths, old).catch(messageOf),
     ];
+    // If this attempt has failed, the next one reloads everything.
+    this.isStateKnown = false;
     return failures.filter(Boolean).slice(0, 1).join('');
   }
 
@@ -75,6 +83,14 @@ export class SdnTrial {
     await this.unmount();
     await writeSystemFile(sdnInterfacesPath(), sdnFileText(this.next));
     await appliedFile.write(this.paths.root, this.next);
+  }
+
+  private async switchDevices(from: NodePlan, to: NodePlan, reload: Reload): Promise<string> {
+    const partial = this.isStateKnown && partialReload(from, to, brokenDevices(to));
+    if (!partial) return reload(fullReload);
+    // ifdown uses the saved state. `removeLeftovers` deletes the devices that are missing from it.
+    if (partial.down.length > 0) await reload(['ifdown', ...partial.down]);
+    return partial.up.length > 0 ? reload(['ifup', ...partial.up]) : '';
   }
 
   private async unmount(): Promise<void> {

@@ -39,6 +39,8 @@ export const sdnConfig = {
   'sdnConfig.unknownType': '種類「{0}」には対応していません',
   'sdnConfig.otherType': '種類「{0}」にはオプション「{1}」がありません',
   'sdnConfig.privateSubnet': 'プレフィックス長が 8〜29 の未使用の IPv4 サブネットを指定してください',
+  'sdnConfig.runningDamaged':
+    '/etc/pve/sdn/.running-config が破損しています。「ryokan sdn apply」を実行して作成し直してください',
   'sdnConfig.oneGateway':
     '「anycast-gateway」を設定したゾーンに置けるゲートウェイは、IPv4 と IPv6 で 1 つずつです。ゾーンを追加するか、サブネット間をルーティングする場合は EVPN を使用してください',
   'sdnConfig.privateIpv6':

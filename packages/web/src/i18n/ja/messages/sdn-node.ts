@@ -30,7 +30,14 @@ export const sdnNode = {
   'sdnNode.foreignInterfaces':
     '/etc/network/interfaces.d/sdn にある次のインターフェースは SDN の設定にないため、適用すると削除されます: {0}。/etc/network/interfaces に移すか、このファイルから削除してください。',
   'sdnNode.locksOut':
-    'サブネット {0} に接続元のアドレス {1} が含まれるため、ノードに接続できなくなります。別のサブネットを選ぶか、ノードのコンソールで「ryokan sdn apply」を実行してください。',
+    'サブネット {0} に接続元のアドレス {1} が含まれるため、ノードに接続できなくなります。別のサブネットを選択してください。',
+  'sdnNode.shadows':
+    'サブネット {0} を適用すると、ノードが通信している {1} に接続できなくなります。別のサブネットを選択してください。',
+  'sdnNode.stateDamaged': 'ノードの SDN の状態が破損しています。クォーラムが得られ次第、再作成されます。',
+  'sdnNode.oldVersion':
+    'ノード「{0}」の Ryokan は SDN に対応していないバージョンです。ノードを更新するか、ゾーンの対象をほかのノードに限定してください。',
+  'sdnNode.incomplete':
+    'SDN の設定は保存されましたが、一部が反映されていません。ノードは再試行を続けます。{0}',
   'sdnNode.vnetInUse':
     'VNet「{0}」は削除の対象ですが、次のゲストが接続しています: {1}。ゲストを停止するか、別のネットワークに接続してください。',
   'sdnNode.migrationPending': '先に、保留中の ifupdown2 への移行を適用してください。',
