@@ -223,17 +223,19 @@ describe('a VM', slow, () => {
     const { pid } = await status();
     await lab.admin.call('POST', '/cluster/ha/resources', { sid: 'vm:100' });
     const haStatus = async () => JSON.stringify(await lab.admin.get('/cluster/ha/status/current'));
-    await expect.poll(haStatus, patiently).toContain('"crm_state":"started"');
+    await expect.poll(haStatus, patiently).toContain('"protected":1');
     await put('sdn/vnets/red', { tag: 202 });
     await apply();
     expect(await status()).toMatchObject({ pid });
-    await expect.poll(haStatus, patiently).toMatch(/pve2 \(active/);
+    // The agent is active a moment before its guard covers the VM again.
+    await expect.poll(haStatus, patiently).toContain('"protected":1');
     await lab.power('kill', 'pve2');
     await expect.poll(owner, patiently).not.toBe('pve2');
     await waitForLease((await owner()) ?? '');
     await reachesOutside((await owner()) ?? '');
     expect(await first.pings('10.0.0.100')).toBe(true);
     await lab.power('start', 'pve2');
+    await expect.poll(() => lab.admin.get('/nodes/pve2/sdn/zones'), patiently).not.toEqual([]);
     await lab.admin.call('DELETE', '/cluster/ha/resources/vm:100');
     await lab.admin.run('POST', `/nodes/${await owner()}/qemu/100/status/stop`);
     await lab.admin.run('DELETE', `/nodes/${await owner()}/qemu/100`);
