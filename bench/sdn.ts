@@ -5,7 +5,7 @@ import { asRatio, type BenchContext, type Measured, pairwise, spread } from './l
 import { startTraffic } from './network.ts';
 
 const trafficRounds = 120;
-const applyRounds = 5;
+const applyRounds = 3;
 const minThroughputRatio = 0.95;
 const maxApplyRatio = 1.5;
 
@@ -21,7 +21,7 @@ export async function sdn({ note }: BenchContext): Promise<Measured[]> {
       note(`applying ${count} VNets`);
       for (; created < count; created++)
         await lab.create('vnets', { vnet: `net${created}`, zone: 'bench', tag: 100 + created });
-      figures.push(await measureApply(lab, count));
+      figures.push(...(await measureApply(lab, count)));
     }
     note('measuring the throughput');
     // The baseline needs nodes of its own, where the packets do not pass the rules of SDN.
@@ -40,28 +40,32 @@ async function durationMs(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - begin;
 }
 
-async function measureApply(lab: SdnLab, count: number): Promise<Measured> {
+async function measureApply(lab: SdnLab, count: number): Promise<Measured[]> {
   const apply = () => lab.admin.run('PUT', '/cluster/sdn', {}, 400);
   const reload = () =>
     Promise.all(lab.cluster.nodes.map((node) => node.ownNetwork.run('ifreload', ['-a'], 400_000)));
   await apply();
-  const ours: number[] = [];
+  const changes = { one: [] as number[], all: [] as number[] };
   const raw: number[] = [];
   for (let round = 0; round < applyRounds; round++) {
-    // Without a change, the apply would skip the reload.
+    // An apply reloads only the VNets that have changed.
     await lab.admin.call('PUT', '/cluster/sdn/vnets/net0', { alias: `round ${round}` });
-    ours.push(await durationMs(apply));
+    changes.one.push(await durationMs(apply));
+    await lab.admin.call('PUT', '/cluster/sdn/zones/bench', { mtu: 1451 - applyRounds + round });
+    changes.all.push(await durationMs(apply));
     raw.push(await durationMs(reload));
   }
-  const ratio = pairwise(ours, raw, (a, b) => a / b);
-  return {
-    name: `apply with ${count} VNets / ifreload`,
-    unit: 'ms',
-    ours: spread(ours),
-    raw: spread(raw),
-    comparison: asRatio(ratio),
-    target: { text: `at most ×${maxApplyRatio}`, met: ratio <= maxApplyRatio },
-  };
+  return Object.entries(changes).map(([changed, ours]) => {
+    const ratio = pairwise(ours, raw, (a, b) => a / b);
+    return {
+      name: `apply with ${count} VNets, ${changed} changed / ifreload`,
+      unit: 'ms',
+      ours: spread(ours),
+      raw: spread(raw),
+      comparison: asRatio(ratio),
+      target: { text: `at most ×${maxApplyRatio}`, met: ratio <= maxApplyRatio },
+    };
+  });
 }
 
 async function buildByHand(lab: SdnLab): Promise<void> {

@@ -37,7 +37,7 @@ afterAll(() => lab?.remove(), slow.timeout);
 
 describe('a private network', slow, () => {
   test('is removed from a node that joins a cluster without SDN', async () => {
-    await onSecondNode('pvecm', 'leave');
+    await lab.leave('pve2');
     await onSecondNode('pvesh', 'create', '/cluster/sdn/private-network', '--vnet', 'former');
     await onSecondNode('pvesh', 'set', '/cluster/sdn');
     expect(await hasLink('pve2', 'former')).toBe(true);
@@ -48,7 +48,7 @@ describe('a private network', slow, () => {
   });
 
   test('extends to a node that joins, with DHCP and outside access on both nodes', async () => {
-    await onSecondNode('pvecm', 'leave');
+    await lab.leave('pve2');
     await lab.create('private-network', { vnet: 'open', subnet: '10.1.0.0/24', snat: 1 });
     await apply();
     first = await leasedGuest('pve1', 'open', '10.1.0.11', '10.1.0.1 1450');

@@ -46,7 +46,7 @@ export class SdnLab {
 
   private constructor(
     readonly cluster: LabCluster,
-    readonly admin: ApiSession,
+    public admin: ApiSession,
   ) {}
 
   static async start(size: number): Promise<SdnLab> {
@@ -57,6 +57,14 @@ export class SdnLab {
     const [first] = cluster.nodes;
     if (!first?.url) throw new Error('the lab has no running node');
     return new SdnLab(cluster, new ApiSession(first.url, await rootHeaders(first)));
+  }
+
+  /** Removes a node from the cluster. That ends all sessions, so `admin` logs in again. */
+  async leave(node: string): Promise<void> {
+    await this.node(node).cli(['pvecm', 'leave']);
+    this.admin.close();
+    const first = this.node('pve1');
+    this.admin = new ApiSession(first.url ?? '', await rootHeaders(first));
   }
 
   get peers(): string {

@@ -78,8 +78,11 @@ function assign(
   );
 }
 
-const managesAddresses = (store: StoreView): boolean =>
-  readAllocations(store).length > 0 || readRunningConfig(store).zones.some(({ ipam, dhcp }) => ipam && dhcp);
+/** Throws if either document is damaged. */
+function managesAddresses(store: StoreView): boolean {
+  const { zones } = readRunningConfig(store);
+  return readAllocations(store).length > 0 || zones.some(({ ipam, dhcp }) => ipam && dhcp);
+}
 
 /** Returns the allocations as they should be for the stored guests. */
 export const currentAssignment = (store: ConfigStore, allocations = readAllocations(store)): Assignment =>
