@@ -7,6 +7,7 @@ import { accessibilityFindings, openBrowser, openPage, screenshot } from '../sup
 import { chooseInMenu, pressInDialog } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../support/images/tiny-guest.ts';
+import { exposePort } from '../support/import/expose-port.ts';
 import { writeConfigDb } from '../support/import/old-host.ts';
 import { startPveStandIn } from '../support/import/pve-source.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
@@ -55,7 +56,12 @@ async function fill(prefix: string, values: Record<string, string | number>): Pr
 /** Waits for a text, and then saves a screenshot. An error on the page ends the wait. */
 async function see(text: string | RegExp, name: string): Promise<void> {
   const errors = page.locator('.pf-v6-c-alert.pf-m-danger');
-  await page.getByText(text).or(errors).first().waitFor({ timeout: 120_000 });
+  await page
+    .locator('.ry-assistant, [role=dialog]')
+    .getByText(text)
+    .or(errors)
+    .first()
+    .waitFor({ timeout: 120_000 });
   expect(await errors.allTextContents()).toEqual([]);
   await screenshot(page, `import/${name}`);
 }
@@ -85,6 +91,7 @@ test('rehearses, cuts over and reverts a VM of Proxmox VE', async () => {
   );
   const original = () => pve.lab.admin.get(`${pve.lab.node.path}/qemu/120/config`);
   const { type: _type, fingerprint, 'host-key': hostKey, ...login } = pve.settings;
+  for (const port of [login.port, login['ssh-port']]) onTestFinished(await exposePort(node.namespace, port));
   await logInAsRoot();
   await chooseInMenu(page, 'Create VM or container', 'Import assistant');
   const bodies: string[] = [];
@@ -107,11 +114,12 @@ test('rehearses, cuts over and reverts a VM of Proxmox VE', async () => {
   await page.getByLabel('Bridge for vmbr9').selectOption('vmbr0');
   await page.getByLabel('VMID for shop').fill('220');
   await button('Next').click();
-  await see('Not imported – args', 'plan');
+  await see('Expected downtime', 'plan');
+  expect.soft(await page.getByRole('dialog').textContent()).toContain('Not imported – args');
   expect.soft(await accessibilityFindings(page)).toEqual([]);
   await fill('rehearsal', { timeout: 5 });
   await pressInDialog(page, 'Start rehearsal');
-  await see('The boot could not be detected', 'rehearsed');
+  await see('Finished', 'rehearsed');
   await button('Show screen: shop').click();
   await page.locator('img.ry-screenshot').waitFor();
   await screenshot(page, 'import/screen');
@@ -145,6 +153,7 @@ test.skipIf(!vcsimProgram)(
     await writeFile(disk, Buffer.alloc(1024 ** 2, 'mail'));
     const vm = await esxi.addVm({ name: 'mail', disks: [disk], running: true });
     const { fingerprint, ...login } = esxi.login;
+    onTestFinished(await exposePort(node.namespace, login.port));
     await logInAsRoot('ja-JP');
     await page.goto(`${node.url}/datacenter/import?open=connect`);
     await page.locator('#source-type').selectOption('esxi');

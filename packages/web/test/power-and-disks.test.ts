@@ -49,17 +49,14 @@ test('erases a LUN only after its WWID is typed, and keeps a volume group by def
     const [vmfs, group] = ['36001405a1b2c3d4e5f6071829304a5b2', '36001405a1b2c3d4e5f6071829304a5b3'];
     const common = { portal: '192.0.2.1', storage: 'array' };
     await page.locator('#san-portal').fill(common.portal);
-    await page.screenshot({ path: 'test-output/import/san-portal.png' });
     await button('Next').click();
     expect(await page.getByLabel('In use by san').isDisabled()).toBe(true);
     await page.getByLabel('VMware datastore').check();
-    await page.screenshot({ path: 'test-output/import/san-luns.png' });
     await button('Next').click();
     await page.locator('#san-storage').fill(common.storage);
     await page.locator('#san-erase').fill(group);
     expect(await button('Erase LUN and add').getAttribute('aria-disabled')).toBe('true');
     await page.locator('#san-erase').fill(vmfs);
-    await page.screenshot({ path: 'test-output/import/san-erase.png' });
     expect(await sentBy('Erase LUN and add')).toEqual({ ...common, wwid: vmfs, erase: vmfs });
     await button('Back').click();
     await page.getByLabel('Volume group old').check();
@@ -74,7 +71,6 @@ test('shows which path of a degraded LUN has failed', () =>
       .getByRole('row', { name: /Degraded Active paths: 1 \/ 2/ })
       .getByRole('button')
       .click();
-    await page.screenshot({ path: 'test-output/import/multipath.png' });
     await page.getByRole('menuitem', { name: 'Show paths' }).click();
     await page.getByRole('row', { name: /sdc.*Offline/ }).waitFor();
   }));

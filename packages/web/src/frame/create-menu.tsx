@@ -19,7 +19,7 @@ export const createPages: readonly {
 
 const assistantPage = {
   path: '/datacenter/import',
-  title: 'tab.importAssistant',
+  title: 'create.assistant',
   about: 'create.assistantAbout',
 } as const;
 

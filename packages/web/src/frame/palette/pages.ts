@@ -28,7 +28,7 @@ export interface Page extends Destination {
 const synonyms: Readonly<Record<string, string>> = {
   certificates: 'tls ssl https',
   disks: 'smart',
-  import: 'proxmox vmware esxi vsphere v2v rehearsal cutover 移行 リハーサル 切り替え',
+  import: 'proxmox vmware esxi vsphere v2v rehearsal cutover インポートアシスタント 移行 リハーサル 切り替え',
   pools: 'quotas self-service クォータ セルフサービス',
   realms: 'ldap active directory openid oidc sso 認証',
   shell: 'terminal ターミナル',

@@ -5,6 +5,7 @@ export const frame = {
   'connection.lost': 'Connection lost. The displayed data may be outdated. Reconnecting…',
   'create.container': 'Create container',
   'create.containerAbout': "Linux system that shares the node's kernel; starts in seconds",
+  'create.assistant': 'Import assistant',
   'create.assistantAbout': 'From a Proxmox VE or VMware host',
   'create.importAbout': 'From an OVA, a disk image or another hypervisor',
   'create.menu': 'Create',

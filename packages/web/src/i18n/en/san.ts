@@ -14,6 +14,7 @@ export const san = {
   'san.paths': 'Active paths: {{active}} / {{total}}',
   'san.onePath': 'This LUN has only one active path. If it fails, the guests lose access to their disks.',
   'san.storage': 'Name of the new LVM storage',
+  'san.snapshots': 'Allow VM snapshots (as volume chains)',
   'san.keep': 'Keep the volume group {{name}} and its data',
   'san.keepHelp': 'Hosts outside this cluster must no longer use it.',
   'san.erase': 'Erase LUN and add',

@@ -17,6 +17,7 @@ export const san = {
   'san.onePath':
     'この LUN の有効なパスは 1 つだけです。障害が起きると、ゲストはディスクにアクセスできなくなります。',
   'san.storage': '新しい LVM ストレージの名前',
+  'san.snapshots': 'VM のスナップショットを許可 (ボリュームチェーン)',
   'san.keep': 'ボリュームグループ「{{name}}」とそのデータを残す',
   'san.keepHelp': 'このクラスタ以外のホストでは使用しないでください。',
   'san.erase': 'LUN を消去して追加',

@@ -81,7 +81,7 @@ export function useConfirmStep(
         />
         <CheckField
           id="san-snapshots"
-          label={t('storageOption.volumeChain')}
+          label={t('san.snapshots')}
           {...form.flag('snapshot-as-volume-chain')}
         />
         {vgname === undefined ? null : (
