@@ -35,7 +35,7 @@ export async function startPveStandIn(name: string) {
     },
     async stop() {
       await ssh.stop();
-      await lab.close();
+      await lab.close().finally(() => node.stop());
       await rmdir(configFolder).catch(() => {});
     },
   };
