@@ -11,10 +11,11 @@ import { VsphereClient } from '../../../packages/server/src/storage/vmware/clien
 import { element, reference } from '../../../packages/server/src/storage/vmware/soap.ts';
 import { type TestVm, writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
 import { cachedAsset, sha256File, testCacheDir } from '../images/asset-cache.ts';
+import { projectRoot } from '../node/node.ts';
 
 /** Returns the path of the program. If Go cannot build it, prints the reason and returns undefined. */
 export async function findVcsim(): Promise<string | undefined> {
-  const source = join(import.meta.dirname, 'vcsim.go');
+  const source = join(projectRoot, 'test/support/vmware/vcsim.go');
   const module = 'github.com/vmware/govmomi@v0.52.0';
   try {
     const folder = await cachedAsset(testCacheDir(), {
