@@ -68,6 +68,14 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
     await clientWith({}, 3).session();
   });
 
+  test('accepts a password that was once rejected after the user has entered it again', async () => {
+    await expect(clientWith({ password: 'wrong' }, 4).session()).rejects.toThrow('rejected');
+    const client = clientWith({}, 4);
+    await expect(client.session()).rejects.toThrow('rejected');
+    await clientWith({}, 4).checkLogin();
+    await client.session();
+  });
+
   test('describes a VM with a port group and a disk on another datastore', async () => {
     const [group] = await vcsim.client.list(product === 'ESXi' ? 'Network' : 'DistributedVirtualPortgroup', [
       'name',
@@ -164,15 +172,6 @@ describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, ()
     await admin.call('DELETE', '/storage/second');
   });
 
-  test('logs in again after the same password is entered again', async () => {
-    const list = () => admin.get(`${node.path}/storage/esx/content`);
-    await list();
-    await admin.call('PUT', '/storage/esx', { password: vcsim.login.password });
-    const before = (await vcsim.calls()).length;
-    await list();
-    expect((await vcsim.calls()).slice(before)).toContain('Login');
-  });
-
   test.each([
     [400, 'bios', 'SESPARSE'],
     [401, 'efi', 'VMFSSPARSE'],
@@ -231,10 +230,15 @@ describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, ()
       const vm = await vcsim.addVm({ name: source, disks, vmx, running: source === 'esx' });
       const assistant = `${node.path}/import-assistant`;
       if (source === 'folder')
-        await admin.call('PUT', `${assistant}/sources/folder`, {
-          type: 'vmx',
-          path: vcsim.folders.LocalDS_0,
-        });
+        await node.cli(
+          'pvesh',
+          'set',
+          `${assistant}/sources/folder`,
+          '--type',
+          'vmx',
+          '--path',
+          vcsim.folders.LocalDS_0,
+        );
       const guest = source === 'esx' ? vm.id : 'folder/folder.vmx';
       const options = {
         storage: 'local',

@@ -427,7 +427,7 @@ export interface DriverHost {
   readonly stateFolder?: string;
   /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
-  /** Returns a number that changes whenever a secret of the storage is set. */
+  /** Returns a number that changes whenever a secret of the storage changes. */
   secretsRevision?(): number;
   /** Returns the key file with this fingerprint, if any storage has ever had it as its `encryption-key`. */
   retainedKey?(fingerprint: string): string | undefined;

@@ -33,17 +33,10 @@ const capabilities: StorageCapabilities = {
 export function createEsxiDriver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
   const { server = '', port = 443, username = '', fingerprint } = properties;
   const skipVerification = fingerprint === undefined && isOn(properties['skip-cert-verification']);
-  const client = new VsphereClient(
-    {
-      server,
-      port: Number(port),
-      fingerprint,
-      skipVerification,
-      username,
-      password: host.secret('password') ?? '',
-    },
-    { folder: host.runFolder, revision: host.secretsRevision?.() ?? 0 },
-  );
+  const password = host.secret('password') ?? '';
+  const login = { server, port: Number(port), fingerprint, skipVerification, username, password };
+  const revision = host.secretsRevision?.() ?? 0;
+  const client = new VsphereClient(login, { folder: host.stateFolder ?? host.runFolder, revision });
   // Every node polls the status. If that logged in, an outdated password would lock the account.
   const reachability = new StatusCache(() => client.ping(), {
     ttlMs: 30_000,
@@ -64,7 +57,7 @@ export function createEsxiDriver({ storage, properties }: StorageConfig, host: D
     async deactivate() {},
     async checkCredentials() {
       await reachability.refresh();
-      await client.session();
+      await client.checkLogin();
     },
     async status() {
       await reachability.get();

@@ -1,5 +1,5 @@
 /** Client for the vSphere API: sessions, method calls, properties and tasks. */
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -33,7 +33,7 @@ export interface VsphereLogin extends TlsServer {
  */
 export interface SessionStore {
   readonly folder: string;
-  /** Changes when the password is set, which permits another login. */
+  /** Changes with the password, which permits another login. */
   readonly revision: number;
 }
 
@@ -169,16 +169,31 @@ export class VsphereClient {
         await mkdir(folder, { recursive: true });
         await writeFileAtomic(path, `${account}\n${result}`, { mode: 0o600 });
       }
-      if (result === rejected)
-        throw new RyokanError(
-          'failed',
-          msg(
-            'vmware.loginRejected',
-          )`The VMware server '${server}' rejected the login of '${username}'. To keep the account from being locked, the login is not retried until you enter the password of the storage again`,
-        );
+      if (result === rejected) throw this.rejection();
       this.cookie = result;
       return result;
     });
+  }
+
+  /**
+   * Logs in at the user's request, even after a rejection. Success also lifts that rejection, because the password may
+   * have been right while the account was locked. A failure leaves the stored session alone.
+   */
+  async checkLogin(): Promise<void> {
+    const cookie = await this.logIn();
+    if (cookie === rejected) throw this.rejection();
+    await this.post('Logout', await this.service('sessionManager'), [], cookie);
+    await rm(join(this.store.folder, 'session'), { force: true });
+  }
+
+  private rejection(): RyokanError {
+    const { server, username } = this.login;
+    return new RyokanError(
+      'failed',
+      msg(
+        'vmware.loginRejected',
+      )`The VMware server '${server}' rejected the login of '${username}'. To keep the account from being locked, the login is not retried until you enter the password of the storage again on this node`,
+    );
   }
 
   private async logIn(): Promise<string> {
