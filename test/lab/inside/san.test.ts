@@ -78,10 +78,14 @@ async function setTimeouts(retry: string, seconds: number): Promise<void> {
   await applyMultipath(services);
 }
 
-/** Runs a command on the array for each disk. As the first volume of its group, it starts at 1 MiB. */
-const onBackingStores = (command: string) =>
-  onArray(`for disk in /dev/loop1 /srv/nvmeof2; do ${command}; done`);
-const readDisks = () => onBackingStores('dd if=$disk bs=1 skip=1M count=3 status=none');
+/** Runs a command on the array for the backing store of each disk, in which the disk starts at `$start`. */
+async function onBackingStores(command: string): Promise<string> {
+  const tables = await sh(forBoth('dmsetup table $p-vm--200--disk--0'));
+  const [iscsi, nvme] = tables.split('\n').map((table) => Number(table.split(' ').at(-1)) * 512);
+  return onArray(`disk=/dev/loop1 start=${iscsi}; ${command}; disk=/srv/nvmeof2 start=${nvme}; ${command}`);
+}
+
+const readDisks = () => onBackingStores('dd if=$disk bs=1 skip=$start count=3 status=none');
 
 /** Cuts all paths and kills a guest that has written "ooo". Its new instance then writes "new" on the array. */
 async function queueWrites(): Promise<void> {
@@ -99,7 +103,7 @@ async function queueWrites(): Promise<void> {
     sh(forBoth(`grep ' 1$' /sys/block/$(basename $(realpath /dev/$p/${disk}))/inflight`)),
   );
   await sh('echo 1 >/sys/fs/cgroup/200/cgroup.kill');
-  await onBackingStores('printf new | dd of=$disk bs=1 seek=1M conv=notrunc,fsync');
+  await onBackingStores('printf new | dd of=$disk bs=1 seek=$start conv=notrunc,fsync');
 }
 
 beforeAll(openStore);
@@ -141,7 +145,7 @@ describe('setup:', () => {
     await onArray(`truncate --size 512M /srv/{iscsi,nvmeof}2; losetup --set-capacity /dev/loop1
       echo 1 | tee /sys/kernel/config/nvmet/subsystems/*/namespaces/2/revalidate_size`);
     for (const protocol of protocols) await growStorage(services, protocol, client, task);
-    expect(await sh('vgs --noheadings --options vg_size iscsi nvmeof')).toMatch(/^508.00m\s+508.00m$/);
+    expect(await sh('vgs --noheadings --options vg_size iscsi nvmeof')).toMatch(/^50\d.00m\s+50\d.00m$/);
   });
 });
 
@@ -172,7 +176,7 @@ describe('outage:', () => {
     await writer;
     for (const file of files) await file.close();
     const stored = await onBackingStores(
-      `dd if=$disk bs=4096 skip=256 count=${written.length / 4096} status=none`,
+      `dd if=$disk bs=4096 skip=$((start / 4096)) count=${written.length / 4096} status=none`,
     );
     expect(stored === written + written).toBe(true);
   });
@@ -203,7 +207,7 @@ describe('outage:', () => {
       await cut();
       await eventually(async () => {
         await watch.refresh();
-        const stored = await onBackingStores('od -An -v -tx1 -j 1049088 -N 512 $disk');
+        const stored = await onBackingStores('od -An -v -tx1 -j $((start + 512)) -N 512 $disk');
         expect([watch.qmpstatus, stored.replace(/\s/g, '')]).toEqual(['running', bootSector.repeat(2)]);
       });
     } finally {

@@ -15,6 +15,7 @@ import { lxcDriver } from '../guests/lxc/driver.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testServices } from '../node/testing/services.ts';
+import * as outage from '../storage/san/outage.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import { checkMigration, startMigration } from './migrate.ts';
 import { planReplica } from './replica.ts';
@@ -49,6 +50,12 @@ afterEach(() => vi.restoreAllMocks());
 test('moves a stopped container without a task', async () => {
   expect(await startMigration(services, { vmid: 7200, target: 'pve2' }, 'test')).toBeUndefined();
   expect(guestOwner(services.store, 7200)?.node).toBe('pve2');
+});
+
+test('does not hand over a container whose writes still wait for a path to the SAN', async () => {
+  vi.spyOn(outage, 'assertNoQueuedWrites').mockRejectedValue(new Error('queued'));
+  await expect(startMigration(services, { vmid: 7200, target: 'pve2' }, 'test')).rejects.toThrow('queued');
+  expect(guestOwner(services.store, 7200)?.node).toBe('pve1');
 });
 
 test('does not hand over a container that a reboot is starting again', async () => {

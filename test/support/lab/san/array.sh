@@ -1,10 +1,14 @@
 #!/bin/bash
 # Exports the files /srv/{iscsi,nvmeof}{1,2} through two portals each, with the kernel's targets.
 set -eu
-modprobe -a iscsi_target_mod target_core_file nvmet-tcp
+modprobe -a loop iscsi_target_mod target_core_file nvmet-tcp
 truncate --size 256M /srv/{iscsi,nvmeof}{1,2}
 # The second LUN has the partition table of a VMware datastore.
-for file in /srv/{iscsi,nvmeof}2; do sgdisk --new=1:0:0 --typecode=1:fb00 "$file"; done
+sgdisk --new=1:0:0 --typecode=1:fb00 /srv/iscsi2
+# A namespace in a file has the block size of its file system.
+losetup --sector-size 4096 /dev/loop7 /srv/nvmeof2
+sgdisk --new=1:0:0 --typecode=1:fb00 /dev/loop7
+losetup --detach /dev/loop7
 
 cd /sys/kernel/config
 group=$PWD/target/iscsi/iqn.2003-01.org.example:disks/tpgt_1

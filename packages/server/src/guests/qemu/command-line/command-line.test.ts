@@ -137,6 +137,20 @@ describe('errors for invalid or unsupported configs', () => {
     );
   });
 
+  it.each([
+    ['', ['werror=stop', 'rerror=stop']],
+    [',werror=report', ['werror=report', 'rerror=stop']],
+    [',cache=writeback', null],
+  ])("gives a disk on a SAN with '%s' the error policy %j", (options, expected) => {
+    const scsi0 = {
+      source: { driver: 'host_device', filename: '/dev/san/a' },
+      format: 'raw',
+      pausesOnError: true,
+    } as const;
+    const line = commandLine({ scsi0: disk + options }, { volumes: { scsi0 } });
+    expect(JSON.stringify(line).match(/[rw]error=\w+/g)).toEqual(expected);
+  });
+
   it('reports all invalid values in one error', () => {
     expect(() => requireQemuConfig({ cores: '0', net0: 'bridge=vmbr0', name: 'ok' }, 100)).toThrowError(
       /VM 100 has invalid values: cores: value must have a minimum value of 1; net0: invalid format/,
