@@ -1,5 +1,23 @@
-import { expect, it } from 'vitest';
-import { deviceFilter } from './lvm.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import * as tools from '../../host/process/tools.ts';
+import * as lvmFilter from '../san/lvm-filter.ts';
+import { deviceFilter, lvm } from './lvm.ts';
+
+it('skips a LUN without paths unless the command changes a volume group that spans it', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  // The group `san` spans two LUNs, of which `sdzz` has no path. Other commands return their arguments.
+  const partial = JSON.stringify({ report: [{ vg: [{ vg_name: 'san' }] }] });
+  vi.spyOn(lvmFilter, 'unreachableDevices').mockReturnValue(['sdzz']);
+  vi.spyOn(tools, 'runTool').mockImplementation(async (command, args) => ({
+    code: 0,
+    stdout: command === 'vgs' ? partial : args.join(' '),
+    stderr: '',
+  }));
+  expect(await lvm('lvremove', ['--force', 'local/vm-100-disk-0'])).toContain('sdzz');
+  expect(await lvm('lvs', ['san'])).toContain('sdzz');
+  expect(await lvm('lvremove', ['--force', 'san/vm-100-disk-0'])).not.toContain('sdzz');
+  expect(await lvm('lvrename', ['san', 'old', 'new'])).not.toContain('sdzz');
+});
 
 const guestDisks = '"r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"';
 const acceptAll = '["a|.*|"]';

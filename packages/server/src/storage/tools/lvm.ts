@@ -56,7 +56,10 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
       args.includes(`/dev/${device}`) ? used : device,
     );
     const unreachable = unreachableDevices(luns);
-    return runWithout([...spare, ...unreachable]).catch((error: unknown) => {
+    const skipped = [...spare, ...unreachable];
+    if (unreachable.length > 0 && !isReport && (await namesPartialGroup(args, skipped)))
+      return runWithout(spare);
+    return runWithout(skipped).catch((error: unknown) => {
       // The group may be on a LUN whose paths are about to return, so its own commands wait for them.
       if (unreachable.length > 0 && error instanceof ExecError && groupNotFound.test(error.stderr))
         return runWithout(spare);
@@ -69,6 +72,21 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   } catch (error) {
     throw error instanceof ExecError ? translateError(error) : error;
   }
+}
+
+/**
+ * Returns true if `args` name a volume group that is incomplete without the devices `skipped`, one of its volumes,
+ * or a disk that may belong to it. A command such as `lvremove` would record the skipped disks as missing, and all
+ * nodes would refuse to activate their volumes until an administrator runs `vgextend --restoremissing`.
+ */
+async function namesPartialGroup(args: readonly string[], skipped: readonly string[]): Promise<boolean> {
+  const query = ['--reportformat', 'json', '--options', 'vg_name', '--select', 'vg_missing_pv_count>0'];
+  const { stdout } = await runTool('vgs', ['--config', await configuration(skipped), ...query], {
+    timeout: 120_000,
+  });
+  return readReport<'vg_name'>(stdout).some(({ vg_name: group }) =>
+    args.some((arg) => arg.startsWith('/dev/') || arg.split('/')[0] === group),
+  );
 }
 
 const groupNotFound = /Volume group "([^"]+)" not found/;
