@@ -8,7 +8,7 @@ import type { ImportSource } from '../../../packages/server/src/import/assistant
 import { openEsxiSource } from '../../../packages/server/src/import/vmware/esxi-source.ts';
 import { VsphereClient, type VsphereLogin } from '../../../packages/server/src/storage/vmware/client.ts';
 import { openEsxiDisk } from '../../../packages/server/src/storage/vmware/served-disk.ts';
-import { descriptorText } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import { descriptorText, writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
 import { presentedFingerprint } from '../../../packages/server/src/storage/vmware/transport.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
@@ -135,6 +135,36 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
     expect([await powerState(), await control?.readAutostart(id)]).toEqual(['poweredOn', autostart]);
   });
 
+  test('names the current layer when the base disk of a snapshot is opened', async () => {
+    const snapshots = [{ format: 'SESPARSE' as const, blocks: new Map<number, Buffer>() }];
+    const { volume } = await vcsim.addVm({ name: 'old', disks: [small], snapshots });
+    const open = (suffix: string) => openEsxiDisk(vcsim.client, volume.replace('.vmx', suffix), signal);
+    expect((await open('.vmdk')).currentLayer).toBe('LocalDS_0/old/old-000001.vmdk');
+    expect((await open('-000001.vmdk')).currentLayer).toBeUndefined();
+  });
+
+  test('names the running VM of a disk on another datastore', async () => {
+    const other = vcsim.folders.LocalDS_1;
+    await writeVm(other, { name: 'spread', disks: [small] });
+    const vmx = { 'scsi0:0.fileName': `/vmfs/volumes/${basename(other)}/spread/spread.vmdk` };
+    const { volume } = await vcsim.addVm({ name: 'spread', disks: [small], vmx, running: true });
+    const disk = volume.replace('LocalDS_0', 'LocalDS_1').replace('.vmx', '.vmdk');
+    expect((await openEsxiDisk(vcsim.client, disk, signal)).runningVm).toBe('spread');
+  });
+
+  test('warns about the free license, which vcsim does not have', async () => {
+    const { id } = await vcsim.addVm({ name: 'free', disks: [small] });
+    expect(await source.checkPermissions(id)).toEqual([]);
+    const client = clientWith({}, 3);
+    const body = client.transport.body.bind(client.transport);
+    client.transport.body = async function* (response) {
+      let text = '';
+      for await (const chunk of body(response)) text += String(chunk);
+      yield Buffer.from(text.replace('<editionKey>eval', '<editionKey>esx.hypervisor.cpuPackageCoreLimited'));
+    };
+    expect(await openEsxiSource(client, signal).checkPermissions(id)).toMatchObject([{ level: 'warning' }]);
+  });
+
   test('fails a copy during which the disk has changed', async () => {
     const { volume, folder } = await vcsim.addVm({ name: 'changed', disks: [small] });
     const disk = await openEsxiDisk(vcsim.client, volume.replace(/vmx$/, 'vmdk'), signal);
@@ -258,7 +288,7 @@ describe.skipIf(!program)('a storage of the type esxi', { timeout: 400_000 }, ()
       expect(config).toMatchObject({
         efidisk0: expect.stringMatching(/^local:/),
         tpmstate0: expect.stringMatching(/^local:/),
-        smbios1: expect.stringContaining('564d0102'),
+        smbios1: expect.stringContaining('02014d56'),
       });
       for (const [index, disk] of disks.entries()) {
         const volume =

@@ -231,6 +231,12 @@ async function esxiOrigin(
   if (vmwareFileFormat(name) !== 'vmdk' || (request.sourceFormat ?? 'vmdk') !== 'vmdk')
     throw notImportableError(request);
   const disk = await openEsxiDisk(client, name, context.signal);
+  if (disk.currentLayer !== undefined)
+    context.warn(
+      msg(
+        'vmware.olderLayer',
+      )`'${name}' lacks everything that was written after a snapshot. For the current data, import '${disk.currentLayer}'`,
+    );
   if (disk.runningVm !== undefined)
     context.warn(
       msg(

@@ -7,7 +7,14 @@ import { msg } from '@ryokan/api/text.ts';
 import { children, childText } from '../../storage/import/xml.ts';
 import type { VsphereClient } from '../../storage/vmware/client.ts';
 import { powerProperties, powerStateOf } from '../../storage/vmware/inventory.ts';
-import { element, isFault, type ObjectReference, reference } from '../../storage/vmware/soap.ts';
+import {
+  element,
+  isFault,
+  type ObjectReference,
+  readOnlyLicense,
+  reference,
+  VsphereFault,
+} from '../../storage/vmware/soap.ts';
 import type { AutostartState, PowerState, SourceControl, SourceNote } from '../assistant/source.ts';
 
 const vmReference = (id: string): ObjectReference => ({ type: 'VirtualMachine', id });
@@ -74,7 +81,7 @@ export class EsxiControl implements SourceControl {
       await this.client.runTask('PowerOnVM_Task', vmReference(id), [], this.signal);
   }
 
-  /** Checks only what the cutover of this VM needs, so that a read-only account can import a VM that is off. */
+  /** Requires only what the cutover of this VM needs, so that a read-only account can import a VM that is off. */
   async checkPermissions(id: string): Promise<SourceNote[]> {
     const vm = vmReference(id);
     const isRunning = (await this.powerState(id)) === 'on';
@@ -97,7 +104,20 @@ export class EsxiControl implements SourceControl {
       (await this.client.property(vm, 'guest.toolsRunningStatus'))?.text === 'guestToolsNotRunning'
     )
       notes.push({ level: 'warning', message: noTools });
+    if (await this.hasFreeLicense()) notes.push({ level: 'warning', message: readOnlyLicense });
     return notes;
+  }
+
+  /** The free license grants all privileges, but refuses every change. A limited account may not see the licenses. */
+  private async hasFreeLicense(): Promise<boolean> {
+    try {
+      const licenses = await this.client.property(await this.client.service('licenseManager'), 'licenses');
+      const editions = licenses?.children.map((license) => childText(license, 'editionKey') ?? '') ?? [];
+      return editions.length > 0 && editions.every((edition) => edition.startsWith('esx.hypervisor'));
+    } catch (error) {
+      if (error instanceof VsphereFault) return false;
+      throw error;
+    }
   }
 
   private async hasPrivilege(entity: ObjectReference, privilege: string): Promise<boolean> {

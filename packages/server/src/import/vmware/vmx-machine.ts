@@ -46,8 +46,7 @@ export function recognizeVmx(
     .join('\n\n')
     .replace(/(?![\n\t])\p{Cc}/gu, '')
     .slice(0, 8192);
-  const digits = vmx.get('uuid.bios')?.replace(/[ -]/g, '').toLowerCase() ?? '';
-  const uuid = /^[0-9a-f]{32}$/.test(digits) && digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  const uuid = guestUuid(vmx, efi, String(machine.config.ostype));
   return {
     ...machine,
     config: {
@@ -60,6 +59,22 @@ export function recognizeVmx(
     drives,
     warnings: warnings.all,
   };
+}
+
+/**
+ * Returns the UUID that the guest sees, to which licenses and cloud-init's instance ID can be tied. VMware copies the
+ * bytes of `uuid.bios` into the SMBIOS table. Windows always reads the first three fields as little-endian, and other
+ * guests do so if the table has version 2.7 instead of 2.4 (VMware KB 53609).
+ */
+function guestUuid(vmx: Dictionary, efi: boolean, ostype: string): string | undefined {
+  const digits = vmx.get('uuid.bios')?.replace(/[ -]/g, '').toLowerCase() ?? '';
+  if (!/^[0-9a-f]{32}$/.test(digits)) return undefined;
+  const isNewHardware = Number(vmx.get('virtualhw.version')) >= 12;
+  const hasNewTable = efi || isTrue(vmx.get('acpi.smbiosversion2.7') ?? String(isNewHardware));
+  return digits.replace(
+    /^(..)(..)(..)(..)(..)(..)(..)(..)(.{4})/,
+    hasNewTable || ostype.startsWith('w') ? '$4$3$2$1-$6$5-$8$7-$9-' : '$1$2$3$4-$5$6-$7$8-$9-',
+  );
 }
 
 function attachDrives(vmx: Dictionary, efi: boolean, ostype: string, warnings: Warnings) {

@@ -68,7 +68,7 @@ test('maps the firmware, identity and network of a Windows VM', async () => {
     bios: 'ovmf',
     efidisk0: expect.stringContaining('pre-enrolled-keys=1'),
     tpmstate0: expect.stringContaining('v2.0'),
-    smbios1: 'uuid=42010203-0405-0607-0809-0a0b0c0d0e0f',
+    smbios1: 'uuid=03020142-0504-0706-0809-0a0b0c0d0e0f',
     net0: 'e1000e=00:50:56:00:00:01,link_down=1',
   });
   expect(nics).toEqual([{ key: 'net0', network: 'DMZ' }]);
@@ -136,6 +136,18 @@ test('turns a randomly damaged VMX file into a valid config or refuses it', {
     await described(damaged(windows + scsiDisks(2), random)).catch((error: unknown) => {
       if (!(error instanceof RyokanError)) throw error;
     });
+});
+
+test.each<[Record<string, string>, string]>([
+  [{ 'virtualHW.version': '11' }, '42010203-0405-0607'],
+  [{ 'virtualHW.version': '19' }, '03020142-0504-0706'],
+  [{ 'virtualHW.version': '19', 'acpi.smbiosVersion2.7': 'FALSE' }, '42010203-0405-0607'],
+  [{ 'virtualHW.version': '11', firmware: 'efi' }, '03020142-0504-0706'],
+  [{ 'virtualHW.version': '11', guestOS: 'windows9-64' }, '03020142-0504-0706'],
+])('keeps the UUID that the guest sees with %j', async (settings, start) => {
+  const uuid = '42 01 02 03 04 05 06 07-08 09 0a 0b 0c 0d 0e 0f';
+  const { config } = await described(vmxText({ guestOS: 'ubuntu-64', 'uuid.bios': uuid, ...settings }));
+  expect(config.smbios1).toBe(`uuid=${start}-0809-0a0b0c0d0e0f`);
 });
 
 test('reads only the snapshot of a VM in a directory while VMware has locked it', async () => {

@@ -48,6 +48,7 @@ const services = {
   viewManager: 'ViewManager',
   sessionManager: 'SessionManager',
   authorizationManager: 'AuthorizationManager',
+  licenseManager: 'LicenseManager',
 } as const;
 
 const rejected = 'rejected';

@@ -25,6 +25,10 @@ export const encodeCall = (method: string, target: ObjectReference, args: readon
   '<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">' +
   `<s:Body><${method} xmlns="urn:vim25">${reference('_this', target)}${args.join('')}</${method}></s:Body></s:Envelope>`;
 
+export const readOnlyLicense = msg(
+  'vmware.readOnlyLicense',
+)`The license of this ESXi host permits no changes through its API. In VMware, shut down the VM and disable its autostart before the cutover, and restore both after a revert`;
+
 export class VsphereFault extends RyokanError {
   /** Type of the fault, such as `InvalidLogin`. */
   readonly fault: string;
@@ -32,7 +36,12 @@ export class VsphereFault extends RyokanError {
   constructor(method: string, detail: XmlElement | undefined, text?: string) {
     const fault = detail?.attributes.get('type') ?? detail?.name.replace(/Fault$/, '') ?? '';
     const reason = printable([text, fault, childText(detail, 'privilegeId')].filter(Boolean).join(' '));
-    super('state', msg('vmware.fault')`The VMware server refused ${method}: ${reason}`);
+    super(
+      'state',
+      fault === 'RestrictedVersion'
+        ? readOnlyLicense
+        : msg('vmware.fault')`The VMware server refused ${method}: ${reason}`,
+    );
     this.fault = fault;
   }
 }

@@ -42,6 +42,8 @@ export const vmware = {
   'vmware.notOff': 'インポート元の VM が停止していません。シャットダウンしてから再試行してください',
   'vmware.objectStore':
     '「{0}」は vSAN または vVols 上にあります。先に VMFS または NFS のデータストアに移動してください',
+  'vmware.olderLayer':
+    '「{0}」には、スナップショットの取得後に書き込まれたデータが含まれません。最新のデータが必要な場合は「{1}」をインポートしてください',
   'vmware.onlyImport': 'ストレージ「{0}」は VM のインポートにのみ使用できます',
   'vmware.openJournal':
     '「{0}」は使用中か、正常に閉じられていません。VMware で、必要なら VM を一度起動してからシャットダウンしてください',
@@ -52,6 +54,8 @@ export const vmware = {
   'vmware.privilege': 'VMware のアカウントに権限 {0} がありません。アカウントのロールに追加してください',
   'vmware.rawMapping':
     '「{0}」は物理ディスクのマッピング (RDM) です。仮想ディスクに変換するか、VM から外してインポート後に LUN を接続してください',
+  'vmware.readOnlyLicense':
+    'この ESXi ホストのライセンスでは、API による変更ができません。切り替えの前に VMware で VM をシャットダウンして自動起動を無効にし、切り戻しの後は両方を元に戻してください',
   'vmware.rehearsesSnapshot': 'VM の実行中は、最新のスナップショットの状態でリハーサルを行います',
   'vmware.running':
     'インポート元の VM「{0}」が停止していないため、コピーに不整合が生じるおそれがあります。シャットダウンしてから、もう一度インポートしてください',
