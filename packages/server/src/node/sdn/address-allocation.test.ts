@@ -3,9 +3,11 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
+import { withoutTakenAddresses } from '../../guests/network/clone-addresses.ts';
 import { withGuestHooks } from '../../guests/transaction-hooks.ts';
 import { listAddresses, releaseAddress, reserveAddress } from '../../network/sdn/ipam/reservations.ts';
 import { allocationsPath, dhcpReservations } from '../../network/sdn/ipam/state.ts';
+import { testTask } from '../testing/services.ts';
 import { addressTestbed, author, macOf, subnet4, subnet6, vmText } from './testing/address-testbed.ts';
 
 const path = 'nodes/pve1/qemu-server/100.conf';
@@ -145,4 +147,38 @@ test('gives a reserved address to a container and keeps it after the removal', a
   expect(bed.addresses()).toEqual(['10.0.0.6']);
   await releaseAddress(store, author, mapping);
   expect(store.get(allocationsPath)).toBeUndefined();
+});
+
+test('keeps the address in a rollback to another MAC address', async () => {
+  const bed = await addressTestbed();
+  await bed.put(100);
+  await bed.put(101);
+  await bed.remove(100);
+  await bed.put(101, vmText(150));
+  expect(dhcpReservations(bed.store, 'home')).toMatchObject([{ mac: macOf(150), ip4: '10.0.0.3' }]);
+});
+
+test('registers the static address of a restored copy, and leaves DHCP to the original', async () => {
+  const bed = await addressTestbed();
+  await bed.put(101);
+  await bed.put(102, `${vmText(101)}ipconfig0: ip=10.0.0.5/29\n`);
+  expect(dhcpReservations(bed.store, 'home')).toMatchObject([{ ip4: '10.0.0.2' }]);
+  await bed.put(100);
+  await expect(bed.put(100, `${vmText(100)}ipconfig0: ip=10.0.0.5/29\n`)).rejects.toThrow('already exists');
+  await bed.remove(101);
+  expect(bed.addresses(102)).toEqual(['10.0.0.5']);
+  expect(bed.findings()).toBe('');
+});
+
+test("switches a clone to DHCP only where its static address is another guest's", async () => {
+  const bed = await addressTestbed();
+  await bed.put(100);
+  const taken = 'gw=10.0.0.1,ip=10.0.0.2/29';
+  const kept = { net0: 'bridge=net1', net2: `bridge=vmbr0,${taken}`, net3: 'bridge=net1,ip=10.0.0.5/29' };
+  const original = { ...kept, ipconfig0: `${taken},ip6=auto`, net1: `bridge=net1,${taken}` };
+  expect(withoutTakenAddresses(bed.store, original, testTask())).toEqual({
+    ...kept,
+    ipconfig0: 'ip=dhcp,ip6=auto',
+    net1: 'bridge=net1,ip=dhcp',
+  });
 });

@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { withoutTakenAddresses } from '../../network/clone-addresses.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
 import { newConfigFile } from '../config/config-file.ts';
 import type { GuestDisk, GuestDriver, VolumeOperations } from '../driver.ts';
@@ -77,7 +78,9 @@ export async function cloneGuest(
     const { node } = services.settings;
     const { target = node } = request;
     const claimed = readGuest(services.store, driver.type, node, newid);
-    const file = newConfigFile(withNewIdentity(services.store, properties));
+    const file = newConfigFile(
+      withNewIdentity(services.store, withoutTakenAddresses(services.store, properties, task)),
+    );
     await copyFirewall(services, vmid, newid, task.user);
     if (target === node || target === 'localhost') await writeGuest(services.store, claimed, file, task.user);
     else

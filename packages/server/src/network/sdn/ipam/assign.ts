@@ -80,6 +80,9 @@ export const noFreeAddress = (vnet: string): Text =>
     'sdnIpam.full',
   )`VNet '${vnet}' has no free address. Extend a DHCP range, add a subnet or release an address`;
 
+const deviceKey = (vnet: string | undefined, mac: string | undefined, family: number) =>
+  `${vnet} ${mac} ${family}`;
+
 /** Releases the addresses that no device uses any longer, and updates the owners of the others. */
 function followDevices(
   config: SdnConfig,
@@ -89,14 +92,28 @@ function followDevices(
   const byMac = new Map<string | undefined, Device[]>();
   for (const device of [...guests.values()].flat())
     byMac.set(device.mac, [...(byMac.get(device.mac) ?? []), device]);
+  const served = new Set(
+    allocations.map((other) =>
+      deviceKey(subnetOf(config.subnets, other)?.vnet, other.mac, familyOf(other.ip)),
+    ),
+  );
   return allocations.flatMap((allocation): Allocation[] => {
-    const { vmid, mac, reserved } = allocation;
+    const { vmid, mac, ip, reserved } = allocation;
     const subnet = subnetOf(config.subnets, allocation);
     if (!subnet || (vmid !== undefined && !guests.has(vmid))) return [allocation];
     // A restored copy has the MAC address of its original, and inherits the address when the original is removed.
     const users = (byMac.get(mac) ?? []).filter(({ vnet }) => vnet === subnet.vnet);
     const owner = users.find((device) => device.vmid === vmid) ?? users[0];
-    return owner || reserved ? [{ ...allocation, vmid: owner?.vmid, hostname: owner?.hostname }] : [];
+    if (owner || reserved) return [{ ...allocation, vmid: owner?.vmid, hostname: owner?.hostname }];
+    const devices = (guests.get(vmid ?? 0) ?? []).filter(({ vnet }) => vnet === subnet.vnet);
+    const fixed = devices.find(({ staticAddresses }) => staticAddresses.includes(ip));
+    if (!mac) return fixed ? [{ ...allocation, hostname: fixed.hostname }] : [];
+    // A guest keeps its address if a rollback, a restore or an edit replaces the MAC address.
+    const keyOf = (device: Device) => deviceKey(device.vnet, device.mac, familyOf(ip));
+    const successor = (fixed ? [fixed] : devices).find((device) => !served.has(keyOf(device)));
+    if (!successor) return [];
+    served.add(keyOf(successor));
+    return [allocationFor(successor, subnet, ip)];
   });
 }
 
@@ -128,7 +145,7 @@ export function assignAddresses(
   const add = (allocation: Allocation) => {
     const { zone, ip, mac } = allocation;
     byAddress.set(`${zone} ${ip}`, allocation);
-    byDevice.set(`${subnetOf(config.subnets, allocation)?.vnet} ${mac} ${familyOf(ip)}`, allocation);
+    byDevice.set(deviceKey(subnetOf(config.subnets, allocation)?.vnet, mac, familyOf(ip)), allocation);
   };
   followDevices(config, previous, guests).forEach(add);
   const demands = demandsOf(config, guests);
@@ -139,20 +156,23 @@ export function assignAddresses(
   const shortages: Shortage[] = [];
   const served = new Set<string>();
   for (const { device, subnets, family, ipam, fixed } of demands) {
-    const key = `${device.vnet} ${device.mac} ${family}`;
+    const key = deviceKey(device.vnet, device.mac, family);
     const own = byDevice.get(key);
     // A pending change of a device follows its current state, which counts until the change is applied.
-    if (served.has(key) || (own && own.vmid !== device.vmid)) continue;
-    served.add(key);
-    if (own && (!fixed || fixed.ip === own.ip || own.reserved)) continue;
+    if (served.has(`${device.vmid} ${key}`)) continue;
+    served.add(`${device.vmid} ${key}`);
+    const isCopy = own !== undefined && own.vmid !== device.vmid;
+    if (own && (!fixed || fixed.ip === own.ip || (own.reserved && !isCopy))) continue;
     if (fixed) {
       const { subnet, ip } = fixed;
-      if (byAddress.has(`${subnet.zone} ${ip}`) || ip === gatewayOf(subnet)) {
+      const holder = byAddress.get(`${subnet.zone} ${ip}`);
+      if ((holder && (holder.mac || holder.vmid !== device.vmid)) || ip === gatewayOf(subnet)) {
         shortages.push({ device, subnets, problem: addressTaken(ip) });
         continue;
       }
-      if (own) byAddress.delete(`${own.zone} ${own.ip}`);
-      add(allocationFor(device, subnet, ip));
+      if (own && !isCopy) byAddress.delete(`${own.zone} ${own.ip}`);
+      // DHCP has one address for each MAC address, and that one stays with the original.
+      add({ ...allocationFor(device, subnet, ip), mac: isCopy ? undefined : device.mac });
     } else if (isBuiltIn(ipam)) {
       const [free] = subnets.flatMap((subnet) => {
         const ip = freeAddress(subnet, (candidate) => isTaken(`${subnet.zone} ${candidate}`));

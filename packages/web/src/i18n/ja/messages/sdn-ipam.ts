@@ -2,6 +2,7 @@
 export const sdnIpam = {
   'sdnIpam.taken':
     'IP「{0}」はすでに IPAM に登録されています。別のアドレスを指定するか、先にこのアドレスを解放してください',
+  'sdnIpam.cloneUsesDhcp': '{0}: アドレス {1} は使用中のため、クローンでは DHCP を使用します',
   'sdnIpam.full':
     'VNet「{0}」に空きアドレスがありません。DHCP 範囲の拡張、サブネットの追加、またはアドレスの解放を行ってください',
   'sdnIpam.subnetInUse':
