@@ -88,5 +88,12 @@ export const sdnDocuments = {
     schema: Type.Record(Type.String(), Type.String()),
     onDamage: 'refuse',
   }),
+  /** The configuration at the latest request to apply it, in the format of `sdnRunning`. */
+  sdnSubmitted: defineDocument({
+    path: 'sdn/.submitted',
+    ...workingState,
+    onLeave: 'drop',
+    onRestore: 'drop',
+  }),
   sdnLock: defineDocument({ path: 'sdn/.lock', ...workingState, onLeave: 'drop', onRestore: 'drop' }),
 };

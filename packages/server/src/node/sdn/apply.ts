@@ -10,7 +10,7 @@ import { quorumLoss } from '../../cluster/quorum.ts';
 import { type ClusterClient, clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
 import { armHa, disarmHa, sdnApplyLock } from '../../ha/pause.ts';
-import { commitRunning, prepareApply } from '../../network/sdn/config/change.ts';
+import { commitRunning, prepareApply, prepareSubmitted } from '../../network/sdn/config/change.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
 import { formatRunningConfig, readRunningOrPending } from '../../network/sdn/config/documents.ts';
 import { sdnWarnings } from '../../network/sdn/config/validate.ts';
@@ -22,11 +22,6 @@ import { newRunId } from './agent.ts';
 import { sdnTrialSeconds } from './node-change.ts';
 import { clusterNodeNames, probeVnets } from './probe.ts';
 
-interface ApplyRequest {
-  readonly lockToken: string | undefined;
-  readonly releaseLock: boolean;
-}
-
 /** How long an apply waits for another network change to end. */
 const busyTimeoutMs = 180_000;
 /** The part of a trial that is reserved for the commit and the confirmation. */
@@ -36,9 +31,13 @@ const revertSeconds = 60;
 const onNode = (node: string, text: AnyText) => joinTexts([node, text], ': ');
 const isBusy = (error: unknown) => error instanceof RyokanError && error.code === 'locked';
 
-export function assertSdnApplicable(services: Services, lockToken: string | undefined): RunningConfig {
-  const loss = quorumLoss(services.paths);
+function assertQuorum({ paths }: Services): void {
+  const loss = quorumLoss(paths);
   if (loss) throw loss;
+}
+
+export function assertSdnApplicable(services: Services, lockToken: string | undefined): RunningConfig {
+  assertQuorum(services);
   return prepareApply(services.store, lockToken);
 }
 
@@ -58,17 +57,18 @@ export function assertClientStaysConnected(
     );
 }
 
-export async function applySdn(services: Services, request: ApplyRequest, task: TaskContext): Promise<void> {
+export async function applySdn(services: Services, task: TaskContext): Promise<void> {
   const { signal } = task;
   const prepare = async () => {
-    const apply = new ClusterApply(services, assertSdnApplicable(services, request.lockToken), task);
+    assertQuorum(services);
+    const apply = new ClusterApply(services, prepareSubmitted(services.store), task);
     await apply.check();
     return apply;
   };
   const work = async () => {
     task.progress(0, msg('sdnNode.checking')`checking the configuration on all nodes`);
     const apply = await retryWhile(isBusy, prepare, { intervalMs: 3000, timeoutMs: busyTimeoutMs, signal });
-    await apply.run(request);
+    await apply.run();
     return apply.online;
   };
   const online = await services.locks.with(sdnApplyLock, work, { timeout: busyTimeoutMs, signal });
@@ -119,23 +119,23 @@ class ClusterApply {
     await Promise.all(clusterNodeNames(this.services).map(checkNode));
   }
 
-  async run(request: ApplyRequest): Promise<void> {
+  async run(): Promise<void> {
     const { services, task } = this;
     // These were reported when the setting was made, and Terraform takes a task with warnings for a failure.
     for (const text of sdnWarnings(this.config)) task.log(text);
     for (const text of this.warnings) task.warn(text);
-    if (this.changed.length === 0) return this.commitAfterTrial(request);
+    if (this.changed.length === 0) return this.commitAfterTrial();
     task.progress(0.1, msg('sdnNode.loading')`loading the configuration on trial`);
     await disarmHa(services, task.signal);
     try {
-      await this.commitAfterTrial(request);
+      await this.commitAfterTrial();
     } finally {
       // If rearming fails, the daemon retries it.
       await armHa(services).catch((error: unknown) => task.warn(textOf(error)));
     }
   }
 
-  private async commitAfterTrial(request: ApplyRequest): Promise<void> {
+  private async commitAfterTrial(): Promise<void> {
     const { services, config, task, changed } = this;
     const deadline = performance.now() + sdnTrialSeconds(config) * 1000;
     const failed = new AbortController();
@@ -147,7 +147,7 @@ class ClusterApply {
       await Promise.all(
         changed.map((node) => this.waitUntilReady(node, deadline - commitSeconds * 1000, signal)),
       );
-      await commitRunning(services.store, config, { author: task.user, ...request });
+      await commitRunning(services.store, config, { author: task.user });
     } catch (cause) {
       failed.abort();
       task.log(msg('network.trialReverts')`reverting: ${textOf(cause)}`);

@@ -11,10 +11,15 @@ export function sdnTaskHandlers(table: HandlerTable, services: Services): void {
     check: async (params, call) => {
       const { assertClientStaysConnected, assertSdnApplicable } = await load();
       assertClientStaysConnected(services, assertSdnApplicable(services, params['lock-token']), call.remote);
+      const { submitApply } = await import('../../../network/sdn/config/change.ts');
+      await submitApply(services.store, {
+        author: call.user,
+        lockToken: params['lock-token'],
+        releaseLock: params['release-lock'],
+      });
       return undefined;
     },
     plan: () => void skipInDryRun('applies the pending SDN configuration on all nodes'),
-    run: async ({ 'lock-token': lockToken, 'release-lock': releaseLock = true }, task) =>
-      (await load()).applySdn(services, { lockToken, releaseLock }, task),
+    run: async (_params, task) => (await load()).applySdn(services, task),
   });
 }

@@ -24,8 +24,14 @@ import { fileProblems } from '../../../config-files/validate.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import * as hostLinks from '../../../network/bridge.ts';
 import { authorizeBridgeUse, seesBridge } from '../../../network/bridge-access.ts';
-import { commitRunning, prepareApply } from '../../../network/sdn/config/change.ts';
+import {
+  commitRunning,
+  prepareApply,
+  prepareSubmitted,
+  submitApply,
+} from '../../../network/sdn/config/change.ts';
 import { testServices } from '../../../node/testing/services.ts';
+import type { TaskRow } from '../../../tasks/tasks.ts';
 import { authorize } from '../../authorize.ts';
 import { createCall } from '../../call.ts';
 import { HandlerTable, Reply } from '../../handler-table.ts';
@@ -54,10 +60,11 @@ acl:1:/pool/web:ann@pve:PVEPoolAdmin:
 acl:1:/pool/web:bob@pve:PVESDNUser:
 `;
 
-async function setUp() {
+async function setUp(applyTasks: TaskRow[] = []) {
   const store = new MemoryStore();
   const privileges = (user: string, path: string) => privilegesOnPath(readUserConfig(store), user, path).set;
-  const services = testServices({ store, access: { privileges } });
+  const tasks = { list: () => ({ rows: applyTasks, total: applyTasks.length }) };
+  const services = testServices({ store, access: { privileges }, tasks });
   const table = new HandlerTable();
   sdnConfigHandlers(table, services);
   poolHandlers(table, services);
@@ -303,4 +310,33 @@ test('applies an existing file with host bits in a subnet, and warns about it', 
   await write('sdn/subnets.cfg', 'subnet: home-10.0.0.1-24\n\tvnet net1\n\tgateway 10.0.0.1\n');
   await apply();
   expect(await call(sdnPending)).toMatchObject({ changes: [], problems: [{ severity: 'warning' }] });
+});
+
+test('lets Ansible lock, edit and roll back while its previous apply is still running', async () => {
+  const applyTasks = [partial<TaskRow>({})];
+  const { call, store } = await setUp(applyTasks);
+  const lockToken = String(await call(sdnLock, { 'allow-pending': 1 }));
+  await call(sdnZones.create, { zone: 'first', type: 'simple', 'lock-token': lockToken });
+  await submitApply(store, { author: 'test', lockToken });
+  const lock = { 'lock-token': await call(sdnLock) };
+  await call(sdnZones.create, { zone: 'second', type: 'simple', ...lock });
+  expect(prepareSubmitted(store).zones.map(({ id }) => id)).toEqual(['ev', 'first', 'home', 'lan']);
+  await call(sdnRollback, lock);
+  // The apply fails.
+  applyTasks.pop();
+  expect(await call(sdnPending)).toMatchObject({ changes: [{ id: 'first' }] });
+  await expect(call(sdnLock)).rejects.toThrow('pending changes');
+});
+
+test('returns fabrics and subnets as the bpg provider and Ansible read them', async () => {
+  const { call } = await setUp();
+  await call(sdnFabrics.update, { id: 'fab', protocol: 'ospf', area: '1' });
+  await call(sdnFabricNodes.update, { ...fabricNode, ip: '172.20.0.9' });
+  expect(await call(sdnFabrics.get, { id: 'fab', pending: 1 })).toMatchObject({ area: '1' });
+  const { fabric_id, node_id } = fabricNode;
+  expect(await call(sdnFabricNodes.get, { fabric_id, node_id, pending: 1 })).toMatchObject({
+    ip: '172.20.0.9',
+  });
+  await call(sdnSubnets.update, { vnet: 'net1', subnet: 'home-10.0.0.0-24', delete: ['dhcp-range', 'snat'] });
+  expect(await call(sdnSubnets.list, { vnet: 'net1' })).toMatchObject([{ 'dhcp-range': [], mask: '24' }]);
 });

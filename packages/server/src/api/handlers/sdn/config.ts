@@ -28,19 +28,21 @@ export function sdnConfigHandlers(table: HandlerTable, services: Services): void
 function pendingHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
   const load = () => import('../../../network/sdn/config/change.ts');
+  const isApplying = () =>
+    services.tasks.list({ source: 'active', typefilter: 'reloadnetworkall' }).rows.length > 0;
   table.on(sdnIndex, () => childrenOf(sdnIndex, 'id'));
   table.on(sdnPending, async (_params, call) =>
     (await import('./objects.ts')).describePending(services, call),
   );
   table.on(sdnLock, async (params, call) =>
-    (await load()).lockSdn(store, call.user, params['allow-pending']),
+    (await load()).lockSdn(store, call.user, params['allow-pending'] ?? false, isApplying()),
   );
   table.on(sdnUnlock, async ({ 'lock-token': lockToken, force }, call) => {
     await (await load()).unlockSdn(store, { author: call.user, lockToken }, force);
     return null;
   });
   table.on(sdnRollback, async ({ 'lock-token': lockToken, 'release-lock': releaseLock }, call) => {
-    await (await load()).rollBackSdn(store, { author: call.user, lockToken, releaseLock });
+    await (await load()).rollBackSdn(store, { author: call.user, lockToken, releaseLock }, isApplying());
     return null;
   });
 }

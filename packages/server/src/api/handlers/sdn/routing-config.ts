@@ -61,7 +61,8 @@ function fabricHandlers(table: HandlerTable, services: Services): void {
     return new Reply({ fabrics: fabrics.rows(params), nodes: nodes.rows(params) });
   });
   on(sdnFabrics.list, (fabrics, params) => fabrics.list(params));
-  on(sdnFabrics.get, (fabrics, params) => fabrics.get(params.id, params));
+  // Proxmox VE ignores `pending` for a single fabric or node. The bpg provider sends it and expects the new values.
+  on(sdnFabrics.get, (fabrics, { id, running }) => fabrics.get(id, { running }));
   on(sdnFabrics.create, (fabrics, params) =>
     fabrics.create({ id: params.id, type: `${params.protocol}_fabric` }, params),
   );
@@ -77,7 +78,9 @@ function fabricHandlers(table: HandlerTable, services: Services): void {
     `${fabricOf(key.fabric_id, protocol).id}_${key.node_id}`;
   onNode(sdnFabricNodesAll, (nodes, params) => nodes.list(params));
   onNode(sdnFabricNodes.list, (nodes, params) => nodes.list(params, { fabric_id: params.fabric_id }));
-  onNode(sdnFabricNodes.get, (nodes, params) => nodes.get(`${params.fabric_id}_${params.node_id}`, params));
+  onNode(sdnFabricNodes.get, (nodes, params) =>
+    nodes.get(`${params.fabric_id}_${params.node_id}`, { running: params.running }),
+  );
   onNode(sdnFabricNodes.create, (nodes, params) =>
     nodes.create({ id: idOf(params, params.protocol), type: `${params.protocol}_node` }, params),
   );

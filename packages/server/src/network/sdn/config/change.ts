@@ -9,6 +9,7 @@ import type { PendingConfig, RunningConfig } from '../model.ts';
 import type { Host } from './cluster-rules.ts';
 import {
   formatRunningConfig,
+  parseRunningConfig,
   pendingWrites,
   readPendingConfig,
   readRunningConfig,
@@ -32,6 +33,7 @@ interface FinalEdit extends SdnEdit {
 
 const lockPath = catalog.sdnLock.path();
 const runningPath = catalog.sdnRunning.path();
+const submittedPath = catalog.sdnSubmitted.path();
 const filePaths = [...new Set(Object.values(kinds).map(({ path }) => path))];
 const maxAttempts = 50;
 
@@ -99,11 +101,22 @@ export async function changeSdn(
   return added.map(describeProblem);
 }
 
-export async function lockSdn(store: ConfigStore, author: string, allowPending = false): Promise<string> {
+/** Returns the configuration from which changes count as pending. While an apply runs, that is the one it applies. */
+function baseline(store: ConfigStore, isApplying: boolean): RunningConfig {
+  const text = isApplying ? store.get(submittedPath)?.text : undefined;
+  return text ? parseRunningConfig(text) : readRunningConfig(store);
+}
+
+export async function lockSdn(
+  store: ConfigStore,
+  author: string,
+  allowPending: boolean,
+  isApplying: boolean,
+): Promise<string> {
   const token = randomUUID();
   await transact(store, author, () => {
     assertLockToken(store, undefined);
-    if (!allowPending && pendingChanges(store).length > 0)
+    if (!allowPending && pendingChanges(store, baseline(store, isApplying)).length > 0)
       throw new RyokanError(
         'state',
         msg(
@@ -121,13 +134,13 @@ export const unlockSdn = (store: ConfigStore, { author, lockToken }: SdnEdit, fo
     return [{ path: lockPath, text: null }];
   });
 
-/** Resets the files to the running configuration. */
-export const rollBackSdn = (store: ConfigStore, edit: FinalEdit): Promise<void> =>
+/** Discards the pending changes. */
+export const rollBackSdn = (store: ConfigStore, edit: FinalEdit, isApplying: boolean): Promise<void> =>
   transact(store, edit.author, () => {
     assertLockToken(store, edit.lockToken);
     const pending = readPendingConfig(store);
     return [
-      ...pendingWrites(store, pending, { ...pending, ...readRunningConfig(store) }),
+      ...pendingWrites(store, pending, { ...pending, ...baseline(store, isApplying) }),
       ...releaseWrites(store, edit),
     ];
   });
@@ -135,7 +148,24 @@ export const rollBackSdn = (store: ConfigStore, edit: FinalEdit): Promise<void> 
 /** Returns the pending configuration as the next running one, or throws if it must not be applied. Writes nothing. */
 export function prepareApply(store: ConfigStore, lockToken: string | undefined): RunningConfig {
   assertLockToken(store, lockToken);
-  const pending = readPendingConfig(store);
+  return asNextRunning(store, readPendingConfig(store));
+}
+
+/**
+ * Records what the next apply task loads, and releases the lock. Ansible does not wait for the task, and locks the
+ * configuration for its next change right away.
+ */
+export const submitApply = (store: ConfigStore, edit: FinalEdit): Promise<void> =>
+  transact(store, edit.author, () => [
+    { path: submittedPath, text: formatRunningConfig(prepareApply(store, edit.lockToken)) },
+    ...releaseWrites(store, edit),
+  ]);
+
+/** Validates the submitted configuration again, because a guest may have been connected while the task waited. */
+export const prepareSubmitted = (store: ConfigStore): RunningConfig =>
+  asNextRunning(store, { ...readPendingConfig(store), ...baseline(store, true) });
+
+function asNextRunning(store: ConfigStore, pending: PendingConfig): RunningConfig {
   // An object with a damaged header would otherwise count as deleted.
   const unreadable = filePaths.flatMap((path) =>
     scanSections(store.get(path)?.text ?? '')
@@ -155,7 +185,7 @@ export function prepareApply(store: ConfigStore, lockToken: string | undefined):
 }
 
 /** Records the result of `prepareApply` as applied. Edits that were made in the meantime stay pending. */
-export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: FinalEdit): Promise<void> =>
+export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: SdnEdit): Promise<void> =>
   transact(store, edit.author, () => {
     if (readRunningOrPending(store).version >= config.version)
       throw new RyokanError(
@@ -164,5 +194,5 @@ export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: F
           'sdnConfig.appliedMeanwhile',
         )`Another task has applied the SDN configuration in the meantime. Apply it again`,
       );
-    return [{ path: runningPath, text: formatRunningConfig(config) }, ...releaseWrites(store, edit)];
+    return [{ path: runningPath, text: formatRunningConfig(config) }];
   });

@@ -37,8 +37,11 @@ function compare(kind: KindName, running: ObjectLists, pending: ObjectLists): Co
   ];
 }
 
-export function pendingChanges(store: StoreView): { kind: KindName; id: string; state: State }[] {
-  const [running, pending] = [readRunningConfig(store), readPendingConfig(store)];
+export function pendingChanges(
+  store: StoreView,
+  running: ObjectLists = readRunningConfig(store),
+): { kind: KindName; id: string; state: State }[] {
+  const pending = readPendingConfig(store);
   return kindNames
     .filter((kind) => kinds[kind].runningKey)
     .flatMap((kind) => compare(kind, running, pending))
@@ -98,8 +101,10 @@ export function listObjects(
       row: { ...pendingRow(comparison), digest },
     }));
   const lists: ObjectLists = view.running ? readRunningConfig(store) : readPendingConfig(store);
+  // Ansible fails on a subnet without this key.
+  const defaults = kind === 'subnets' ? { 'dhcp-range': [] } : {};
   return (lists[kind] ?? []).map((object) => ({
     object,
-    row: { ...shownOptions(kind, object), ...identityOf(kind, object), digest },
+    row: { ...defaults, ...shownOptions(kind, object), ...identityOf(kind, object), digest },
   }));
 }
