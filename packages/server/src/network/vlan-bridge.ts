@@ -129,7 +129,10 @@ const reconnected = ({ bridge, tag }: VlanOfBridge, ports: readonly string[]): A
 async function removeVlanDevices(name: string, { bridge, tag }: VlanOfBridge): Promise<void> {
   if (isOvsBridge(bridge)) await leaveSwitch(bridge, tag);
   const uplinks = bridgePorts(bridge).filter(isUplink);
-  for (const device of [...uplinks.map((uplink) => vlanDevice(uplink, tag)), name]) {
+  // A VLAN device outside the VLAN bridge belongs to the host, and may carry its management address.
+  const ports = isBridge(name) ? bridgePorts(name) : [];
+  const devices = uplinks.map((uplink) => vlanDevice(uplink, tag)).filter((device) => ports.includes(device));
+  for (const device of [...devices, name]) {
     if (interfaceExists(device)) await run('ip', ['link', 'delete', 'dev', device], { okCodes: [0, 1] });
   }
 }

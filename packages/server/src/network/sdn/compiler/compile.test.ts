@@ -92,3 +92,8 @@ test('keeps aliases and guest names from adding to the generated files', () => {
   const reservation = { mac: '02:00:00:00:00:01', ip4: '10.0.0.2', hostname: 'www.example.com' };
   expect(compileDnsmasq([], [reservation])).not.toContain('example');
 });
+
+test("leaves the host's bridge and the VLAN bridges of guests out of the interfaces file", () => {
+  for (const { plan } of [compile({ ...qinq, 'vlan-protocol': '802.1ad' }, [aware]), compile(vlan)])
+    expect(formatStanzas(plan.interfaces)).not.toContain('vmbr0');
+});

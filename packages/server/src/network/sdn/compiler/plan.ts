@@ -37,6 +37,11 @@ export interface PlannedInterface {
   readonly options: readonly string[];
   /** Set if the stanza only adds options to an interface of the host. */
   readonly extendsHost?: boolean;
+  /**
+   * Set for the bridge of a VLAN, which guests with that tag share. vlan-bridge.ts creates and removes it. It is not
+   * in the interfaces file, because ifupdown2 would delete it together with the VNet.
+   */
+  readonly sharedVlan?: { readonly bridge: string; readonly tag: number };
 }
 
 /** A subnet that this node routes. */

@@ -22,6 +22,12 @@ export const vnetOptions = (vnet: Vnet, ports: readonly string[], mtu: number | 
   ...option('alias', vnet.alias),
 ];
 
+/** ifupdown2 can skip the `mtu` option of a veth device in the run that creates it. */
+export const vethMtu = (name: string, mtu: number | undefined): string[] => [
+  ...option('mtu', mtu),
+  ...option(`up ip link set dev ${name} mtu`, mtu),
+];
+
 /** Returns the pair `ln_ID` and `pr_ID`, which connects two bridges. */
 export const vethPair = (id: string, mtu: number | undefined): PlannedInterface[] =>
   [
@@ -29,7 +35,7 @@ export const vethPair = (id: string, mtu: number | undefined): PlannedInterface[
     { name: `pr_${id}`, peer: `ln_${id}` },
   ].map(({ name, peer }) => ({
     name,
-    options: ['link-type veth', `veth-peer-name ${peer}`, ...option('mtu', mtu)],
+    options: ['link-type veth', `veth-peer-name ${peer}`, ...vethMtu(name, mtu)],
   }));
 
 /** Returns the words of an option. ifupdown2 accepts both `-` and `_` in its name. */
@@ -52,7 +58,7 @@ const withoutTemplateSyntax = (line: string): string =>
 
 export function formatStanzas(interfaces: readonly PlannedInterface[]): string {
   const merged = new Map<string, string[]>();
-  for (const stanza of interfaces) {
+  for (const stanza of interfaces.filter(({ sharedVlan }) => !sharedVlan)) {
     const { name, method, options } = stanza;
     const header = `auto ${name}\niface ${[name, ...(method ? [method] : [])].join(' ')}`;
     const isBridge = optionValues(stanza, 'bridge-ports').length > 0;

@@ -1,6 +1,6 @@
 /** Compiles VLAN and QinQ zones, whose devices depend on the kind of the zone's bridge. */
 import { msg } from '@ryokan/api/text.ts';
-import { vlanBridgeAlias, vlanDevice } from '../../tap-plan.ts';
+import { vlanDevice } from '../../tap-plan.ts';
 import type { Vnet, Zone } from '../model.ts';
 import { type HostLink, mergeParts, type PlannedInterface, type PlanPart } from './plan.ts';
 import { bridgeOptions, option, vethPair, vlanAwareOptions, vnetOptions } from './stanzas.ts';
@@ -45,21 +45,9 @@ function vlanUplink({ mtu }: Zone, { id, tag = 0, vlanaware }: Vnet, bridge: Hos
     const tunnel = vlanaware ? 'vlan_mode=dot1q-tunnel other_config:qinq-ethtype=802.1q ' : '';
     return switchPort(`ln_${id}`, bridge, mtu, `${tunnel}tag=${tag}`);
   }
-  const devices = bridge.uplinks.map((uplink) => taggedDevice(uplink, tag));
-  // Guests with this tag on the zone's bridge share the VLAN bridge, and recognize it by its alias.
-  const options = [
-    ...bridgeOptions([...devices.map(({ port }) => port), `pr_${id}`]),
-    ...option('mtu', mtu),
-    `alias ${vlanBridgeAlias(bridge.name, tag)}`,
-  ];
-  return {
-    port: `ln_${id}`,
-    interfaces: [
-      ...devices.flatMap(({ interfaces }) => interfaces),
-      ...vethPair(id, mtu),
-      { name: `${bridge.name}v${tag}`, options },
-    ],
-  };
+  const options = bridgeOptions([...bridge.uplinks.map((uplink) => vlanDevice(uplink, tag)), `pr_${id}`]);
+  const shared = { name: `${bridge.name}v${tag}`, options, sharedVlan: { bridge: bridge.name, tag } };
+  return { port: `ln_${id}`, interfaces: [...vethPair(id, mtu), shared] };
 }
 
 /** ifupdown2 derives a VLAN device from its name, unless the name had to be shortened. */
@@ -104,22 +92,11 @@ function serviceUplink({ id, tag = 0, mtu, 'vlan-protocol': protocol }: Zone, br
     const settings = `vlan_mode=dot1q-tunnel tag=${tag} other_config:qinq-ethtype=${protocol ?? '802.1q'}`;
     return switchPort(name, bridge, mtu, settings);
   }
-  if (bridge.kind === 'bridge') {
-    const options = [
-      `vlan-raw-device ${bridge.uplinks[0]}`,
-      `vlan-id ${tag}`,
-      ...option('vlan-protocol', protocol),
-    ];
-    return { port: name, interfaces: [{ name, options }] };
-  }
-  const { port, interfaces } = taggedDevice(bridge.name, tag);
-  if (!protocol) return { port, interfaces };
-  return {
-    port,
-    interfaces: [
-      ...interfaces,
-      { name: port, options: [`vlan-protocol ${protocol}`] },
-      { name: bridge.name, options: [`bridge-vlan-protocol ${protocol}`], extendsHost: true },
-    ],
-  };
+  const isAware = bridge.kind === 'vlan-aware-bridge';
+  if (isAware && protocol !== '802.1ad') return taggedDevice(bridge.name, tag);
+  // A bridge filters by one protocol, and changing it would disconnect all its VLANs. 802.1ad frames therefore
+  // bypass the bridge, or cross it like untagged frames if there is no single uplink.
+  const parent = isAware && bridge.uplinks.length !== 1 ? bridge.name : bridge.uplinks[0];
+  const options = [`vlan-raw-device ${parent}`, `vlan-id ${tag}`, ...option('vlan-protocol', protocol)];
+  return { port: name, interfaces: [{ name, options }] };
 }

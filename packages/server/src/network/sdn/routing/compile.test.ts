@@ -84,3 +84,19 @@ test('generates WireGuard keys once and gives each node only its own', () => {
   expect(plan.vnets[0]?.mtu).toBe(1370);
   expect(planOf(config).problems).toHaveLength(1);
 });
+
+test('warns about a loopback interface without an address, and sets the zone up', () => {
+  const config = evpnConfig();
+  const bgp = {
+    id: 'up',
+    type: 'bgp',
+    node: 'n1',
+    asn: 65000,
+    peers: '192.0.2.1',
+    loopback: 'left',
+  } as const;
+  expect(compileRouting({ ...config, controllers: [...config.controllers, bgp] }, factsOf(1))).toMatchObject({
+    vnets: [{ name: 'web' }],
+    problems: [{ kind: 'warning' }],
+  });
+});

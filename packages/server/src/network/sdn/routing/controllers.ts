@@ -21,10 +21,12 @@ export function underlayOf(router: Router, controller: Controller): Underlay | u
   const { links, routes } = router.facts;
   const listed = splitList(controller.peers ?? '');
   const peers = listed.map(canonicalIp);
-  const loopback =
+  const configured =
     controller.type === 'evpn'
       ? (router.controller('bgp')?.loopback ?? router.controller('isis')?.loopback)
       : controller.loopback;
+  // As in Proxmox VE, a loopback interface without an address is ignored.
+  const loopback = links.find(({ name, addresses }) => name === configured && addresses.length > 0)?.name;
   const own = links
     .filter(({ name }) => !loopback || name === loopback)
     .flatMap(({ addresses }) => addresses.map(addressOf));
@@ -72,7 +74,14 @@ export function compileController(router: Router, controller: Controller): PlanP
   }
   if (controller.type === 'evpn') addEvpn(router, controller, underlay);
   else addBgp(router, controller, underlay);
-  return { peerTraffic: bgpTraffic({ peers: underlay.peers }) };
+  const text = msg(
+    'sdnRouting.noLoopback',
+  )`The loopback interface of controller '${controller.id}' has no address, so the node uses ${underlay.address}. Give it an address, or remove the setting.`;
+  const isIgnored = controller.loopback && !underlay.isLoopback;
+  return {
+    peerTraffic: bgpTraffic({ peers: underlay.peers }),
+    problems: isIgnored ? [{ zone: `controller/${controller.id}`, text, kind: 'warning' }] : [],
+  };
 }
 
 function addEvpn(router: Router, controller: Controller, { address, peers, isLoopback }: Underlay): void {

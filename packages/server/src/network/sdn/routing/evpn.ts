@@ -2,7 +2,7 @@
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { PlannedInterface, PlanPart } from '../compiler/plan.ts';
-import { bridgeOptions, option, vnetOptions } from '../compiler/stanzas.ts';
+import { bridgeOptions, option, vethMtu, vnetOptions } from '../compiler/stanzas.ts';
 import { defaultMtu, skippedZone, switchedVnet } from '../compiler/zone.ts';
 import { type Controller, findById, type Subnet, type Vnet, type Zone } from '../model.ts';
 import { isExitNode, underlayOf } from './controllers.ts';
@@ -113,19 +113,22 @@ function vrfInterfaces(input: EvpnZone): PlannedInterface[] {
     name: `${prefix}_${zone.id}`,
     options: [...options, ...forwarding(subnets)],
   });
-  const veth = (peer: string, host: number) => [
+  const veth = (own: string, peer: string, host: number) => [
     'link-type veth',
     `address 10.255.255.${host}/30`,
     ...(hasIpv6 ? [`address fe80::${host}/126`] : []),
     `veth-peer-name ${peer}_${zone.id}`,
-    `mtu ${mtu + overheadBytes}`,
+    ...vethMtu(`${own}_${zone.id}`, mtu + overheadBytes),
   ];
   return [
     device('vrf', 'vrf-table auto', ...unreachable),
     tunnel(input, `vrfvx_${zone.id}`, zone['vrf-vxlan']),
     device('vrfbr', ...bridgeOptions([`vrfvx_${zone.id}`]), `mtu ${mtu}`, `vrf ${vrf}`),
     ...(routesLocally
-      ? [device('xvrf', ...veth('xvrfp', 1)), device('xvrfp', ...veth('xvrf', 2), `vrf ${vrf}`)]
+      ? [
+          device('xvrf', ...veth('xvrf', 'xvrfp', 1)),
+          device('xvrfp', ...veth('xvrfp', 'xvrf', 2), `vrf ${vrf}`),
+        ]
       : []),
   ];
 }

@@ -5,7 +5,7 @@ import { run } from '../../../host/process/exec.ts';
 import { compileBridgeRuleset, compileRuleset } from '../compiler/ruleset.ts';
 import { applyRouting } from '../routing/apply.ts';
 import type { AppliedSdn } from './applied.ts';
-import { labelVnets } from './devices.ts';
+import { joinSharedVlans, labelVnets } from './devices.ts';
 import { syncForwarding } from './forwarding.ts';
 import { hostInterfaceNames } from './host-facts.ts';
 
@@ -13,7 +13,7 @@ import { hostInterfaceNames } from './host-facts.ts';
 export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promise<void> {
   await loadRuleset(paths, applied);
   await labelVnets(applied.plan);
-  await applyRouting(paths, applied.plan.files);
+  await joinSharedVlans(applied.plan).finally(() => applyRouting(paths, applied.plan.files));
 }
 
 const shortHash = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 12);

@@ -2,6 +2,7 @@
 import { parseIp } from '@ryokan/api/ip-address.ts';
 import { run } from '../../../host/process/exec.ts';
 import { bridgePorts, deviceAttribute, interfaceExists } from '../../bridge.ts';
+import { ensureVlanBridge, isUplink, removeUnusedVlanBridges } from '../../vlan-bridge.ts';
 import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
 import { optionValues, ownInterfaces, portsOf } from '../compiler/stanzas.ts';
 import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
@@ -74,10 +75,34 @@ export async function removeLeftovers(
     ...configured,
     ...to.interfaces.flatMap((stanza) => [stanza.name, ...portsOf(stanza)]),
   ]);
-  const names = ownInterfaces(from).map(({ name }) => name);
+  const unused = ownInterfaces(from).filter(({ name }) => !kept.has(name) && interfaceExists(name));
   await runEach(
-    names.filter((name) => !kept.has(name) && interfaceExists(name)).map((name) => `link delete dev ${name}`),
+    unused.flatMap((stanza) =>
+      stanza.sharedVlan
+        ? vnetPortsOf(stanza).map((port) => `link set dev ${port} nomaster`)
+        : `link delete dev ${stanza.name}`,
+    ),
   );
+  if (unused.some(({ sharedVlan }) => sharedVlan)) await removeUnusedVlanBridges();
+}
+
+const vnetPortsOf = (stanza: PlannedInterface): string[] =>
+  portsOf(stanza).filter((port) => !isUplink(port) && interfaceExists(port));
+
+/** Connects VNets to the VLANs of bridges that are not VLAN-aware. Rejects with the first failure, after it has tried all. */
+export async function joinSharedVlans({ interfaces }: NodePlan): Promise<void> {
+  const failures: unknown[] = [];
+  for (const stanza of interfaces) {
+    const { name, sharedVlan } = stanza;
+    if (!sharedVlan) continue;
+    const missing = vnetPortsOf(stanza).filter(
+      (port) => !interfaceExists(name) || !bridgePorts(name).includes(port),
+    );
+    if (missing.length === 0) continue;
+    await ensureVlanBridge(sharedVlan.bridge, sharedVlan.tag).catch((error: unknown) => failures.push(error));
+    await runEach(missing.map((port) => `link set dev ${port} master ${name}`));
+  }
+  if (failures.length > 0) throw failures[0];
 }
 
 /** Labels the VNets, and applies `isolate-ports` to the guests that are already connected. */
