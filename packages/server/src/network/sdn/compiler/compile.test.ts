@@ -97,3 +97,7 @@ test("leaves the host's bridge and the VLAN bridges of guests out of the interfa
   for (const { plan } of [compile({ ...qinq, 'vlan-protocol': '802.1ad' }, [aware]), compile(vlan)])
     expect(formatStanzas(plan.interfaces)).not.toContain('vmbr0');
 });
+
+test('adds the VLANs that ifupdown2 skips on the uplink of a QinQ zone', () => {
+  expect(formatStanzas(compile(qinq).plan.interfaces)).toContain('up bridge vlan add dev sv_zone vid 2-4094');
+});

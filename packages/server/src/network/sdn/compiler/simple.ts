@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { Subnet, Vnet } from '../model.ts';
 import { mergeParts, type PlanPart } from './plan.ts';
-import { vnetOptions } from './stanzas.ts';
+import { ipv6GatewayOptions, vnetOptions } from './stanzas.ts';
 import { switchedVnet, type ZoneInput } from './zone.ts';
 
 export const compileSimpleZone = (input: ZoneInput): PlanPart =>
@@ -21,6 +21,7 @@ export function vnetWithGateways(
   const options = [
     ...subnets.flatMap(addressOptions),
     `hwaddress ${gatewayMac(vnet.id)}`,
+    ...ipv6GatewayOptions(subnets),
     ...vnetOptions(vnet, tunnel ? [tunnel] : [], mtu),
     ...(gateways.some((gateway) => !isIpv6(gateway)) ? ['ip-forward on'] : []),
     ...(gateways.some((gateway) => isIpv6(gateway)) ? ['ip6-forward on'] : []),

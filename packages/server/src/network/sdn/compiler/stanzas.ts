@@ -1,6 +1,6 @@
 /** Builds and formats the stanzas of /etc/network/interfaces.d/sdn, with the spelling of Proxmox VE. */
 import { guestPortPattern } from '../../host/edit.ts';
-import type { Vnet } from '../model.ts';
+import type { Subnet, Vnet } from '../model.ts';
 import type { NodePlan, PlannedInterface } from './plan.ts';
 
 /** Returns no line if the value is not set. */
@@ -13,6 +13,17 @@ export const bridgeOptions = (ports: readonly string[]): string[] => [
   'bridge_fd 0',
 ];
 
+/** ifupdown2 can drop IPv6 addresses when it sets `hwaddress`. All nodes share a gateway, so it must also skip DAD. */
+export const ipv6GatewayOptions = (subnets: readonly Subnet[]): string[] =>
+  subnets.flatMap(({ vnet, gateway, cidr }) =>
+    gateway?.includes(':')
+      ? [
+          `up echo 0 >/proc/sys/net/ipv6/conf/${vnet}/accept_dad`,
+          `up ip address replace ${gateway}/${cidr.split('/')[1]} dev ${vnet} nodad`,
+        ]
+      : [],
+  );
+
 export const vlanAwareOptions = ['bridge-vlan-aware yes', 'bridge-vids 2-4094'] as const;
 
 export const vnetOptions = (vnet: Vnet, ports: readonly string[], mtu: number | undefined): string[] => [
@@ -22,10 +33,13 @@ export const vnetOptions = (vnet: Vnet, ports: readonly string[], mtu: number | 
   ...option('alias', vnet.alias),
 ];
 
-/** ifupdown2 can skip the `mtu` option of a veth device in the run that creates it. */
+/**
+ * ifupdown2 does not wait for a new veth device to appear in its cache, and then skips its options. The command sets
+ * the MTU, and the cache catches up while it runs.
+ */
 export const vethMtu = (name: string, mtu: number | undefined): string[] => [
   ...option('mtu', mtu),
-  ...option(`up ip link set dev ${name} mtu`, mtu),
+  ...option(`pre-up ip link set dev ${name} mtu`, mtu),
 ];
 
 /** Returns the pair `ln_ID` and `pr_ID`, which connects two bridges. */

@@ -31,13 +31,17 @@ export function compileVlanZone({ zone, vnets, facts }: ZoneInput): PlanPart {
   const isQinq = zone.type === 'qinq';
   const parts = vnets.map((vnet) => {
     const { port, interfaces } = isQinq ? innerUplink(zone, vnet) : vlanUplink(zone, vnet, bridge);
+    const options = [...vnetOptions(vnet, [port], zone.mtu), ...(vnet.vlanaware ? [trunk(port)] : [])];
     return {
-      interfaces: [...interfaces, { name: vnet.id, options: vnetOptions(vnet, [port], zone.mtu) }],
+      interfaces: [...interfaces, { name: vnet.id, options }],
       vnets: [switchedVnet(vnet, 'vlan', zone.mtu)],
     };
   });
   return mergeParts([{ interfaces: isQinq ? qinqBridge(zone, bridge) : [] }, ...parts]);
 }
+
+/** If a new VLAN-aware bridge has a VLAN device as a port, Debian's ifupdown2 logs an error and skips `bridge-vids`. */
+const trunk = (port: string): string => `up bridge vlan add dev ${port} vid 2-4094`;
 
 function vlanUplink({ mtu }: Zone, { id, tag = 0, vlanaware }: Vnet, bridge: HostLink): Uplink {
   if (bridge.kind === 'vlan-aware-bridge') return taggedDevice(bridge.name, tag);
@@ -82,6 +86,7 @@ function qinqBridge(zone: Zone, bridge: HostLink): PlannedInterface[] {
     ...option('mtu', zone.mtu),
     ...bridgeOptions([port, `ln_${zone.id}`]),
     ...vlanAwareOptions,
+    ...[port, `ln_${zone.id}`].map(trunk),
   ];
   return [...interfaces, ...vethPair(zone.id, zone.mtu), { name: `z_${zone.id}`, options }];
 }

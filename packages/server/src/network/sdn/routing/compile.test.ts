@@ -100,3 +100,11 @@ test('warns about a loopback interface without an address, and sets the zone up'
     problems: [{ kind: 'warning' }],
   });
 });
+
+test('opens EVPN sessions without BFD, and restores IPv6 gateways after the MAC address is set', () => {
+  const { files, interfaces } = compileRouting(evpnConfig(), factsOf(1));
+  expect(files['frr.conf']).not.toContain('bfd');
+  expect(interfaces.flatMap(({ options }) => options)).toContain(
+    'up ip address replace fd01::1/64 dev web nodad',
+  );
+});

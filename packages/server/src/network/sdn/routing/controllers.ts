@@ -92,7 +92,9 @@ function addEvpn(router: Router, controller: Controller, { address, peers, isLoo
   const name = first === controller ? groupOf(controller) : `${groupOf(controller)}_${controller.id}`;
   const asn = router.sessionAsn(controller);
   const isExternal = controller['bgp-mode'] === 'external' || asn !== controller.asn;
-  const options = ['bfd', isExternal && isLoopback && 'ebgp-multihop 10', `update-source ${address}`];
+  // Controllers use no BFD. FRR 10.3 can choose single-hop BFD on one node and multihop BFD on the other, and then
+  // never opens the session.
+  const options = [isExternal && isLoopback && 'ebgp-multihop 10', `update-source ${address}`];
   const maps = { in: `MAP_${name}_IN`, out: `MAP_${name}_OUT` };
   for (const zone of router.config.zones)
     if (isExitNode(zone, router.facts.node)) addExitPolicy(router, zone, maps);
@@ -140,7 +142,7 @@ function addBgp(router: Router, controller: Controller, { address, peers, isLoop
       isExternal && isLoopback && 'bgp disable-ebgp-connected-route-check',
       controller['bgp-multipath-as-path-relax'] && 'bgp bestpath as-path multipath-relax',
     );
-  const options = ['bfd', isExternal && hops > 1 && `ebgp-multihop ${hops}`];
+  const options = [isExternal && hops > 1 && `ebgp-multihop ${hops}`];
   for (const neighbor of router.addPeerGroup(address, { name: 'BGP', asn, isExternal, peers, options }))
     for (const family of new Set([address, ...peers].map(familyOf)))
       bgp

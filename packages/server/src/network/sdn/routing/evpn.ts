@@ -2,7 +2,7 @@
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { PlannedInterface, PlanPart } from '../compiler/plan.ts';
-import { bridgeOptions, option, vethMtu, vnetOptions } from '../compiler/stanzas.ts';
+import { bridgeOptions, ipv6GatewayOptions, option, vethMtu, vnetOptions } from '../compiler/stanzas.ts';
 import { defaultMtu, skippedZone, switchedVnet } from '../compiler/zone.ts';
 import { type Controller, findById, type Subnet, type Vnet, type Zone } from '../model.ts';
 import { isExitNode, underlayOf } from './controllers.ts';
@@ -94,6 +94,7 @@ function vnetInterfaces(input: EvpnZone, vnet: Vnet): PlannedInterface[] {
   const options = [
     ...subnets.flatMap(({ gateway, cidr }) => (gateway ? [`address ${gateway}/${cidr.split('/')[1]}`] : [])),
     ...option('hwaddress', input.zone.mac),
+    ...ipv6GatewayOptions(subnets),
     ...vnetOptions(vnet, [`vxlan_${vnet.id}`], input.mtu),
     ...forwarding(subnets),
     ...(subnets.length > 0 ? ['arp-accept on'] : []),

@@ -45,8 +45,14 @@ export function partialReload(
   };
 }
 
+/** The kernel supports such ports, and compiler/vlan.ts sets up what ifupdown2 skips. */
+export const withoutHarmlessErrors = (output: string): string =>
+  output.replace(/^error: .* vlan sub-interface is not supported in a vlan-aware bridge\n?/gm, '');
+
 /** Returns the devices of the plan for which ifupdown2 has reported an error. It also reports those of the host. */
 export function failedDevices(plan: NodePlan, output: string): string[] {
-  const named = [...output.matchAll(/^error: (?:netlink: )?([\w.-]{1,15}):/gm)].map(([, name]) => name);
+  const named = [...withoutHarmlessErrors(output).matchAll(/^error: (?:netlink: )?([\w.-]{1,15}):/gm)].map(
+    ([, name]) => name,
+  );
   return ownInterfaces(plan).flatMap(({ name }) => (named.includes(name) ? [name] : []));
 }
