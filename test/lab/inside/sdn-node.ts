@@ -1,0 +1,51 @@
+/** Does on one node of test/lab/sdn.test.ts what the daemon would do. The daemon itself is too slow under emulation. */
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { compileNode, hostConflicts } from '@ryokan/server/network/sdn/compiler/compile.ts';
+import type { SdnConfig } from '@ryokan/server/network/sdn/model.ts';
+import { activatePlan } from '@ryokan/server/network/sdn/runtime/activate.ts';
+import { appliedFile, readApplied } from '@ryokan/server/network/sdn/runtime/applied.ts';
+import { readHostFacts } from '@ryokan/server/network/sdn/runtime/host-facts.ts';
+import { type IfupdownCommand, withoutHarmlessErrors } from '@ryokan/server/network/sdn/runtime/reload.ts';
+import { SdnTrial } from '@ryokan/server/network/sdn/runtime/trial.ts';
+import { connectPort } from '@ryokan/server/network/tap.ts';
+
+const [node = '', command, port = '', tag] = process.argv.slice(2);
+const paths = dataPaths(join('/lab', node));
+
+/** Prints every complaint of the compiler and of ifupdown2. */
+async function apply(): Promise<void> {
+  const input = JSON.parse(readFileSync('/lab/input.json', 'utf8')) as {
+    config: SdnConfig;
+    wireguardKeys: Record<string, string>;
+  };
+  const folder = join(paths.root, 'trial');
+  for (const path of [folder, paths.run]) mkdirSync(path, { recursive: true });
+  const old = readApplied(paths.root);
+  const facts = {
+    ...(await readHostFacts(node, input.config, old.plan)),
+    wireguardKeys: input.wireguardKeys,
+  };
+  const plan = compileNode(input.config, facts);
+  for (const text of [...plan.problems.map((problem) => problem.text), ...hostConflicts(plan, facts)])
+    console.log(String(text));
+  await appliedFile.write(folder, { ...old, nodeAddresses: ['192.0.2.1', '192.0.2.2', '192.0.2.3'], plan });
+  const trial = new SdnTrial(folder);
+  const reload = async ([program, ...args]: IfupdownCommand) => {
+    const { code, stderr } = await run(program, args, { okCodes: [0, 1], timeout: 300_000 });
+    process.stdout.write(withoutHarmlessErrors(stderr));
+    return code === 0 ? '' : stderr;
+  };
+  await trial.load(reload).finally(() => trial.keep());
+}
+
+try {
+  if (command === 'apply') await apply();
+  else if (command === 'activate') await activatePlan(paths, readApplied(paths.root));
+  else await connectPort(port, { bridge: 'vmbr0', tag: Number(tag) }, true);
+} catch (error) {
+  console.log(`${node}: ${messageOf(error)}`);
+}
