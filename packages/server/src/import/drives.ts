@@ -1,6 +1,8 @@
 /** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { uefiBootsFrom } from '@ryokan/api/schema/qemu-drive.ts';
 import { isDiskImageName, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { isRawDiskName } from '../storage/images/untrusted-image.ts';
 import type { BootNeeds } from './boot-sectors.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
@@ -152,16 +154,24 @@ function sortedDrives(items: readonly OvfItem[]): OvfItem[] {
 }
 
 /**
- * Assigns a slot to a drive: its original slot if free, otherwise the next free one. Falls back to SCSI if
- * the bus is full.
+ * Assigns a slot to a drive: its original slot if free, otherwise the next free one. Falls back to SCSI and
+ * then SATA if the bus is full.
  */
 function assignSlot({ bus, base }: Controller, item: OvfItem, taken: Set<string>): string {
   const wanted = bus === 'scsi' || bus === 'virtio' ? 0 : base + (item.addressOnParent ?? 0);
   const candidates = [
     ...Array.from({ length: slotCounts[bus] }, (_, index) => `${bus}${(wanted + index) % slotCounts[bus]}`),
     ...Array.from({ length: slotCounts.scsi }, (_, index) => `scsi${index}`),
+    ...Array.from({ length: slotCounts.sata }, (_, index) => `sata${index}`),
   ];
-  const key = candidates.find((candidate) => !taken.has(candidate)) ?? candidates[0] ?? 'scsi0';
+  const key = candidates.find((candidate) => !taken.has(candidate));
+  if (key === undefined)
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'import.tooManyDrives',
+      )`The VM has more than ${taken.size} drives. Export it with fewer, and import the other disks separately.`,
+    );
   taken.add(key);
   return key;
 }

@@ -39,6 +39,18 @@ const diskAt = (href: string, attributes = '') =>
     item({ ResourceType: 17, InstanceID: 1, ElementName: 'disk', HostResource: 'ovf:/disk/d' }),
   );
 
+it('never gives two disks the same slot', () => {
+  const withDisks = (count: number) =>
+    recognize(
+      '<DiskSection><Disk diskId="d" capacity="1"/></DiskSection>',
+      Array.from({ length: count }, (_, id) =>
+        item({ ResourceType: 17, InstanceID: id, HostResource: 'ovf:/disk/d' }),
+      ).join(''),
+    );
+  expect(Object.keys(withDisks(37).disks)).toHaveLength(37);
+  expect(() => withDisks(38)).toThrow('more than 37 drives');
+});
+
 describe('import warnings', () => {
   it.each([
     ['../../etc/shadow', ''],
