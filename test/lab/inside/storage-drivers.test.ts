@@ -225,6 +225,8 @@ describe('iscsi', () => {
     const first = manager();
     const [disk] = await first.list('san');
     const base = disk?.volid ?? '';
+    // The conformance tests have written to this LUN.
+    await run('blkdiscard', ['--zeroout', '--force', await first.path(base)]);
     await ensureVolumeGroupOnLun(first, base, 'guests');
     await ensureVolumeGroupOnLun(first, base, 'guests');
     await expect(ensureVolumeGroupOnLun(first, base, 'others')).rejects.toThrow(

@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { StorageConfig } from '../driver.ts';
 import type { StorageManager } from '../manager.ts';
+import { readContents } from '../san/contents.ts';
 import { sparePaths } from '../san/lvm-filter.ts';
 import { readSanDevices } from '../san/topology.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
@@ -31,13 +32,21 @@ export async function ensureVolumeGroupOnLun(
     throw new ParameterError({
       base: msg('storage.baseType')`storage '${storage}' is not of type iscsi or nvmeof`,
     });
-  await manager.info(base);
+  const { size } = await manager.info(base);
   const linked = await realpath(await manager.path(base));
   const scanned = sparePaths(readSanDevices()).get(basename(linked));
   const device = scanned === undefined ? linked : `/dev/${scanned}`;
   for (const { pv_name: path, vg_name: name } of await lvmReport('pvs', ['pv_name', 'vg_name']))
     if (name === group && (await realpath(path)) === device) return;
   for (const path of new Set([linked, device])) await assertUnused?.(path);
+  // The steps below refuse known signatures. A database or an encrypted disk may have none.
+  if ((await readContents(device, size)).includes('data'))
+    throw new RyokanError(
+      'state',
+      msg(
+        'san.unknownData',
+      )`The LUN '${base}' holds data of an unknown kind. To erase it, use 'pvesm san setup' with --erase.`,
+    );
   if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
   if (device.startsWith('/dev/dm-')) return createGroupOnMultipath(device, base, group);
   await createVolumeGroup(device, group, { undo: () => {}, log: () => {} });

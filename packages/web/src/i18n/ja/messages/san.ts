@@ -57,6 +57,8 @@ export const san = {
   'san.notScsi': '「{0}」は SCSI ディスクの WWID ではありません。NVMe にはマルチパスのエントリは不要です。',
   'san.offersImages':
     'ストレージ「{0}」は、このターゲットの LUN をゲストのディスクとして提供しています。先にコンテンツを「none」にしてください。',
+  'san.unknownData':
+    'LUN「{0}」には種類の分からないデータがあります。消去するには、「pvesm san setup」に --erase を指定してください。',
   'san.onNode': 'ノード「{0}」: {1}',
   'san.otherSize': 'ノード「{0}」では、LUN {1} のサイズが {2} になっていません。先にパスを修復してください。',
   'san.pathRemedy':

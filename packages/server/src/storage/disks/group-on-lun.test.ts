@@ -1,0 +1,21 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import * as lvmTools from '../tools/lvm.ts';
+import { ensureVolumeGroupOnLun } from './group-on-lun.ts';
+
+test('does not initialize a LUN whose data has no signature', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-lun-'));
+  const report = vi.spyOn(lvmTools, 'lvmReport').mockResolvedValue([]);
+  onTestFinished(() => {
+    report.mockRestore();
+    rmSync(folder, { recursive: true });
+  });
+  const [path, size] = [join(folder, 'lun'), 8 * 1024 ** 2];
+  writeFileSync(path, Buffer.alloc(size, 'records'));
+  const manager = { config: () => ({ type: 'iscsi' }), info: async () => ({ size }), path: async () => path };
+  await expect(ensureVolumeGroupOnLun(manager as never, 'san:0.0.1.scsi-3600', 'guests')).rejects.toThrow(
+    'holds data of an unknown kind',
+  );
+});
