@@ -60,7 +60,9 @@ export async function startPveSsh(configFolder: string, storageFolder: string) {
     shadow: `root:${hash.trim()}:19000:0:99999:7:::\n`,
     'home/.bashrc': 'echo Welcome\n',
     'perl/PVE/Storage.pm': storageModule,
-    'perl/PVE/RPCEnvironment.pm': 'package PVE::RPCEnvironment; sub setup_default_cli_env { } 1;\n',
+    // Proxmox VE also installs a handler. This one fails every time, instead of only when it interrupts a read.
+    'perl/PVE/RPCEnvironment.pm':
+      'package PVE::RPCEnvironment; sub setup_default_cli_env { $SIG{CHLD} = sub { die "SIGCHLD" } } 1;\n',
     'ssh/ssh_config': `Port ${directPort}\nIdentityFile /etc/user-key\n`,
     'ssh/sshd_config': [
       ...[

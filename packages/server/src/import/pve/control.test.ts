@@ -3,11 +3,14 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { run } from '../../host/process/exec.ts';
 import { type ApiLogin, PveApi } from './api.ts';
 import { checkPermissions, guestControl } from './control.ts';
 import { currentPower, findGuest, lastChange, listGuests } from './guests.ts';
+import type { ClusterReader } from './reader.ts';
+import { openView } from './view.ts';
 
 const { stdout: pem } = await run('openssl', [
   'req',
@@ -85,6 +88,20 @@ test('does not report a guest as off during a backup or while its node is unreac
   const guest = await findGuest(api, '100');
   expect(await currentPower(api, guest)).toBe('unknown');
   await expect(currentPower(api, guest)).rejects.toMatchObject({ code: 'unavailable' });
+});
+
+test.each([
+  ['stopped', 'stopped', 'unavailable'],
+  ['running', 'prelaunch', 'unavailable'],
+  ['running', 'running', 'state'],
+])('retries a copy after a backup unless the guest itself runs (%s, %s)', async (status, qmpstatus, code) => {
+  const { api } = await serve({
+    [`${vm}/status/current`]: { status, qmpstatus, lock: 'backup' },
+    '/nodes/two/tasks': [],
+  });
+  const reader = partial<ClusterReader>({ clusterFile: async () => 'memory: 64\n' });
+  const view = openView({ api, reader }, await findGuest(api, '100'), { name: 'view', live: false });
+  await expect(view).rejects.toMatchObject({ code });
 });
 
 test('counts a start as a change, but not a console or a shutdown', async () => {

@@ -18,7 +18,11 @@ const resourceSchema = Type.Object({
   status: Type.Optional(Type.Unknown()),
   maxdisk: Type.Optional(Type.Unknown()),
 });
-const statusSchema = Type.Object({ status: Type.String(), lock: Type.Optional(Type.Unknown()) });
+const statusSchema = Type.Object({
+  status: Type.String(),
+  qmpstatus: Type.Optional(Type.Unknown()),
+  lock: Type.Optional(Type.Unknown()),
+});
 const tasksSchema = Type.Array(Type.Object({ upid: Type.String(), type: Type.String() }));
 
 export const guestPath = ({ host, type, id }: PveGuest): string => `/nodes/${host}/${type}/${id}`;
@@ -64,7 +68,9 @@ export async function findGuest(api: PveApi, id: string): Promise<PveGuest> {
 }
 
 export async function currentPower(api: PveApi, guest: PveGuest): Promise<PowerState> {
-  const { status, lock } = await api.get(statusSchema, `${guestPath(guest)}/status/current`);
+  const { status, qmpstatus, lock } = await api.get(statusSchema, `${guestPath(guest)}/status/current`);
+  // The backup of a stopped VM starts QEMU, but not the guest.
+  if (lock === 'backup' && qmpstatus === 'prelaunch') return 'unknown';
   // A backup, migration or rollback stops a guest and then starts it again. A hibernated VM has unwritten data.
   return status === 'stopped' && lock ? 'unknown' : powerOf(status);
 }

@@ -66,6 +66,8 @@ sub find_volume {
     require PVE::RPCEnvironment;
     require PVE::Storage;
     PVE::RPCEnvironment->setup_default_cli_env();
+    # That call installs a handler, with which the exit of qemu-img would interrupt a read or write.
+    $SIG{CHLD} = 'DEFAULT';
     PVE::Storage::config();
   };
   my $storage = PVE::Storage::storage_config($storages, $volid =~ s/:.*//sr);
@@ -323,7 +325,10 @@ sub enter_user_namespace {
 }
 
 sub files {
-  my @mount = mount_arguments(find_volume($request->{volid}), $request->{snapshot});
+  my $volume = find_volume($request->{volid});
+  my @mount = mount_arguments($volume, $request->{snapshot});
+  # With snapdir=visible, this folder contains every snapshot of the dataset.
+  push @{ $request->{options} }, qw(--anchored --exclude=./.zfs) if $volume->{dataset};
   my @prefix = $request->{maps} ? enter_user_namespace($request->{maps}) : ();
   my $folder = tempdir('ryokan-XXXXXX', DIR => '/run');
   push @cleanups, sub { rmdir($folder) };

@@ -54,13 +54,21 @@ export async function openView(
       'state',
       msg(
         'pveSource.inUse',
-      )`Guest ${guest.id} was started or locked at the source, so its copy would be inconsistent. Resume the import to copy it again.`,
+      )`Guest ${guest.id} was started or changed at the source, so its copy would be inconsistent. Resume the import to copy it again.`,
     );
   const history = async () => {
     if (snapshot) return `${snapshot} ${config.snaptime}`;
     // In this order, a start between the two queries cannot go unnoticed.
     const change = await lastChange(api, guest);
-    if ((await currentPower(api, guest)) !== 'off') throw inUseError();
+    const power = await currentPower(api, guest);
+    if (power === 'on') throw inUseError();
+    if (power === 'unknown')
+      throw new RyokanError(
+        'unavailable',
+        msg(
+          'pveSource.busy',
+        )`Guest ${guest.id} is locked at the source, for example by a backup. The import continues afterward.`,
+      );
     return change;
   };
   const initial = await history();
