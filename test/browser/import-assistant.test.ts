@@ -141,7 +141,7 @@ test('rehearses, cuts over and reverts a VM of Proxmox VE', async () => {
   await pressInDialog(page, 'Revert');
   await see('The import was reverted', 'reverted');
   expect(await original()).toMatchObject({ onboot: 1 });
-  expect(await configOf(220)).toHaveProperty('lock');
+  expect(await configOf(220)).toHaveProperty('lock', 'rollback');
 }, 600_000);
 
 test.skipIf(!vcsimProgram)(

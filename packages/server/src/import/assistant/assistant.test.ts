@@ -94,7 +94,7 @@ describe('a worker that dies after any effect', { timeout: 120_000 }, () => {
 
   test('leaves a cutover that can be reverted', () =>
     forEachCrash(
-      () => world.enqueue(),
+      () => world.enqueue({ timeout: 1 }),
       async (id, label) => {
         await requestRevert(id);
         await world.run(id);
@@ -218,6 +218,17 @@ test('a revert needs a confirmation, and keeps the guest running if the source i
   expect([world.entry(id).state, world.isCopyRunning]).toEqual(['failed', true]);
 });
 
+test('a revert during the shutdown waits until the source is off, and then starts it', async () => {
+  const id = await world.enqueue();
+  await world.run(id, failAt('before shutdown'));
+  await requestRevert(id);
+  let queries = 0;
+  await world.run(id, (point) => {
+    if (point === 'after power' && ++queries === 1) world.power = 'off';
+  });
+  expectReverted(id);
+});
+
 describe('the scheduler', () => {
   test('tries a wrong password neither again nor for the next guest', async () => {
     const [first, second] = [await world.enqueue(), await world.enqueue({ guest: ['121'] })];
@@ -298,6 +309,21 @@ describe('the plan', () => {
     const { config, omitted } = await plan();
     expect(omitted).toEqual(Object.keys(unsafe));
     expect(config).toEqual({ features: 'nesting=1', rootfs: 'local:8,size=8G', unprivileged: '1' });
+  });
+
+  test('keeps the user, working directory and stop signal of an application container', async () => {
+    const lxc = 'lxc.init.uid: 999\nlxc.init.groups: 4,5\nlxc.init.cwd: /app\nlxc.signal.halt: SIGQUIT';
+    world.description = {
+      type: 'lxc',
+      config: {
+        lxc: `${lxc}\nlxc.hook.pre-start: /example`,
+        rootfs: 'old:subvol-1-disk-0',
+        unprivileged: '1',
+      },
+      volumes: [{ key: 'rootfs', storage: 'local', size: 0 }],
+    };
+    const result = await plan({}, { ...root, user: 'a@pve', isRoot: false });
+    expect(result).toMatchObject({ ready: 1, config: { lxc }, omitted: ['lxc'] });
   });
 
   test('needs mappings for unknown names, keeps the MAC address, and checks the privileges on the targets', async () => {

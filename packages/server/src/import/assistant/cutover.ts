@@ -78,7 +78,12 @@ async function shutDownSource(job: Job): Promise<void> {
   if (!(await isOff())) {
     if (!source.control) throw needsManualShutdown(entry.name);
     task.log(msg('assistant.shuttingDown')`shutting down '${entry.name}' at the source`);
-    await source.control.shutDown(entry.guest);
+    await job.save({ shutdownRequestedMs: Date.now() });
+    await source.control.shutDown(entry.guest).catch(async (error: unknown) => {
+      const isRefused = !task.signal.aborted && error instanceof RyokanError && error.code !== 'unavailable';
+      if (isRefused) await job.save({ shutdownRequestedMs: entry.shutdownRequestedMs });
+      throw error;
+    });
     if (!(await waitUntil(isOff, { intervalMs: 1000, timeoutMs: timeout * 1000, signal: task.signal })))
       throw new RyokanError(
         'failed',
@@ -87,7 +92,7 @@ async function shutDownSource(job: Job): Promise<void> {
         )`'${entry.name}' was not off after ${timeout} seconds. Shut it down at the source and resume the import, or revert it.`,
       );
   }
-  await job.save({ isSourceOff: true });
+  await job.save({ isSourceOff: true, shutdownRequestedMs: undefined });
 }
 
 /** A source that runs again was started on purpose, so only the user's next request shuts it down. */

@@ -16,8 +16,8 @@ export interface GuestControl {
   disable(vmid: number, timeoutSeconds: number): Promise<void>;
 }
 
-/** The lock that a migration to another cluster also leaves on its source. */
-const lock = 'migrate';
+/** Unlike with `migrate`, backup jobs do not wait for this lock, and the recovery of a failed node keeps it. */
+const lock = 'rollback';
 
 export function guestControl({ store, settings }: GuestServices, client: ClusterClient): GuestControl {
   const isStopped = async (vmid: number) => {

@@ -18,6 +18,9 @@ const pick = (config: ConfigProperties, keeps: (key: string, text: string) => bo
 const isSpiceUsb = (key: string, text: string): boolean =>
   /^usb\d+$/.test(key) && /^(?:host=)?spice(?:,usb3=[01])?$/.test(text);
 
+/** The raw lines that are derived from an OCI image. They affect only the process inside the container. */
+const processLine = /^lxc\.(?:init\.(?:cwd|uid|gid|groups)|signal\.halt) *[:=]\P{C}*$/u;
+
 /** `config` must not contain volumes. */
 export function allowedOptions(type: GuestType, config: ConfigProperties): ConfigProperties {
   if (type === 'qemu')
@@ -28,8 +31,10 @@ export function allowedOptions(type: GuestType, config: ConfigProperties): Confi
     };
   const { features = '', ...isolated } = isolatedContainerConfig(config);
   const harmless = features.split(',').filter((feature) => /^(?:nesting|keyctl|fuse)=|^\w+=0$/.test(feature));
+  const lines = (config.lxc ?? '').split('\n').filter((line) => processLine.test(line));
   return {
     ...isolated,
+    ...(lines.length > 0 ? { lxc: lines.join('\n') } : {}),
     ...(harmless.length > 0 ? { features: harmless.join(',') } : {}),
     ...pick(config, (key) => ofContainers.includes(key)),
   };

@@ -151,7 +151,7 @@ export function authorizeImport(
   vmid: number,
 ): void {
   const { permissions } = guestDrivers[guest.type];
-  const { meta: _meta, 'hardware-version': _version, ...set } = guest.config;
+  const { meta: _meta, 'hardware-version': _version, lxc: _processLines, ...set } = guest.config;
   if (pool !== undefined) assertPoolExists(services.store, pool);
   permissions.authorizeCreate(
     services,

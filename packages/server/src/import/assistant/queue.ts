@@ -55,6 +55,8 @@ const entrySchema = Type.Object({
       autostart: Type.Record(Type.String(), Type.String()),
     }),
   ),
+  /** When the source was asked to shut down. Stored before the request, and removed once the source is off. */
+  shutdownRequestedMs: Optional(Type.Number()),
   isSourceOff: Optional(Type.Boolean()),
   /** The source may hold a snapshot or mount of this entry. */
   hasView: Optional(Type.Boolean()),

@@ -41,7 +41,7 @@ export async function rehearse(job: Job): Promise<void> {
     const isolated =
       guest.type === 'qemu'
         ? isolatedVmConfig(values, Object.keys(volumes))
-        : isolatedContainerConfig(values);
+        : { ...isolatedContainerConfig(values), ...(values.lxc ? { lxc: values.lxc } : {}) };
     const config = newConfigFile({ ...isolated, [strategy.nameKey]: `rehearsal-${entry.id}` });
     const restored = { config, backedUp: {}, readFirewall: async () => undefined };
     await commitTemporaryGuest(services, strategy, vmid, restored, task);

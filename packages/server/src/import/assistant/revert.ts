@@ -1,6 +1,7 @@
 /** Goes back to the source, from any point of an import. A complete guest is disabled, but never deleted. */
 import { msg } from '@ryokan/api/text.ts';
 import { guestCommand } from '../../guests/core/guest-store.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import { importedVmid, readClaim, removeClaim, withClaimLock } from './claim.ts';
 import { defaultShutdownSeconds, powerUnknown } from './cutover.ts';
 import type { Job } from './job.ts';
@@ -11,6 +12,7 @@ export async function revert(job: Job): Promise<void> {
   const vmid = isPartial ? undefined : importedVmid(services, entry);
   if (vmid !== undefined) await disableCopy(job, vmid);
   await job.enter('restore-source');
+  await waitForShutdown(job);
   await restoreSource(job);
   // This comes last, so that a failed storage here does not keep the source off.
   if (isPartial) await withClaimLock(job, () => removeClaim(job));
@@ -29,6 +31,25 @@ async function disableCopy(job: Job, vmid: number): Promise<void> {
       'assistant.copyDisabled',
     )`Guest ${vmid} keeps the data written since the cutover. It is locked until you run '${guestCommand(entry.type)} unlock ${vmid}'.`,
   );
+}
+
+/** A shutdown cannot be canceled, so a source that is still running may be about to turn off. */
+async function waitForShutdown(job: Job): Promise<void> {
+  const { entry, task, targets } = job;
+  if (entry.shutdownRequestedMs === undefined) return;
+  const elapsedMs = Math.max(0, Date.now() - entry.shutdownRequestedMs);
+  const timeoutMs = (targets.timeout ?? defaultShutdownSeconds) * 1000 - elapsedMs;
+  task.log(
+    msg('assistant.awaitingShutdown')`waiting for '${entry.name}' to finish shutting down at the source`,
+  );
+  const isOff = async () => (await job.sourcePower()) === 'off';
+  if (!(await waitUntil(isOff, { intervalMs: 1000, timeoutMs, signal: task.signal })))
+    task.warn(
+      msg(
+        'assistant.mayShutDown',
+      )`'${entry.name}' was asked to shut down but is still running. If it turns off later, start it at the source.`,
+    );
+  await job.save({ shutdownRequestedMs: undefined });
 }
 
 async function restoreSource({ source, entry, task, targets }: Job): Promise<void> {

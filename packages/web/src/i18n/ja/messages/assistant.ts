@@ -66,6 +66,9 @@ export const assistant = {
   'assistant.copyDisabled':
     '切り替え後に書き込まれたデータはゲスト {0} に残っています。「{1} unlock {2}」を実行するまでゲストはロックされます。',
   'assistant.startYourself': 'インポート元で「{0}」を起動できます。',
+  'assistant.awaitingShutdown': 'インポート元で「{0}」のシャットダウンが完了するのを待っています',
+  'assistant.mayShutDown':
+    '「{0}」にシャットダウンを要求しましたが、まだ実行中です。後で停止した場合は、インポート元で起動してください。',
   'assistant.startingSource': 'インポート元で「{0}」を起動しています',
   'assistant.booting': 'コピーを一時ゲスト {0} としてネットワークなしで起動しています',
   'assistant.bootUnknown':
