@@ -136,7 +136,9 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
       '[ALIASES]\noffice 192.0.2.0/24\n[group web]\nIN ACCEPT -source office\n',
     );
     await writeFile(join(pve.configFolder, 'firewall/101.fw'), '[RULES]\nGROUP web\n');
-    const [plan] = await target.admin.get<ImportGuestPlan[]>(`${base}/sources/old/plan`, { guest: 101 });
+    const [plan] = await target.admin.call<ImportGuestPlan[]>('POST', `${base}/sources/old/plan`, {
+      guest: 101,
+    });
     expect(plan?.notes.filter(({ level }) => level === 'blocker' || level === 'omitted')).toEqual([]);
 
     pve.ssh.link.cutAt = 80 * mib;

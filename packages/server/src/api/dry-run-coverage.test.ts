@@ -28,6 +28,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'cluster.config.preview': joining,
   'cluster.notifications.test': 'changes nothing: it is a trial itself',
   'cluster.config.join-check': 'changes nothing: it is the trial of a join',
+  'import.plan': 'changes nothing: it is the preview of an import',
   'lxc.arrival.sent': 'nodes tell each other how far a migration is',
   'qemu.arrival.connections': 'nodes tell each other what a guest is connected with',
   'qemu.arrival.sent': 'nodes tell each other how far a migration is',

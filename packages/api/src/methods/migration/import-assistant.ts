@@ -211,7 +211,8 @@ export type ImportGuestPlan = Static<typeof guestPlan>;
 export const importPlan = defineMethod({
   ...common,
   id: 'import.plan',
-  verb: 'GET',
+  // The paths of many VMX files do not fit in a URL.
+  verb: 'POST',
   path: `${base}/sources/{source}/plan`,
   description:
     'Shows what an import would carry over, and the space and downtime that it needs. Changes nothing.',

@@ -109,7 +109,7 @@ const plan = command('plan', {
   async run({ api, system, output }, base, { source, ...params }) {
     if (!output.quiet && system.stdoutIsTerminal)
       system.err('checking the guests and reading from their disks\n');
-    const plans = (await api.call('GET', `${base}/sources/${segment(source)}/plan`, params))
+    const plans = (await api.call('POST', `${base}/sources/${segment(source)}/plan`, params))
       .data as ImportGuestPlan[];
     system.out(
       (await machineReadableText(plans, output.format, system.loadYaml)) ?? plans.map(planText).join('\n'),
