@@ -35,7 +35,16 @@ export function guestHeading({ texts }: Finding) {
 const checksByImpact = [
   ...['quorum', 'nodes', 'ha-guests', 'guest-states', 'guest-configs', 'storage-availability', 'disk-space'],
   ...['data-folder', 'uplinks', 'container-volumes', 'ceph'],
-  ...['zfs-pools', 'btrfs-pools', 'md-arrays', 'lvm-raid', 'lvm-disks', 'smart', 'storage-usage'],
+  ...[
+    'zfs-pools',
+    'btrfs-pools',
+    'md-arrays',
+    'lvm-raid',
+    'lvm-disks',
+    'san-paths',
+    'smart',
+    'storage-usage',
+  ],
   ...[
     'backups',
     'boot-tests',

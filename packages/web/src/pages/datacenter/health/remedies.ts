@@ -37,6 +37,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'md-arrays': ['remedy.disks', 'disks'],
   'lvm-raid': pools,
   'lvm-disks': pools,
+  'san-paths': ['remedy.disks', 'disks?part=multipath'],
   bridge: ['remedy.network', 'network'],
   uplinks: ['remedy.network', 'network'],
   'data-folder': ['remedy.disks', 'disks'],
