@@ -25,7 +25,14 @@ const nvme = async (...args: string[]): Promise<string> =>
   (await runTool('nvme', args, { timeout: 30_000 * storageTimeoutFactor() })).stdout;
 
 async function loadDriver(): Promise<void> {
-  if (!nvmeProblem() && !existsSync('/sys/module/nvme_tcp')) await run('modprobe', ['nvme-tcp']);
+  if (!nvmeProblem() && !existsSync('/sys/module/nvme_tcp'))
+    await run('modprobe', ['nvme-tcp']).catch((cause: unknown) => {
+      throw new RyokanError(
+        'state',
+        msg('san.noNvmeDriver')`The kernel module for NVMe over TCP cannot be loaded: ${textOf(cause)}`,
+        { cause },
+      );
+    });
   const problem = nvmeProblem();
   if (problem) throw new RyokanError('state', problem);
 }

@@ -45,6 +45,7 @@ export const san = {
     'LUN {0} のマルチパスデバイスが作成されませんでした。multipath.conf で除外されていないこと、どのパスも使用中でないことを確認してください。',
   'san.noNativeMultipath':
     'NVMe のマルチパスが無効です。「nvme_core.multipath=N」を削除し、ノードを再起動してください。',
+  'san.noNvmeDriver': 'NVMe over TCP のカーネルモジュールを読み込めません: {0}',
   'san.noPath': 'LUN {0} に使用できるパスがありません。',
   'san.noTarget':
     '{0} は、該当するターゲットをこのノードに公開していません。「pvesm san status」に表示されるイニシエータ名を、ストレージ装置で許可してください。',
