@@ -3,10 +3,12 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
+import { routes } from '../../bridge.ts';
 import { natBridge, uplinks } from '../../nat-bridge.ts';
 import { isForwarding, setForwarding } from '../../nat-rules.ts';
 import type { NodePlan } from '../compiler/plan.ts';
 import { type Forwarding, forwardingFile } from './forwarding-state.ts';
+import { hostInterfaceNames } from './host-facts.ts';
 
 const none: Forwarding = { ipv4: [], ipv6: false };
 const ipv6Folder = '/proc/sys/net/ipv6/conf';
@@ -21,7 +23,9 @@ export async function syncForwarding(
 ): Promise<void> {
   const before = forwardingFile.read(paths) ?? none;
   const gateways = plan.vnets.flatMap(({ subnets }) => subnets.flatMap(({ gateway }) => gateway ?? []));
-  const wanted = gateways.some((gateway) => !gateway.includes(':')) ? [...new Set(await uplinks())] : [];
+  const wanted = gateways.some((gateway) => !gateway.includes(':'))
+    ? [...new Set(await outsideInterfaces(plan))]
+    : [];
   const ofNatBridge = natBridge({ paths })?.forwardingEnabled ?? [];
   const isIpv6Off = ipv6Setting('all', 'forwarding') === '0';
   const next: Forwarding = {
@@ -39,6 +43,16 @@ export async function syncForwarding(
   await guard(isRouter ? { ...next, ipv4: [] } : next);
   for (const device of next.ipv4) setForwarding(device, true);
   if (next.ipv6 && isIpv6Off) enableIpv6Forwarding();
+}
+
+/** Without a default route, the outside consists of the networks that the node is configured for. */
+async function outsideInterfaces(plan: NodePlan): Promise<string[]> {
+  const found = await uplinks();
+  if (found.length > 0) return found;
+  const routed = (await routes()).map(({ device }) => device);
+  return hostInterfaceNames().filter(
+    (name) => routed.includes(name) && !plan.vnets.some((vnet) => vnet.name === name),
+  );
 }
 
 /** A router ignores router advertisements unless `accept_ra` is 2, so the node would lose its default route. */
