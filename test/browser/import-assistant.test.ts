@@ -40,6 +40,7 @@ afterAll(async () => {
 
 async function logInAsRoot(locale: 'en-US' | 'ja-JP' = 'en-US'): Promise<void> {
   ({ page } = await openPage(browser, { locale }));
+  page.setDefaultTimeout(120_000);
   const { stdout } = await node.cli('pvesh', 'create', '/access/login-link', '--output-format', 'json');
   await page.goto(`${node.url}/login-link#${(JSON.parse(stdout) as { code: string }).code}`);
   await page.waitForURL('**/datacenter/**');
@@ -56,12 +57,7 @@ async function fill(prefix: string, values: Record<string, string | number>): Pr
 /** Waits for a text, and then saves a screenshot. An error on the page ends the wait. */
 async function see(text: string | RegExp, name: string): Promise<void> {
   const errors = page.locator('.pf-v6-c-alert.pf-m-danger');
-  await page
-    .locator('.ry-assistant, [role=dialog]')
-    .getByText(text)
-    .or(errors)
-    .first()
-    .waitFor({ timeout: 120_000 });
+  await page.locator('.ry-assistant, [role=dialog]').getByText(text).or(errors).first().waitFor();
   expect(await errors.allTextContents()).toEqual([]);
   await screenshot(page, `import/${name}`);
 }

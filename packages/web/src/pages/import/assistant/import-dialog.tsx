@@ -93,7 +93,7 @@ export function ImportDialog(props: {
     'assistant.mapping': {
       submit: t('storageWizard.next'),
       ready: survey.data !== undefined && mapping.isComplete,
-      checking: survey.isFetching,
+      checking: survey.isLoading,
       onSubmit: createPlan,
       children: (
         <Loaded answer={survey}>
