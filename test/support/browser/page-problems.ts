@@ -62,7 +62,7 @@ const maxLayoutShift = 0.05;
 const data =
   /nothing installed yet|Shop front|Shop and its database|good day|email profile|Apache HTTP Server|QEMU (USB )?Tablet|root@pam|admin@pve|Google Chrome|VirtIO|Linux|Windows|Debian|AMD |Intel/;
 /** Product names, certificate names and the subjects of sent notifications are the same in every language. */
-const verbatim = /^(Proxmox VE [\d.]+|Proxmox Backup Server|Ceph RBD|\/O=.*|Health: .*)$/;
+const verbatim = /^(Proxmox VE [\d.]+|Proxmox Backup Server|Ceph RBD|VMware ESXi|\/O=.*|Health: .*)$/;
 
 /**
  * Waits until the page has a heading, has finished loading and has had no DOM changes for 200 ms. Gives up
