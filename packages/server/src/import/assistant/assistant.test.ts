@@ -1,40 +1,46 @@
 import { createHash } from 'node:crypto';
 import { forbidden, RyokanError } from '@ryokan/api/errors.ts';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
+import * as network from '../../network/bridge.ts';
+import * as placement from '../../placement/start-checks.ts';
+import * as images from '../../storage/images/image-server.ts';
+import type { NbdClient } from '../../storage/nbd/client.ts';
 import { brokenLink, ImportWorld, root } from './assistant.fixture.ts';
 import { describePlan, planImport } from './plan.ts';
 import { updateEntry } from './queue.ts';
 import { forgetEntry, pauseEntry, resumeEntry, revertEntry } from './requests.ts';
 import { maxAttempts, startDueImports } from './scheduler.ts';
 
-const volumes = vi.hoisted(() => new Map<string, Buffer>());
-vi.mock('../../placement/start-checks.ts', () => ({ startChecks: () => [] }));
-vi.mock('../../network/bridge.ts', async (original) => ({
-  ...(await original<object>()),
-  bridges: async () => [{ name: 'vmbr0' }],
-}));
-vi.mock('../../storage/images/image-server.ts', () => {
-  const open = ({ name }: { name: string }, work: (image: object) => unknown) => {
-    const data = volumes.get(name) ?? Buffer.alloc(0);
-    return work({
-      write: async (offset: number, part: Buffer) => part.copy(data, offset),
-      read: async (offset: number, part: Buffer) => data.copy(part, 0, offset),
-      extents: async (_offset: number, length: number) => [{ length, zero: false }],
-      flush: async () => {},
-    });
-  };
-  return {
-    withImage: (_image: unknown, ...rest: Parameters<typeof open>) => open(...rest),
-    withNewImage: (_image: unknown, _isZeroed: boolean, ...rest: Parameters<typeof open>) => open(...rest),
-  };
-});
+const volumes = new Map<string, Buffer>();
+
+function openImage(name: string): NbdClient {
+  const data = volumes.get(name) ?? Buffer.alloc(0);
+  return partial<NbdClient>({
+    write: async (offset: number, part: Buffer) => void part.copy(data, offset),
+    read: async (offset: number, part: Buffer) => void data.copy(part, 0, offset),
+    extents: async (_offset: number, length: number) => [{ length, zero: false }],
+    flush: async () => {},
+  });
+}
 
 let world: ImportWorld;
 beforeEach(() => {
+  vi.spyOn(placement, 'startChecks').mockReturnValue([]);
+  vi.spyOn(network, 'bridges').mockResolvedValue([
+    partial<Awaited<ReturnType<typeof network.bridges>>[number]>({ name: 'vmbr0' }),
+  ]);
+  vi.spyOn(images, 'withImage').mockImplementation((_image, { name }, work) => work(openImage(name)));
+  vi.spyOn(images, 'withNewImage').mockImplementation((_image, _isZeroed, { name }, fill) =>
+    fill(openImage(name)),
+  );
   world = new ImportWorld(volumes);
 });
-afterEach(() => world.close());
+afterEach(() => {
+  vi.restoreAllMocks();
+  world.close();
+});
 
 const at = (wanted: string, action: () => unknown) => (point: string) => point === wanted && action();
 const failAt = (point: string, error = brokenLink) => at(point, () => Promise.reject(error));
