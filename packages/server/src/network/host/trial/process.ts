@@ -28,7 +28,7 @@ import {
 } from '../migration/migration.ts';
 import { pinNames } from '../pinned-names.ts';
 import { ifupdownBusyExitCode } from '../syntax.ts';
-import { compareConnectivity, lostTargets, probeConnectivity } from './reach.ts';
+import { compareConnectivity, lostTargets, probeConnectivity, removedGateways } from './reach.ts';
 import { autoconfiguredInterfaces, solicitRouters } from './router-addresses.ts';
 import {
   isTrialFinished,
@@ -121,7 +121,12 @@ class Trial {
       // The cluster has evaluated the checks of all nodes and committed the configuration.
       if (decision === 'keep' && this.sdn) return this.keep();
       if (decision === 'keep' || uptime() - checked > checkIntervalSeconds) {
-        const checks = compareConnectivity(before, await probeConnectivity(this.state.targets));
+        const now = await probeConnectivity(this.state.targets);
+        // No user confirms an SDN trial, so nothing else would detect the loss of the default route.
+        const checks = [
+          ...compareConnectivity(before, now),
+          ...(this.sdn ? removedGateways(before, now) : []),
+        ];
         checked = uptime();
         await this.store({ checks, checkedAt: checked });
         const missing = lostTargets(checks).map(({ target }) => target);

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { compareConnectivity, lostTargets, mountedServers, type ReachCheck } from './reach.ts';
+import {
+  compareConnectivity,
+  lostTargets,
+  mountedServers,
+  type ReachCheck,
+  removedGateways,
+} from './reach.ts';
 
 test('finds the distinct NFS and CIFS servers in the mount table', () => {
   const mounts = `31 1 8:1 / / rw - ext4 /dev/sda1 rw
@@ -32,4 +38,18 @@ test('reports targets that stopped responding, and an unreachable new gateway if
     '192.0.2.99',
     '192.0.2.11',
   ]);
+});
+
+const primary = { kind: 'gateway', target: '192.0.2.1', ok: true } as const;
+const standby = { kind: 'gateway', target: '198.51.100.1', ok: false } as const;
+
+test('ignores a standby gateway that was already down, unless it becomes the only one', () => {
+  const both = [primary, standby];
+  expect(lostTargets(compareConnectivity(both, both))).toEqual([]);
+  expect(lostTargets(compareConnectivity(both, [standby]))).toHaveLength(1);
+});
+
+test('reports a default route that was removed without a replacement', () => {
+  expect(removedGateways([primary, standby], [])).toMatchObject([{ target: primary.target, now: 0 }]);
+  expect(removedGateways([primary], [{ ...standby, ok: true }])).toEqual([]);
 });

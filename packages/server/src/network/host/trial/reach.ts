@@ -61,14 +61,22 @@ export function compareConnectivity(
   now: readonly ProbeResult[],
 ): ReachCheck[] {
   return now.map(({ kind, target, ok }) => {
-    const earlier = before.filter(
-      (result) =>
-        result.kind === kind &&
-        (kind === 'gateway' ? isIpv6(result.target) === isIpv6(target) : result.target === target),
-    );
+    const same = before.filter((result) => result.kind === kind && result.target === target);
+    // A standby gateway that did not respond before is no loss, as long as another one responds.
+    const isStandby = same.length > 0 && gatewaysLike(target, now).some((result) => result.ok);
+    const earlier = kind === 'gateway' && !isStandby ? gatewaysLike(target, before) : same;
     return { kind, target, before: earlier.some((result) => result.ok) ? 1 : 0, now: ok ? 1 : 0 };
   });
 }
+
+const gatewaysLike = (address: string, results: readonly ProbeResult[]): ProbeResult[] =>
+  results.filter(({ kind, target }) => kind === 'gateway' && isIpv6(target) === isIpv6(address));
+
+/** Returns a failed check for each gateway that responded, if its address family has no gateway anymore. */
+export const removedGateways = (before: readonly ProbeResult[], now: readonly ProbeResult[]): ReachCheck[] =>
+  before
+    .filter(({ kind, target, ok }) => kind === 'gateway' && ok && gatewaysLike(target, now).length === 0)
+    .map(({ kind, target }) => ({ kind, target, before: 1, now: 0 }));
 
 /** Returns the targets that were reachable before the change and are unreachable after it. */
 export const lostTargets = (checks: readonly ReachCheck[]): ReachCheck[] =>
