@@ -55,6 +55,9 @@ function devicesOf(store: StoreView, vmid: number): Device[] | undefined {
     );
 }
 
+export const isMultihomed = (store: StoreView, vmid: number): boolean =>
+  new Set(devicesOf(store, vmid)?.map(({ vnet }) => vnet)).size > 1;
+
 const allVmids = (store: Pick<ConfigStore, 'list'>): number[] =>
   catalog.guestClaim.list(store).map(({ path }) => Number(catalog.guestClaim.match(path)?.vmid));
 

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
+import { isMultihomed } from '../../guests/network/address-allocation.ts';
 import { armHa, disarmHa } from '../../ha/pause.ts';
 import { applyFirewall } from '../../network/firewall/guard.ts';
 import { trialFolder, writeTrialDecision } from '../../network/host/trial/state.ts';
@@ -61,7 +62,9 @@ export class SdnAgent {
         const applied = readApplied(services.paths.root);
         const results = await Promise.allSettled([
           activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
-          syncDhcpServers(services.paths, applied.plan, (zone) => dhcpReservations(services.store, zone)),
+          syncDhcpServers(services.paths, applied.plan, (zone) =>
+            dhcpReservations(services.store, zone, (vmid) => isMultihomed(services.store, vmid)),
+          ),
         ]);
         for (const result of results) if (result.status === 'rejected') throw result.reason;
         this.serviceFailure = undefined;

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { emptySdnConfig, type Subnet, type Zone } from '../model.ts';
 import { compileNode, hostConflicts } from './compile.ts';
 import { compileDnsmasq } from './dnsmasq.ts';
-import type { HostLink } from './plan.ts';
+import type { HostLink, NodePlan } from './plan.ts';
 import { compileRuleset } from './ruleset.ts';
 import { formatStanzas, portsOf } from './stanzas.ts';
 
@@ -24,6 +24,9 @@ function compile(zone: Zone, links = [vmbr0], subnets: Subnet[] = []) {
   const plan = compileNode({ ...emptySdnConfig, zones: [zone], vnets, subnets }, facts);
   return { plan, conflicts: hostConflicts(plan, facts).join(' ') };
 }
+
+const rulesOf = (plan: NodePlan) =>
+  compileRuleset({ plan, nodeAddresses: [], joined: [], guarded: { ipv4: [], ipv6: [] } });
 
 test.each<[string, Zone, HostLink, string[]]>([
   ['VLAN on a plain bridge', vlan, vmbr0, ['vmbr0v10: eno1.10', 'vmbr0v10: pr_net', 'net: ln_net']],
@@ -82,9 +85,7 @@ test("serves guest names in the zone's domain", () => {
 
 test('tracks no connections for zones without a gateway', () => {
   const { plan } = compile(vxlan);
-  expect(
-    compileRuleset({ plan, nodeAddresses: [], joined: [], guarded: { ipv4: [], ipv6: [] } }),
-  ).not.toMatch(/\bct |nat/);
+  expect(rulesOf(plan)).not.toMatch(/\bct |nat/);
 });
 
 test('keeps aliases and guest names from adding to the generated files', () => {
@@ -100,4 +101,24 @@ test("leaves the host's bridge and the VLAN bridges of guests out of the interfa
 
 test('adds the VLANs that ifupdown2 skips on the uplink of a QinQ zone', () => {
   expect(formatStanzas(compile(qinq).plan.interfaces)).toContain('up bridge vlan add dev sv_zone vid 2-4094');
+});
+
+test('forwards tunnel packets to a peer only if they come from a peer', () => {
+  expect(rulesOf(compile(vxlan).plan)).toContain(
+    'ip daddr { 192.0.2.2 } ip saddr != { 192.0.2.2 } udp dport 4789 @th,96,24 { 10 } drop',
+  );
+});
+
+test.each([true, false])('limits DNS and forwarded ports only without outside access (snat: %s)', (snat) => {
+  const { plan } = compile(
+    { ...vxlan, 'anycast-gateway': true },
+    [vmbr0],
+    [{ id: '', type: 'subnet', vnet: 'net', zone: 'zone', cidr: '10.0.0.0/24', gateway: '10.0.0.1', snat }],
+  );
+  const text = compileDnsmasq(plan.vnets, [
+    { mac: '02:00:00:00:00:01', ip4: '10.0.0.2', isMultihomed: true },
+  ]);
+  expect(text).toContain('set:multihomed,10.0.0.2');
+  expect(text.includes('tag:multihomed,option:dns-server\n')).toBe(!snat);
+  expect(rulesOf(plan).includes('iifname { "net" } drop\nct status dnat accept')).toBe(!snat);
 });

@@ -15,6 +15,8 @@ export function compileDnsmasq(
   reservations: readonly DhcpReservation[],
 ): string {
   const named = vnets.flatMap(({ subnets }) => subnets.filter(({ domain }) => domain));
+  const isZoneClosed = vnets.every((vnet) => vnet.subnets.every((subnet) => isClosed(vnet, subnet)));
+  const hasOwnDns = vnets.some(({ subnets }) => subnets.some(({ dnsServer }) => dnsServer));
   return [
     // The reservations are the only state. A stored lease would block an address that another guest has taken over.
     'leasefile-ro',
@@ -27,7 +29,9 @@ export function compileDnsmasq(
     'quiet-ra',
     'quiet-dhcp6',
     // Forwarded DNS queries would be a way out of a closed zone.
-    ...(vnets.every((vnet) => vnet.subnets.every((subnet) => isClosed(vnet, subnet))) ? ['no-resolv'] : []),
+    ...(isZoneClosed ? ['no-resolv'] : []),
+    // Many DHCP clients keep only the DNS server of their latest lease, and this one resolves no outside names.
+    ...(isZoneClosed && !hasOwnDns ? ['dhcp-option=tag:multihomed,option:dns-server'] : []),
     ...vnets.flatMap((vnet) => [
       `interface=${vnet.name}`,
       ...vnet.subnets.flatMap((subnet, index) => subnetLines(subnet, `${vnet.name}-${index}`, vnet)),
@@ -58,7 +62,7 @@ function subnetLines(subnet: PlannedSubnet, tag: string, vnet: PlannedVnet): str
 }
 
 function reservationLines(
-  { mac, ip4, ip6, hostname = '' }: DhcpReservation,
+  { mac, ip4, ip6, hostname = '', isMultihomed }: DhcpReservation,
   subnets: readonly PlannedSubnet[],
 ): string[] {
   const addresses = [ip4, ip6].flatMap((address) => address ?? []);
@@ -72,7 +76,7 @@ function reservationLines(
   const names = domain ? `${hostname}.${domain},${hostname}` : hostname;
   const isName = /^[a-z][a-z\d-]{0,62}$/i.test(hostname);
   return [
-    `dhcp-host=${mac},${addresses.map((address) => (isIpv6(address) ? `[${address}]` : address)).join(',')}`,
+    `dhcp-host=${mac},${isMultihomed ? 'set:multihomed,' : ''}${addresses.map((address) => (isIpv6(address) ? `[${address}]` : address)).join(',')}`,
     // A name with dots is left out, because the owner of a guest could redirect a public domain for the whole zone.
     ...(isName ? [`host-record=${names},${addresses.join(',')}`] : []),
   ];

@@ -117,4 +117,6 @@ export interface DhcpReservation {
   readonly ip4?: string | undefined;
   readonly ip6?: string | undefined;
   readonly hostname?: string | undefined;
+  /** The guest is also connected to another network. */
+  readonly isMultihomed?: boolean | undefined;
 }

@@ -86,10 +86,13 @@ function formatChains(
 
 const acceptAllowed = `meta mark & ${allowedMark} != 0 ${clearAllowedMark} accept`;
 
+const tunnelMatch = (port: number | undefined, vnis: readonly number[]) =>
+  `udp dport ${port} @th,96,24 ${setOf(vnis)}`;
+
 function inputRules(plan: NodePlan, separated: readonly string[]): string[] {
   const tunnels = plan.peerTraffic.flatMap(({ port, peers = [], vnis = [] }) => {
     if (vnis.length === 0) return [];
-    const match = `udp dport ${port} @th,96,24 ${setOf(vnis)}`;
+    const match = tunnelMatch(port, vnis);
     return [
       ...forDevices(separated, (set) => [`udp dport ${port} iifname ${set} drop`]),
       ...addressMatches('saddr', peers).map((source) => `${match} ${source} accept`),
@@ -135,6 +138,7 @@ function forwardRules(
   separated: readonly string[],
 ): string[] {
   const zones = routedZones(plan);
+  const anycast = zones.filter(({ vnets }) => vnets.some(({ anycastTunnel }) => anycastTunnel));
   const routed = devicesOf(plan.vnets.filter(isRouted));
   const tunnels = plan.peerTraffic.filter(({ vnis }) => vnis?.length);
   return [
@@ -147,6 +151,12 @@ function forwardRules(
         forDevices(routed, (set) => [`iifname ${set} ${match} udp dport ${port} drop`]),
       ),
     ),
+    // The same applies behind the NAT bridge or a container engine. Packets between peers may cross this node.
+    ...tunnels.flatMap(({ port, peers = [], vnis = [] }) =>
+      addressMatches('daddr', peers).map(
+        (match) => `${match} ${match.replace('daddr', 'saddr !=')} ${tunnelMatch(port, vnis)} drop`,
+      ),
+    ),
     acceptAllowed,
     ...forDevices(
       separated.filter((name) => !routed.includes(name)),
@@ -154,6 +164,10 @@ function forwardRules(
     ),
     ...forDevices(routed, (set) => [
       'ct state established,related accept',
+      // Forwarded ports would otherwise be a way out of a zone without outside access.
+      ...anycast.flatMap(({ devices, translated }) =>
+        translated.length > 0 ? [] : `iifname ${devices} drop`,
+      ),
       'ct status dnat accept',
       `iifname ${set} oifname ${namesOf(guestDevices(plan))} drop`,
       ...addressMatches('daddr', nodeAddresses).map((match) => `iifname ${set} ${match} drop`),
@@ -161,13 +175,11 @@ function forwardRules(
         addressMatches('daddr', translated).map((match) => `oifname ${devices} ${match} drop`),
       ),
       // Without SNAT, replies could arrive at a node that does not have the guest.
-      ...zones
-        .filter(({ vnets }) => vnets.some(({ anycastTunnel }) => anycastTunnel))
-        .flatMap(({ devices, translated }) => [
-          ...addressMatches('saddr', translated).map((match) => `iifname ${devices} ${match} accept`),
-          `iifname ${devices} drop`,
-          `oifname ${devices} drop`,
-        ]),
+      ...anycast.flatMap(({ devices, translated }) => [
+        ...addressMatches('saddr', translated).map((match) => `iifname ${devices} ${match} accept`),
+        `iifname ${devices} drop`,
+        `oifname ${devices} drop`,
+      ]),
       `oifname ${set} accept`,
       ...Object.entries(guarded).flatMap(([family, devices]) =>
         devices.map((name) => `meta nfproto ${family} iifname "${name}" oifname != "${name}" drop`),

@@ -83,11 +83,15 @@ export function formatAllocations(allocations: readonly Allocation[]): string | 
   return zones.size > 0 ? `${JSON.stringify({ zones: Object.fromEntries(zones) })}\n` : null;
 }
 
-export function dhcpReservations(store: StoreView, zone: string): DhcpReservation[] {
+export function dhcpReservations(
+  store: StoreView,
+  zone: string,
+  isMultihomed?: (vmid: number) => boolean,
+): DhcpReservation[] {
   const subnets = readRunningConfig(store).subnets.filter((subnet) => subnet.zone === zone);
   const devices = new Map<string, DhcpReservation>();
   for (const allocation of readAllocations(store)) {
-    const { mac, ip, hostname } = allocation;
+    const { mac, ip, hostname, vmid } = allocation;
     const subnet = subnetOf(subnets, allocation);
     if (!subnet || !mac) continue;
     const key = `${subnet.vnet} ${mac}`;
@@ -95,6 +99,7 @@ export function dhcpReservations(store: StoreView, zone: string): DhcpReservatio
       ...devices.get(key),
       mac,
       hostname,
+      isMultihomed: vmid === undefined ? undefined : isMultihomed?.(vmid),
       ...(familyOf(ip) === 4 ? { ip4: ip } : { ip6: ip }),
     });
   }

@@ -5,7 +5,7 @@ import { run } from '../../../host/process/exec.ts';
 import { compileBridgeRuleset, compileRuleset } from '../compiler/ruleset.ts';
 import { applyRouting } from '../routing/apply.ts';
 import type { AppliedSdn } from './applied.ts';
-import { joinSharedVlans, labelVnets } from './devices.ts';
+import { joinSharedVlans, labelVnets, limitArpReplies } from './devices.ts';
 import { syncForwarding } from './forwarding.ts';
 import { hostInterfaceNames } from './host-facts.ts';
 
@@ -14,6 +14,7 @@ export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promi
   await loadRuleset(paths, applied);
   await labelVnets(applied.plan);
   await joinSharedVlans(applied.plan).finally(() => applyRouting(paths, applied.plan.files));
+  limitArpReplies(applied.plan);
 }
 
 const shortHash = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 12);

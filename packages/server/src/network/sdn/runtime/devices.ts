@@ -1,9 +1,12 @@
 /** Compares the devices of a plan with the kernel, and makes the changes that ifupdown2 does not make. */
+import { writeFileSync } from 'node:fs';
 import { parseIp } from '@ryokan/api/ip-address.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { bridgePorts, deviceAttribute, interfaceExists } from '../../bridge.ts';
 import { ensureVlanBridge, isUplink, removeUnusedVlanBridges } from '../../vlan-bridge.ts';
 import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
+import { isRouted } from '../compiler/ruleset.ts';
 import { optionValues, ownInterfaces, portsOf } from '../compiler/stanzas.ts';
 import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
 
@@ -120,6 +123,19 @@ export async function labelVnets({ vnets }: NodePlan): Promise<void> {
       ];
     });
   await runEach(lines);
+}
+
+/**
+ * By default, Linux answers ARP requests for any of its addresses on every bridge. In a VNet that reuses the subnet
+ * of the node or of another zone, it would thereby take over the address of a guest.
+ */
+export function limitArpReplies(plan: NodePlan): void {
+  const routed = plan.vnets.filter(isRouted).flatMap(({ name, vrf }) => [name, ...(vrf?.devices ?? [])]);
+  for (const stanza of ownInterfaces(plan)) {
+    if (optionValues(stanza, 'bridge-ports').length === 0 || routed.includes(stanza.name)) continue;
+    const path = `/proc/sys/net/ipv4/conf/${stanza.name}/arp_ignore`;
+    if (readTextIfPresent(path)?.trim() === '0') writeFileSync(path, '1');
+  }
 }
 
 /** Continues after a failure, because a device can vanish at any time together with its guest or its veth peer. */
