@@ -114,6 +114,11 @@ function* vxlanProblems(config: SdnConfig, zone: Zone): Problems {
 
 function* vnetProblems(vnet: Vnet, zone: Zone): Problems {
   const { error, warning } = problemsOf('vnets', vnet);
+  if (['all', 'default'].includes(vnet.id))
+    yield error(
+      'vnet',
+      msg('sdnConfig.reservedName')`Linux reserves the interface name '${vnet.id}'. Choose another name`,
+    );
   if (vnet.tag === undefined) {
     if (zone.type === 'vlan' || isTunneled(zone)) yield error('tag', required('tag'));
   } else if (zone.type === 'simple')

@@ -30,6 +30,8 @@ export const sdnConfig = {
   'sdnConfig.prefixLengths': '{0}: プレフィックス長は {1} <= ge <= le <= {2} を満たす必要があります',
   'sdnConfig.jumpBack': '「{0}」の値には、後続のエントリの位置を指定してください',
   'sdnConfig.callLoop': 'ルートマップの呼び出しが循環します',
+  'sdnConfig.reservedName':
+    'インターフェース名「{0}」は Linux で予約されています。別の名前を指定してください',
   'sdnConfig.nameTaken':
     'ノード「{0}」にはすでにインターフェース「{1}」があります。別の名前を指定してください',
   'sdnConfig.hostVlan':
