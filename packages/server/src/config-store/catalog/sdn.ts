@@ -95,5 +95,15 @@ export const sdnDocuments = {
     onLeave: 'drop',
     onRestore: 'drop',
   }),
+  /** The addresses of each node's own interfaces, by node. */
+  sdnHostAddresses: defineDocument({
+    path: 'sdn/.host-addresses',
+    ...workingState,
+    onLeave: 'drop',
+    onRestore: 'drop',
+    file: 'read-only',
+    schema: Type.Record(Type.String(), Type.Array(Type.String())),
+    onDamage: 'reset',
+  }),
   sdnLock: defineDocument({ path: 'sdn/.lock', ...workingState, onLeave: 'drop', onRestore: 'drop' }),
 };

@@ -19,6 +19,7 @@ import { syncDhcpServers } from '../../network/sdn/runtime/dhcp.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { Services } from '../services.ts';
+import { readHostAddresses } from './host-addresses.ts';
 import {
   assertChangeApplicable,
   configDigest,
@@ -59,7 +60,10 @@ export class SdnAgent {
               'sdnNode.stateDamaged',
             )`The SDN state of the node is damaged. It is rebuilt as soon as the node has a quorum.`,
           );
-        const applied = readApplied(services.paths.root);
+        const applied = {
+          ...readApplied(services.paths.root),
+          hostAddresses: readHostAddresses(services.store, services.membership.members?.nodes),
+        };
         const results = await Promise.allSettled([
           activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
           syncDhcpServers(services.paths, applied.plan, (zone) =>

@@ -30,6 +30,7 @@ import { partialReload } from '../../network/sdn/runtime/reload.ts';
 import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
+import { readHostAddresses } from './host-addresses.ts';
 
 export interface NodeChange {
   readonly old: AppliedSdn;
@@ -78,6 +79,7 @@ export async function planNodeChange(services: Services, config: RunningConfig):
       version: config.version,
       digest: configDigest(services, config),
       nodeAddresses: nodeAddresses(services),
+      hostAddresses: readHostAddresses(services.store, services.membership.members?.nodes),
       plan,
     },
     conflicts: [

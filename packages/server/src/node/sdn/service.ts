@@ -38,10 +38,13 @@ export async function watchSdn(services: Services, resources: ResourceTable): Pr
     usesSdn(services) && (await sdnAgent(services)).catchUp(signal);
   const { store, log } = services;
   const publish = async () => usesSdn(services) && resources.setZones(await nodeZones(services));
+  const shareAddresses = async () =>
+    usesSdn(services) && (await import('./host-addresses.ts')).publishHostAddresses(services);
   await restore();
   const rounds = [
     every('the restoring of the SDN state', checkIntervalMs, restore),
     every('the catch-up with the SDN configuration', checkIntervalMs, catchUp),
+    every('the sharing of the host addresses', checkIntervalMs, shareAddresses, { log }),
     every('the status of the SDN zones', checkIntervalMs, publish, { log, immediately: true }),
   ];
   const unwatch = store.watch('sdn/', () => {

@@ -19,7 +19,9 @@ export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promi
 
 const shortHash = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 12);
 
-export function loadRuleset(paths: DataPaths, { plan, nodeAddresses }: AppliedSdn): Promise<void> {
+export function loadRuleset(paths: DataPaths, applied: AppliedSdn): Promise<void> {
+  const { plan, hostAddresses = [] } = applied;
+  const nodeAddresses = [...applied.nodeAddresses, ...hostAddresses];
   return syncForwarding(paths, plan, async ({ ipv4, ipv6 }) => {
     const own = hostInterfaceNames();
     const unrelated = own.filter((name) => !plan.interfaces.some((stanza) => stanza.name === name));

@@ -14,6 +14,8 @@ export interface AppliedSdn {
   /** Identifies the configuration and the node addresses from which the plan was compiled. */
   readonly digest: string;
   readonly nodeAddresses: readonly string[];
+  /** Further addresses of the nodes. They affect only the packet rules, so they are not part of the digest. */
+  readonly hostAddresses?: readonly string[];
   readonly plan: NodePlan;
 }
 
