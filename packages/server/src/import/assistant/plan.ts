@@ -203,7 +203,7 @@ async function placementNotes(
 }
 
 function firewallNotes({ store }: GuestServices, { firewall = '' }: Translation): SourceNote[] {
-  const isEnabled = (text = '') => /^\s*enable:\s*[1-9]/m.test(text);
+  const isEnabled = (text = '') => /^[ \t]*enable:[ \t]*[1-9]/m.test(text);
   const messages: AnyText[] = documentProblems(parseDocument(firewall)).map(({ text }) => text);
   if (isEnabled(firewall) && !isEnabled(store.get(clusterFirewall)?.text))
     messages.push(

@@ -89,7 +89,7 @@ function attachDrives(vmx: Dictionary, efi: boolean, ostype: string, warnings: W
       config[key] = 'none,media=cdrom';
       if (/\.iso$/i.test(fileName)) warnings.add('cdrom-image-ignored', key, fileName);
     } else {
-      const controller = key.startsWith('scsi') ? scsihw : key.replace(/\d+$/, '');
+      const controller = key.startsWith('scsi') ? scsihw : key.replace(/\d{1,4}$/, '');
       if (controller !== model) warnings.add('device-replaced', key, `${model} → ${controller}`);
     }
   }
@@ -143,7 +143,7 @@ function itemsOf(vmx: Dictionary, portGroups: ReadonlyMap<string, string>): OvfI
       item(itemType.sound, device, vmx.get('sound.virtualdev')),
     ),
     ...presentDevices(vmx, /^(?:vtpm|(?:floppy|parallel|pcipassthru|sharedfolder|nvdimm\d:)\d{1,3})$/).map(
-      (device) => item(itemType.other, device, device.replace(/[\d:]+$/, '')),
+      (device) => item(itemType.other, device, device.replace(/[\d:]{1,9}$/, '')),
     ),
   ];
 }
