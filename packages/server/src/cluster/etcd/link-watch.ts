@@ -7,6 +7,7 @@
  */
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { every, type Periodic } from '../../host/every.ts';
+import { portState } from '../../host/net/port-probe.ts';
 import { abortConnections } from '../links/abort-connections.ts';
 import {
   addressesOf,
@@ -24,6 +25,22 @@ import type { EtcdReconcilerOptions } from './reconciler.ts';
 /** The detection and the following election must end well before the guard's deadline. */
 const intervalMs = 400;
 const responseTimeoutMs = 700;
+
+/**
+ * Returns for each address whether its link works. A busy etcd misses the timeout on all links, and keeps missing it
+ * because each new probe needs a TLS handshake. Its kernel still accepts connections, but etcd logs each of those.
+ */
+export async function workingLinks(
+  addresses: readonly string[],
+  responds: (address: string) => Promise<boolean>,
+  probe = portState,
+): Promise<boolean[]> {
+  const responses = await Promise.all(addresses.map(responds));
+  if (responses.includes(true)) return responses;
+  return Promise.all(
+    addresses.map(async (address) => (await probe(address, clientPort, responseTimeoutMs)) !== 'silent'),
+  );
+}
 
 export class LinkWatch {
   private timer: Periodic | undefined;
@@ -62,8 +79,8 @@ export class LinkWatch {
 
   private async checkMember(member: string, addresses: readonly string[]): Promise<void> {
     const { log } = this.parts;
-    const responses = await Promise.all(addresses.map((address) => this.responds(address)));
-    // The member is slow or down, and no other link would help.
+    const responses = await workingLinks(addresses, (address) => this.responds(address));
+    // The member is down, and no other link would help.
     if (!responses.includes(true)) return;
     for (const [index, address] of addresses.entries()) {
       if (responses[index]) {
