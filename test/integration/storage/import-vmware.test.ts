@@ -163,6 +163,8 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
       yield Buffer.from(text.replace('<editionKey>eval', '<editionKey>esx.hypervisor.cpuPackageCoreLimited'));
     };
     expect(await openEsxiSource(client, signal).checkPermissions(id)).toMatchObject([{ level: 'warning' }]);
+    expect(await source.control?.startObstacle(id)).toBeUndefined();
+    expect(String(await openEsxiSource(client, signal).control?.startObstacle(id))).toContain('license');
   });
 
   test('fails a copy during which the disk has changed', async () => {

@@ -25,6 +25,7 @@ export class ImportWorld {
   haveBothRun = false;
   disk = Buffer.alloc(8192, 'data');
   version = '1';
+  startObstacle: string | undefined;
   description: Partial<GuestDescription> = {};
   readonly offsets: number[] = [];
   readonly tasks = new Map<string, Partial<TaskRow>>();
@@ -81,7 +82,13 @@ export class ImportWorld {
       list: async () => [],
       driver: async () =>
         partial<StorageDriver>({
-          capabilities: { imageFormats: ['raw'], snapshot: [], thin: true, localPath: true },
+          capabilities: {
+            imageFormats: ['raw'],
+            snapshot: [],
+            linkedClone: ['raw'],
+            thin: true,
+            localPath: true,
+          },
           status: async () => ({ total: 2 ** 40, used: 0, available: 2 ** 40, active: true }),
         }),
       allocate: (_storage, { vmid, size, onPlaced }) =>
@@ -97,6 +104,7 @@ export class ImportWorld {
         return partial<Volume>({ volid, size: data.length, format: 'raw' });
       },
       remove: (volid) => this.effect('remove', () => void this.volumes.delete(volid)),
+      makeBase: async (volid) => volid.replace('/vm-', '/base-'),
       imageSource: async () => ({ source: { driver: 'nbd' }, format: 'raw' }),
     });
   }
@@ -141,6 +149,7 @@ export class ImportWorld {
       restoreAutostart: (_id, { enabled }) =>
         this.change('restore autostart', { hasAutostart: enabled === 'true' }),
       shutDown: () => this.change('shutdown', { power: 'off' }),
+      startObstacle: async () => this.startObstacle,
       start: () => this.change('start source', { power: 'on' }),
     },
     openView: async () => {
@@ -175,6 +184,7 @@ export class ImportWorld {
         }),
         caller: root,
         guests: {
+          isStopped: async () => !this.isCopyRunning,
           start: () => this.change('start copy', { isCopyRunning: true }),
           disable: () => this.change('disable copy', { isCopyRunning: false }),
         },

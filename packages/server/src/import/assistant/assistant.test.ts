@@ -224,6 +224,41 @@ test('a revert needs a confirmation, and keeps the guest running if the source i
   expect([world.entry(id).state, world.isCopyRunning]).toEqual(['failed', true]);
 });
 
+test('a revert keeps the guest running if the source cannot be started, until the user switches over', async () => {
+  const id = await world.enqueue();
+  await world.run(id);
+  world.startObstacle = 'free license';
+  await requestRevert(id);
+  await world.run(id);
+  expect(world.entry(id).problem).toContain('free license');
+  expect(world.isCopyRunning).toBe(true);
+  Object.assign(world, { isCopyRunning: false, power: 'on' });
+  await resume(id);
+  expectReverted(id);
+});
+
+test('a revert of a running guest starts a source that the user had shut down', async () => {
+  world.power = 'off';
+  const id = await world.enqueue();
+  await world.run(id);
+  world.isCopyRunning = true;
+  await requestRevert(id);
+  await world.run(id);
+  expectReverted(id);
+});
+
+test('a template arrives with base images, and neither a cutover nor a revert starts it', async () => {
+  world.power = 'off';
+  world.description = { config: { template: '1', scsi0: 'local:base-1-disk-0' } };
+  const id = await world.enqueue({ start: true });
+  await world.run(id);
+  expect([world.entry(id).problem, world.isCopyRunning]).toEqual([undefined, false]);
+  expect(world.config()).toMatchObject({ template: '1', scsi0: expect.stringContaining('base-120') });
+  await requestRevert(id);
+  await world.run(id);
+  expect([world.entry(id).state, world.power]).toEqual(['done', 'off']);
+});
+
 test('a revert during the shutdown waits until the source is off, and then starts it', async () => {
   const id = await world.enqueue();
   await world.run(id, failAt('before shutdown'));

@@ -2,8 +2,11 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../access/pools.ts';
+import { convertNewTemplateDisks } from '../../guests/core/copy/template.ts';
+import { tryReadGuest } from '../../guests/core/guest-store.ts';
 import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
 import { reserveConfig } from '../../guests/core/quota/reserve.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { ensureClaim, importedVmid, readClaim, requireClaim, withClaimLock, writeClaim } from './claim.ts';
@@ -30,8 +33,14 @@ export async function cutOver(job: Job): Promise<void> {
   if (vmid === undefined)
     throw new RyokanError('not-found', msg('guest.missing')`guest ${job.entry.vmid} does not exist`);
   if (targets.pool !== undefined) await addToPool(services.store, targets.pool, vmid, task.user);
-  if (targets.start ?? !job.entry.original?.wasOff) {
+  const config = tryReadGuest(services, job.entry.type, vmid)?.file.properties;
+  if (config?.template === '1') {
+    const driver = guestDrivers[job.entry.type];
+    const keys = driver.config.disksOf(config).map(({ key }) => key);
+    await convertNewTemplateDisks(services, driver, vmid, keys, task);
+  } else if (targets.start ?? !job.entry.original?.wasOff) {
     await assertSourceOff(job);
+    await job.save({ hasCopyRun: true });
     await job.environment.guests.start(vmid);
   }
   task.log(

@@ -9,8 +9,9 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { powerMethods } from '../../guests/power-methods.ts';
 
-/** Both methods are idempotent. */
+/** All methods are idempotent. */
 export interface GuestControl {
+  isStopped(vmid: number): Promise<boolean>;
   start(vmid: number): Promise<void>;
   /** Resolves only once the guest is off and nothing can start it. */
   disable(vmid: number, timeoutSeconds: number): Promise<void>;
@@ -28,6 +29,7 @@ export function guestControl({ store, settings }: GuestServices, client: Cluster
     return status === 'stopped';
   };
   return {
+    isStopped,
     async start(vmid) {
       const { type, node } = requireGuestOwner(store, vmid);
       if (await isStopped(vmid))

@@ -8,7 +8,7 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import { newestHardware } from '../../guests/qemu/command-line/hardware-version.ts';
 
-const common = ['display-name', 'description', 'tags', 'onboot', 'startup', 'protection', 'meta'];
+const common = ['display-name', 'description', 'tags', 'onboot', 'startup', 'protection', 'template', 'meta'];
 const ofVms = [...common, 'name', 'watchdog', 'spice_enhancements', 'migrate_downtime', 'migrate_speed'];
 const ofContainers = [...common, 'hostname'];
 

@@ -58,6 +58,8 @@ const entrySchema = Type.Object({
   /** When the source was asked to shut down. Stored before the request, and removed once the source is off. */
   shutdownRequestedMs: Optional(Type.Number()),
   isSourceOff: Optional(Type.Boolean()),
+  /** The imported guest has been started, so a revert starts the source even if it was off. */
+  hasCopyRun: Optional(Type.Boolean()),
   /** The source may hold a snapshot or mount of this entry. */
   hasView: Optional(Type.Boolean()),
   /** How much of each disk is durably stored, by config key. */

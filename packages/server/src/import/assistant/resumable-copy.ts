@@ -1,5 +1,4 @@
 /** Copies the disks of a stopped VM into its claim, continues an earlier copy, and verifies the result. */
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { volumeOf } from '../../guests/qemu/config-change.ts';
@@ -8,7 +7,15 @@ import { discardDisks, requireClaim, writeClaim } from './claim.ts';
 import type { Job } from './job.ts';
 import type { DiskReader, SourceView } from './source.ts';
 import type { MappedVolume } from './translate.ts';
-import { allocateDisk, type Destination, diskValue, fillDisk, isCopyIntact, withDisk } from './volumes.ts';
+import {
+  allocateDisk,
+  type Destination,
+  diskValue,
+  fillDisk,
+  isCopyIntact,
+  mismatchError,
+  withDisk,
+} from './volumes.ts';
 
 const versionOf = ({ size, version }: DiskReader): string => `${size} ${version}`;
 
@@ -97,10 +104,5 @@ async function copyDisk(
 
 async function rejectCopy(job: Job, key: string): Promise<never> {
   await discardDisks(job, (other) => other === key);
-  throw new RyokanError(
-    'failed',
-    msg(
-      'assistant.mismatch',
-    )`${key}: the copy differs from the source and was discarded. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import.`,
-  );
+  throw mismatchError(key);
 }

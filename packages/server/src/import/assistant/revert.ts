@@ -1,4 +1,5 @@
 /** Goes back to the source, from any point of an import. A complete guest is disabled, but never deleted. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { guestCommand } from '../../guests/core/guest-store.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -22,7 +23,19 @@ async function disableCopy(job: Job, vmid: number): Promise<void> {
   const { source, entry, task, targets } = job;
   // The guest here keeps running unless there is something to go back to.
   await job.describe();
-  if (source.control && (await job.sourcePower()) === 'unknown') throw powerUnknown(job);
+  const power = await job.sourcePower();
+  if (source.control && power === 'unknown') throw powerUnknown(job);
+  if (!(await job.environment.guests.isStopped(vmid))) {
+    await job.save({ hasCopyRun: true });
+    const obstacle = power === 'on' ? undefined : await source.control?.startObstacle(entry.guest);
+    if (obstacle)
+      throw new RyokanError(
+        'state',
+        msg(
+          'assistant.cannotStartSource',
+        )`Guest ${vmid} keeps running, because the source cannot be started from here. Correct the cause, or shut down the guest and start '${entry.name}' at the source yourself. Then resume the revert. Cause: ${obstacle}`,
+      );
+  }
   await job.enter('stop-copy');
   task.log(msg('assistant.stoppingCopy')`shutting down guest ${vmid}`);
   await job.environment.guests.disable(vmid, targets.timeout ?? defaultShutdownSeconds);
@@ -52,13 +65,13 @@ async function waitForShutdown(job: Job): Promise<void> {
   await job.save({ shutdownRequestedMs: undefined });
 }
 
-async function restoreSource({ source, entry, task, targets }: Job): Promise<void> {
+async function restoreSource({ source, entry, task }: Job): Promise<void> {
   const { guest, name, original } = entry;
   if (!original) return;
   if (!source.control)
     return task.log(msg('assistant.startYourself')`You can now start '${name}' at the source.`);
   await source.control.restoreAutostart(guest, original.autostart);
-  const shouldRun = !original.wasOff || (entry.isCreated && targets.start);
+  const shouldRun = !original.wasOff || entry.hasCopyRun;
   if (!shouldRun || (await source.powerState(guest)) === 'on') return;
   task.log(msg('assistant.startingSource')`starting '${name}' at the source`);
   await source.control.start(guest);

@@ -147,6 +147,8 @@ export interface SourceControl {
   restoreAutostart(guest: string, state: AutostartState): Promise<void>;
   /** Requests a clean shutdown and never forces it. The assistant polls `powerState` afterwards. */
   shutDown(guest: string): Promise<void>;
+  /** Changes nothing. Returns the reason why `start` would be refused, if there is one. */
+  startObstacle(guest: string): Promise<AnyText | undefined>;
   start(guest: string): Promise<void>;
 }
 

@@ -2,6 +2,7 @@
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { digestArchive, digestTree } from '../../backup/container/tree-digest.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -130,7 +131,25 @@ export async function isCopyIntact(
   return crc === check.crc && sha256 === (await expected);
 }
 
-/** Copies a container volume and returns its config value. */
+export const mismatchError = (key: string): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'assistant.mismatch',
+    )`${key}: the copy differs from the source and was discarded. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import.`,
+  );
+
+async function* copiedTo(
+  write: (bytes: Buffer) => Promise<void>,
+  content: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer> {
+  for await (const bytes of content) {
+    await write(bytes);
+    yield bytes;
+  }
+}
+
+/** Copies and verifies a container volume, and returns its config value. */
 export async function copyFiles(
   { services, task, vmid, guest: { config } }: Destination,
   { key, storage }: MappedVolume,
@@ -141,29 +160,43 @@ export async function copyFiles(
   if (!content) throw new Error('the source lists a container, but cannot read files');
   const owner = { services, vmid, ids: idRanges({ unprivileged: config.unprivileged === '1' }) };
   const text = await prepareVolume(owner, key, config[key] ?? '', task);
-  let received = 0;
-  await withVolume(owner, { key, value: parseVolume(key, text) }, task, async (root) => {
-    await unpackTemplate({
-      archive: key,
-      content,
-      async pace(bytes) {
-        received += bytes;
-        onProgress(received);
-      },
-      isBackup: true,
-      keepsDev: key !== 'rootfs',
-      root,
-      ids: owner.ids,
-      scratch: services.paths.run,
-      signal: task.signal,
-      mustWait: mustWaitFor(services.storage, [storage]),
-      log: task.log,
-      onIgnoredError: task.warn,
-    }).catch((cause: unknown) => {
+  const volume = { key, value: parseVolume(key, text) };
+  let position = 0;
+  const options = {
+    keepsDev: key !== 'rootfs',
+    onBytes(count: number) {
+      position += count;
+      onProgress(position);
+    },
+  };
+  const received = await withVolume(owner, volume, task, async (root) => {
+    const digest = await digestArchive(options, (write) =>
+      unpackTemplate({
+        archive: key,
+        content: copiedTo(write, content),
+        isBackup: true,
+        keepsDev: options.keepsDev,
+        root,
+        ids: owner.ids,
+        scratch: services.paths.run,
+        signal: task.signal,
+        mustWait: mustWaitFor(services.storage, [storage]),
+        log: task.log,
+        onIgnoredError: task.warn,
+      }),
+    ).catch((cause: unknown) => {
       throw unpackFailure(key, cause);
     });
     await flushVolumes(root);
+    return digest;
   });
+  task.log(msg('assistant.verifying')`${key}: verifying the copy`);
+  position = 0;
+  // The second mount keeps the file system of an image from serving the files from its cache.
+  const stored = await withVolume(owner, volume, task, (root) =>
+    digestTree({ root, ids: owner.ids }, options, task.signal),
+  );
+  if (stored !== received) throw mismatchError(key);
   return text;
 }
 

@@ -156,3 +156,13 @@ test('names the missing privileges and accepts those that do not propagate', asy
     expect.stringContaining('VM.Config.Options on /vms/100'),
   ]);
 });
+
+test.each([0, 1])('can start a guest only in a cluster with quorum (quorate: %i)', async (quorate) => {
+  const granted = { 'Sys.Audit': 1, 'VM.PowerMgmt': 1, 'VM.Config.Options': 1 };
+  const { api } = await serve({
+    '/cluster/ha/resources': [],
+    '/cluster/status': [{ type: 'node' }, { type: 'cluster', quorate }],
+    '/access/permissions': { '/': granted, '/nodes/two': granted, '/vms/100': granted },
+  });
+  expect((await guestControl(api).startObstacle('100')) === undefined).toBe(quorate === 1);
+});

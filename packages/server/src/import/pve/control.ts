@@ -1,7 +1,7 @@
 /** Shuts down and starts the guests of a Proxmox VE cluster, and keeps the cluster from starting them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { SourceControl, SourceNote } from '../assistant/source.ts';
 import type { PveApi } from './api.ts';
@@ -77,6 +77,16 @@ async function start(api: PveApi, id: string): Promise<void> {
   );
 }
 
+/** A cluster loses its quorum as its nodes are reinstalled, and still responds to every query then. */
+async function startObstacle(api: PveApi, guest: PveGuest): Promise<AnyText | undefined> {
+  const blocker = (await checkPermissions(api, guest)).find(({ level }) => level === 'blocker');
+  if (blocker) return blocker.message;
+  const status = await api.get(Type.Array(anyObject), '/cluster/status');
+  return status.some(({ type, quorate }) => type === 'cluster' && !Number(quorate))
+    ? msg('pveSource.noQuorum')`The source cluster has no quorum.`
+    : undefined;
+}
+
 export const guestControl = (api: PveApi): SourceControl => ({
   async readAutostart(id) {
     const guest = await findGuest(api, id);
@@ -95,6 +105,7 @@ export const guestControl = (api: PveApi): SourceControl => ({
       await api.put(`/cluster/ha/resources/${serviceId(guest)}`, { state: ha });
   },
   shutDown: async (id) => shutDown(api, await findGuest(api, id)),
+  startObstacle: async (id) => startObstacle(api, await findGuest(api, id)),
   start: (id) => start(api, id),
 });
 

@@ -3,7 +3,7 @@
  * the VM is shut down.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { children, childText } from '../../storage/import/xml.ts';
 import type { VsphereClient } from '../../storage/vmware/client.ts';
 import { powerProperties, powerStateOf } from '../../storage/vmware/inventory.ts';
@@ -34,6 +34,12 @@ export const startsAtBoot = (state: AutostartState): boolean =>
 const noTools = msg(
   'vmware.noTools',
 )`VMware Tools is not running, so the VM cannot be shut down from here. Shut it down in the guest before the cutover`;
+
+const powerOnPrivilege = 'VirtualMachine.Interact.PowerOn';
+const missingPrivilege = (privilege: string): AnyText =>
+  msg(
+    'vmware.privilege',
+  )`The VMware account lacks the privilege ${privilege}. Add it to the role of the account`;
 
 export class EsxiControl implements SourceControl {
   constructor(
@@ -76,6 +82,13 @@ export class EsxiControl implements SourceControl {
     }
   }
 
+  async startObstacle(id: string): Promise<AnyText | undefined> {
+    if (await this.hasFreeLicense()) return readOnlyLicense;
+    return (await this.hasPrivilege(vmReference(id), powerOnPrivilege))
+      ? undefined
+      : missingPrivilege(powerOnPrivilege);
+  }
+
   async start(id: string): Promise<void> {
     if ((await this.powerState(id)) !== 'on')
       await this.client.runTask('PowerOnVM_Task', vmReference(id), [], this.signal);
@@ -86,19 +99,13 @@ export class EsxiControl implements SourceControl {
     const vm = vmReference(id);
     const isRunning = (await this.powerState(id)) === 'on';
     const needed: [ObjectReference, string][] = [];
-    if (isRunning)
-      needed.push([vm, 'VirtualMachine.Interact.PowerOff'], [vm, 'VirtualMachine.Interact.PowerOn']);
+    if (isRunning) needed.push([vm, 'VirtualMachine.Interact.PowerOff'], [vm, powerOnPrivilege]);
     if (startsAtBoot(await this.readAutostart(id)))
       needed.push([await this.host(id), 'Host.Config.AutoStart']);
     const notes: SourceNote[] = [];
     for (const [entity, privilege] of needed)
       if (!(await this.hasPrivilege(entity, privilege)))
-        notes.push({
-          level: 'blocker',
-          message: msg(
-            'vmware.privilege',
-          )`The VMware account lacks the privilege ${privilege}. Add it to the role of the account`,
-        });
+        notes.push({ level: 'blocker', message: missingPrivilege(privilege) });
     if (
       isRunning &&
       (await this.client.property(vm, 'guest.toolsRunningStatus'))?.text === 'guestToolsNotRunning'

@@ -11,6 +11,7 @@ export const pveSource = {
     'ファイアウォールのルールが、完全にはインポートできない定義を使用しています。インポート後に確認してください: {0}',
   'pveSource.ha':
     'HA の設定はインポートされません。切り替え時に、インポート元の HA の状態を「ignored」にします。',
+  'pveSource.noQuorum': 'インポート元のクラスタにクォーラムがありません。',
   'pveSource.haBusy':
     'インポート元の HA マネージャがまだ {0} を管理しています。インポート元で「ha-manager status」を確認してください。',
   'pveSource.hibernated':
