@@ -12,6 +12,8 @@ function agentOf(
     backedUp?: boolean;
     now?: number;
     date?: number;
+    quorum?: boolean;
+    outcome?: string;
     obstacle?: string | undefined;
   },
   otherServices: object = {},
@@ -39,7 +41,8 @@ function agentOf(
     startObstacle,
     epoch: () => 1,
     begin,
-    outcome: () => 'running',
+    outcome: () => facts.outcome ?? 'running',
+    hasQuorum: () => facts.quorum ?? true,
     writeAgentStatus,
   };
   return { agent: new Agent(env as AgentEnv), begin, writeAgentStatus, configuration, startObstacle };
@@ -97,6 +100,18 @@ test('asks for another node when a start exceeds its time limit', async () => {
   await agent.round();
   const results = { a: { sid: 'vm:100', state: 'started', exit_code: 2 } };
   expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results }));
+});
+
+test('does not use up the retries of a start during outages of the quorum', async () => {
+  const facts = { guarded: true, running: false, now: 0, quorum: true, outcome: 'failed' };
+  const { agent, begin, writeAgentStatus } = agentOf(facts);
+  for (const quorum of [true, false, false, true, false, false, true]) {
+    facts.quorum = quorum;
+    await agent.round();
+    facts.now += 100;
+  }
+  expect(begin).toHaveBeenCalledTimes(3);
+  expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results: {} }));
 });
 
 test('no longer reports a guest as started once it has stopped, and waits for its storage', async () => {

@@ -47,6 +47,8 @@ interface Order {
   timeout?: number | undefined;
   /** Number of failed starts since the service last ran. */
   failures: number;
+  /** True if the quorum was lost during the last operation, whose failure then says nothing about the guest. */
+  lostQuorum?: boolean;
   /** Earliest time for the next attempt, in terms of `env.now()`. */
   notBefore: number;
   readonly since: number;
@@ -168,6 +170,10 @@ export class Agent {
 
   private serve(sid: string, status: ServiceStatus, mode: AgentMode): void {
     const order = this.orderOf(sid, status);
+    if (!this.env.hasQuorum()) {
+      order.lostQuorum = true;
+      order.deadline &&= Math.max(order.deadline, this.env.now() + this.options.startTime);
+    }
     const outcome = this.finished(order);
     if (order.deadline !== undefined && this.env.now() >= order.deadline && !this.env.isRunning(sid)) {
       this.env.log('error', `the start of service ${sid} has exceeded its time limit`);
@@ -206,7 +212,7 @@ export class Agent {
     if (this.results.get(status.uid)?.exit_code === exit.done) this.results.delete(status.uid);
     if (outcome === 'failed') {
       const { maxRestart = 1 } = env.configuration().services.get(sid) ?? {};
-      order.failures++;
+      if (!order.lostQuorum) order.failures++;
       order.notBefore = env.now() + this.options.restartDelay;
       if (order.failures > maxRestart) {
         env.log('error', `unable to start service ${sid} on local node after ${order.failures - 1} retries`);
@@ -220,7 +226,7 @@ export class Agent {
     // After a failover, most services wait here for many rounds, and the checks below are too slow to repeat for all.
     if (!this.hasFreeWorker(order, 'start')) return;
     // After a power failure, a storage server may boot later than the node. That must not use up the retries.
-    const obstacle = env.startObstacle?.(sid);
+    const obstacle = env.hasQuorum() ? env.startObstacle?.(sid) : 'the cluster has no quorum';
     if (obstacle) return this.wait(order, `starting service ${sid}: waits, because ${obstacle}`);
     const { maxRelocate = 1 } = env.configuration().services.get(sid) ?? {};
     const isLastNode = (status.failed_nodes?.length ?? 0) >= maxRelocate;
@@ -298,6 +304,7 @@ export class Agent {
     if (this.env.isLocked(work.sid)) return this.wait(order, `${text}: waits until the guest is unlocked`);
     order.waitsFor = undefined;
     this.env.log('info', text);
+    order.lostQuorum = false;
     order.work = work.id;
     order.kind = work.kind;
     order.timeout = work.kind === 'stop' ? work.timeout : undefined;
