@@ -80,7 +80,7 @@ export async function makeNetDevice(
   const netDevice = parseNetDevice(key, text);
   if (netDevice.bridge === undefined) return undefined;
   const index = netDeviceIndex(key);
-  await waitForVnet(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge, vmid);
   assertBridgeExists(netDevice.bridge);
   const mtu = netDevice.mtu ?? deviceMtu(netDevice.bridge);
   const name = vethName(vmid, index);

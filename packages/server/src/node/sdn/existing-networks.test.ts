@@ -8,13 +8,14 @@ import { bridgeAclPath } from '../../network/bridge-access.ts';
 import { compileNode } from '../../network/sdn/compiler/compile.ts';
 import { mergeParts } from '../../network/sdn/compiler/plan.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
-import { readRunningConfig } from '../../network/sdn/config/documents.ts';
+import { formatRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { appliedFile, nothingApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { vnetsWithoutGateway } from '../../network/sdn/runtime/devices.ts';
 import { waitForVnet } from '../../network/sdn/runtime/guest-port.ts';
 import { foreignInterfaces } from '../../network/sdn/runtime/host-facts.ts';
+import { recordNameConflicts } from '../../network/sdn/runtime/name-conflicts.ts';
 import { failedDevices } from '../../network/sdn/runtime/reload.ts';
-import { addressTestbed } from './testing/address-testbed.ts';
+import { addressTestbed, vmText } from './testing/address-testbed.ts';
 
 test('takes a configuration from Proxmox VE into use only with an apply', async () => {
   const bed = await addressTestbed();
@@ -46,11 +47,36 @@ test('holds a guest until the node has caught up with its VNet', async () => {
   const { store } = await addressTestbed();
   const root = mkdtempSync(join(tmpdir(), 'ryokan-sdn-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
-  const waiting = waitForVnet({ store, settings: { node: 'pve1' }, paths: { root } }, 'net1');
+  const waiting = waitForVnet({ store, settings: { node: 'pve1' }, paths: { root } }, 'net1', 100);
   expect(await Promise.race([waiting, setImmediate('waits')])).toBe('waits');
   await appliedFile.write(root, { ...nothingApplied, version: 1 });
   await waiting;
 });
+
+test.each(['pve1', 'pve2'])(
+  'admits only earlier guests to an interface named like a VNet of %s',
+  async (node) => {
+    const bed = await addressTestbed();
+    const root = mkdtempSync(join(tmpdir(), 'ryokan-sdn-'));
+    onTestFinished(() => rmSync(root, { recursive: true }));
+    const host = { store: bed.store, settings: { node: 'pve1' }, paths: { root } };
+    // The loopback device is the only interface that every host has.
+    const connect = (vmid: number) => bed.put(vmid, vmText(vmid).replace('net1', 'lo'));
+    await connect(100);
+    const running = readRunningConfig(bed.store);
+    await bed.write({
+      'sdn/.running-config': formatRunningConfig({
+        ...running,
+        zones: running.zones.map((zone) => ({ ...zone, nodes: node })),
+        vnets: running.vnets.flatMap((vnet) => [vnet, { ...vnet, id: 'lo' }]),
+      }),
+    });
+    await recordNameConflicts(host);
+    await connect(101);
+    await waitForVnet(host, 'lo', 100);
+    await expect(waitForVnet(host, 'lo', 101)).rejects.toThrow('its own interface');
+  },
+);
 
 test('counts only the errors of ifupdown2 that concern SDN interfaces', () => {
   const plan = mergeParts([{ interfaces: ['net1', 'net2'].map((name) => ({ name, options: [] })) }]);

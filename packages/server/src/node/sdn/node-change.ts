@@ -26,6 +26,7 @@ import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
 import { foreignInterfaces, readHostFacts, storedStanzas } from '../../network/sdn/runtime/host-facts.ts';
+import { manuallyEditedInterfaces } from '../../network/sdn/runtime/manual-edits.ts';
 import { partialReload } from '../../network/sdn/runtime/reload.ts';
 import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
 import { otherMembers } from '../network-change.ts';
@@ -73,6 +74,10 @@ export async function planNodeChange(services: Services, config: RunningConfig):
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
   const needsTrial = effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0;
   const foreign = needsTrial ? foreignInterfaces(old.plan, plan) : [];
+  const edited =
+    needsTrial && needsFullReload(old.plan, plan)
+      ? await manuallyEditedInterfaces([...old.plan.interfaces, ...plan.interfaces])
+      : [];
   return {
     old,
     next: {
@@ -87,17 +92,24 @@ export async function planNodeChange(services: Services, config: RunningConfig):
       ...(needsTrial ? await shadowedAddresses(config, facts.node, nodeAddresses(services)) : []),
       ...removalsInUse(old.plan, plan),
       ...(foreign.length > 0 ? [wouldOverwrite(foreign)] : []),
+      ...(edited.length > 0 ? [wouldLoadEdits(edited)] : []),
       ...(routingFailure === undefined ? [] : [routingFailure]),
     ],
     needsTrial,
   };
 }
 
+const needsFullReload = (old: NodePlan, next: NodePlan): boolean =>
+  storedStanzas() !== formatStanzas(old.interfaces) || !partialReload(old, next, brokenDevices(next));
+
 /** Returns false if the change touches neither the node's own interfaces nor its routing services. */
 export const mayDisconnectNode = ({ old, next }: NodeChange): boolean =>
-  storedStanzas() !== formatStanzas(old.plan.interfaces) ||
-  JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files) ||
-  !partialReload(old.plan, next.plan, brokenDevices(next.plan));
+  needsFullReload(old.plan, next.plan) || JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files);
+
+const wouldLoadEdits = (names: string[]): AnyText =>
+  msg(
+    'sdnNode.manualEdits',
+  )`These interfaces have unapplied edits in /etc/network/interfaces or a file that it includes: ${listOf(names)}. This change would load the edits and could not revert them. Undo them, or load them with 'ifreload -a' first.`;
 
 const wouldOverwrite = (names: string[]): AnyText =>
   msg(

@@ -40,8 +40,15 @@ export async function watchSdn(services: Services, resources: ResourceTable): Pr
   const publish = async () => usesSdn(services) && resources.setZones(await nodeZones(services));
   const shareAddresses = async () =>
     usesSdn(services) && (await import('./host-addresses.ts')).publishHostAddresses(services);
+  const recordConflicts = async () =>
+    usesSdn(services) &&
+    (await import('../../network/sdn/runtime/name-conflicts.ts')).recordNameConflicts(services);
   await restore();
   const rounds = [
+    every('the check for bridges named like VNets', checkIntervalMs, recordConflicts, {
+      log,
+      immediately: true,
+    }),
     every('the restoring of the SDN state', checkIntervalMs, restore),
     every('the catch-up with the SDN configuration', checkIntervalMs, catchUp),
     every('the sharing of the host addresses', checkIntervalMs, shareAddresses, { log }),

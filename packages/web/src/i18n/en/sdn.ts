@@ -41,7 +41,8 @@ export const sdn = {
   'sdn.aboutSimple': 'A separate network on each node, with optional DHCP and NAT.',
   'sdn.aboutVlan': 'Each VNet is a VLAN that your switch carries.',
   'sdn.aboutQinq': 'All VNets are nested in one VLAN of your switch.',
-  'sdn.aboutVxlan': 'Tunnels between the nodes. Set either the peers or a fabric.',
+  'sdn.aboutVxlan':
+    'Tunnels between the nodes. Use the cluster nodes as peers, list the peers, or select a fabric.',
   'sdn.aboutEvpn': 'Tunnels with a gateway on every node. Experimental; requires FRR and a controller.',
   'sdn.edit': 'Edit {{name}}',
   'sdn.nameHelp': '2 to 8 letters and digits, starting with a letter.',

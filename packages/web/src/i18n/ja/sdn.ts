@@ -41,7 +41,8 @@ export const sdn = {
   'sdn.aboutSimple': 'ノードごとに独立したネットワークです。DHCP と NAT を利用できます。',
   'sdn.aboutVlan': '各 VNet がスイッチの VLAN に対応します。',
   'sdn.aboutQinq': 'すべての VNet をスイッチの 1 つの VLAN に収容します。',
-  'sdn.aboutVxlan': 'ノード間をトンネルで結びます。ピアかファブリックのどちらかを設定してください。',
+  'sdn.aboutVxlan':
+    'ノード間をトンネルで結びます。クラスタのノードをピアにするか、ピアまたはファブリックを指定してください。',
   'sdn.aboutEvpn':
     'トンネルに加え、各ノードがゲートウェイになります。実験的機能で、FRR とコントローラが必要です。',
   'sdn.edit': '{{name}} を編集',

@@ -61,7 +61,7 @@ async function reconfigure(
 ): Promise<void> {
   const [old, next] = [parseNetDevice(key, before), parseNetDevice(key, after)];
   const name = vethName(vmid, netDeviceIndex(key));
-  await waitForVnet(services, next.bridge ?? '');
+  await waitForVnet(services, next.bridge ?? '', vmid);
   await guardNetDevice(services, vmid, key, firewallNetDevice(vmid, key, after));
   await configureTap(name, netDeviceSettings(next, next.bridge ?? ''));
   await setTapLink(name, next.link_down !== true);

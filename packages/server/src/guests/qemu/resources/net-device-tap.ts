@@ -33,7 +33,7 @@ export async function createVmTap(
 ): Promise<ResolvedTap | undefined> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge === undefined) return undefined;
-  await waitForVnet(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge, vmid);
   const ifname = tapNameOf(vmid, key);
   await createTap(ifname, {
     ...settingsOf(netDevice, netDevice.bridge),
@@ -53,7 +53,7 @@ export async function changeTap(
 ): Promise<void> {
   const netDevice = parsePropertyString(qemuNetFields, text);
   if (netDevice.bridge === undefined) return;
-  await waitForVnet(services, netDevice.bridge);
+  await waitForVnet(services, netDevice.bridge, vmid);
   await configureTap(tapNameOf(vmid, key), settingsOf(netDevice, netDevice.bridge));
 }
 

@@ -98,7 +98,7 @@ export function* unknownNodes(store: ConfigStore, config: SdnConfig, ownNode: st
 }
 
 /** Returns the bridges of a guest's current and pending network devices. Snapshots do not count. */
-const bridgesIn = (guestConfig: string): string[] =>
+export const bridgesIn = (guestConfig: string): string[] =>
   guestConfig
     .split(/^(?=\[)/m)
     .filter((section) => !/^\[(?!(?:pve:)?pending\])/i.test(section))

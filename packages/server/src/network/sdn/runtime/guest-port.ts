@@ -1,27 +1,35 @@
 /** Checks a guest's bridge against the running SDN configuration. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import { interfaceExists } from '../../bridge.ts';
 import { readRunningOrPending } from '../config/documents.ts';
 import { findById, isOnNode } from '../model.ts';
 import { readApplied } from './applied.ts';
-
-interface Host {
-  readonly store: ConfigStore;
-  readonly settings: { readonly node: string };
-  readonly paths: { readonly root: string };
-}
+import type { VnetHost } from './name-conflicts.ts';
 
 const catchUpTimeoutMs = 120_000;
 
-/** Rejects if the bridge is a VNet of other nodes. Waits for a VNet that was created while the node was offline. */
-export async function waitForVnet({ store, settings, paths }: Host, bridge: string): Promise<void> {
+/**
+ * Rejects if the bridge is a VNet that this node cannot provide. Waits for a VNet that was created while the node
+ * was offline.
+ */
+export async function waitForVnet(host: VnetHost, bridge: string, vmid: number): Promise<void> {
+  const { store, settings, paths } = host;
   const config = readRunningOrPending(store);
   const zone = findById(config.zones, findById(config.vnets, bridge)?.zone);
   if (!zone) return;
-  // Outside its zone, a bridge with the name of a VNet is another network, which the VNet's users may not use.
+  const names = interfaceExists(bridge) ? await import('./name-conflicts.ts') : undefined;
+  if (names?.isHostInterface(host, bridge)) {
+    const conflicts = await names.recordNameConflicts(host);
+    if (conflicts.some((conflict) => conflict.bridge === bridge && conflict.vmids.includes(vmid))) return;
+    throw new RyokanError(
+      'state',
+      msg(
+        'sdnNode.hostBridge',
+      )`VNet '${bridge}' is not available on this node, which has its own interface with that name. Rename that interface, or run the guest on another node.`,
+    );
+  }
   if (!isOnNode(zone, settings.node))
     throw new RyokanError(
       'not-found',

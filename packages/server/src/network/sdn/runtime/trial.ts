@@ -14,6 +14,7 @@ import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
 import { namesInSdnFile, storedStanzas } from './host-facts.ts';
+import { manuallyEditedInterfaces } from './manual-edits.ts';
 import { failedDevices, fullReload, type IfupdownCommand, partialReload } from './reload.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
@@ -74,8 +75,12 @@ export class SdnTrial {
       await removeLeftovers(next.plan, old.plan, namesInSdnFile()).catch(messageOf),
       isAppliedDamaged(paths.root) ? '' : await activatePlan(paths, old).catch(messageOf),
     ];
-    // If this attempt has failed, the next one reloads everything.
-    this.isStateKnown = false;
+    if (failures.some(Boolean)) {
+      // The next attempt reloads everything, unless that could load manual edits.
+      const devices = [...old.plan.interfaces, ...next.plan.interfaces];
+      const edited = await manuallyEditedInterfaces(devices).catch(() => undefined);
+      if (edited?.length === 0) this.isStateKnown = false;
+    }
     return failures.filter(Boolean).slice(0, 1).join('');
   }
 
