@@ -60,7 +60,7 @@ export interface GuestDescription extends SourceGuest {
   /**
    * The current config in the syntax of Proxmox VE, without snapshots and pending changes. The assistant replaces the
    * volume ID of each key in `volumes`, so any valid ID will do, and sets the bridge of each key in `nics`. It creates
-   * an `efidisk0`, `tpmstate0` or cloud-init drive anew unless `volumes` has it. It removes whatever refers to the
+   * an `efidisk0`, `tpmstate0` or cloud-init drive from scratch unless `volumes` has it. It removes whatever refers to the
    * source host, such as `args`, devices, bind mounts and ISO images, and reports that itself.
    */
   readonly config: ConfigProperties;

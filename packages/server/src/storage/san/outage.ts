@@ -1,4 +1,4 @@
-/** What guests need to know when a LUN loses all of its paths. */
+/** Reports the loss of all paths to a LUN to the code that manages guests. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';

@@ -131,7 +131,7 @@ const transports = [
   [/\/end_device-\d/, 'sas'],
 ] as const;
 
-/** multipathd identifies a disk by udev's ID_SERIAL. Until udev has seen the disk, the kernel's ID stands in. */
+/** multipathd identifies a disk by udev's ID_SERIAL. Until udev has seen the disk, the kernel's ID is used. */
 function scsiWwid(device: string, root: string): string {
   const folder = blockFolder(device, root);
   const record = attribute(root, 'run/udev/data', `b${attribute(folder, 'dev')}`);

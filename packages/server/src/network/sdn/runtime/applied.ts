@@ -39,7 +39,7 @@ export const appliedFile = defineStateFile<AppliedSdn, string>({
 export const readApplied = (folder: string): AppliedSdn =>
   reviveTexts(appliedFile.read(folder) ?? nothingApplied) as AppliedSdn;
 
-/** A damaged state reads as empty, which is no reason to remove the rules and services of the VNets. */
+/** A damaged state reads as empty, but the rules and services of the VNets must stay. */
 export const isAppliedDamaged = (folder: string): boolean =>
   existsSync(appliedFile.path(folder)) && appliedFile.read(folder) === undefined;
 
