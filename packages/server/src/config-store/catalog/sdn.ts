@@ -56,6 +56,7 @@ export const sdnDocuments = {
           name: Type.String(),
           content: Type.String(),
           version: Type.String(),
+          createdOn: Type.Optional(Type.String()),
         }),
       ),
     }),

@@ -90,6 +90,27 @@ test.each(['netbox', 'phpipam'])(
   },
 );
 
+test.each(['netbox', 'phpipam'])(
+  'uses an existing entry in %s without changing or removing it',
+  async (type) => {
+    const { state, config } = await simulatedIpam(type);
+    const entry = {
+      ip: '10.0.0.5',
+      address: '10.0.0.5/29',
+      mac: macOf(100),
+      description: `mac:${macOf(100)}`,
+    };
+    state.rows.set(0, entry);
+    const bed = await addressTestbed(['ipam ext'], { 'sdn/ipams.cfg': config });
+    await bed.put(100);
+    await bed.sync();
+    expect([bed.addresses(100), bed.findings()]).toEqual([['10.0.0.5'], '']);
+    await bed.remove(100);
+    await bed.sync();
+    expect(state.rows.get(0)).toEqual(entry);
+  },
+);
+
 test.each([
   [`fingerprint ${'00:'.repeat(31)}00`, 'FINGERPRINT_MISMATCH'],
   ['url-reach public', 'no permission'],
@@ -140,6 +161,7 @@ security-poll-suffix=
   await vi.waitFor(() => addZone('10.in-addr.arpa.'), { timeout: 60_000, interval: 200 });
   await addZone('0.0.10.in-addr.arpa.');
   await addZone('lab.test.', [
+    { name: 'same.lab.test.', type: 'A', ttl: 60, records: [{ content: '10.0.0.2', disabled: false }] },
     { name: 'vm100.lab.test.', type: 'A', ttl: 60, records: [{ content: '192.0.2.9', disabled: false }] },
   ]);
   const resolver = new Resolver();
@@ -152,9 +174,14 @@ security-poll-suffix=
   await bed.put(100);
   await bed.sync();
   expect(bed.findings()).toMatch(/no zone for .*d\.f\.ip6\.arpa/);
-  expect((await resolver.resolve4('vm100.lab.test')).sort()).toEqual(['10.0.0.2', '192.0.2.9']);
+  expect(await resolver.resolve4('vm100.lab.test')).toEqual(['192.0.2.9']);
+  await expect(resolver.resolve6('vm100.lab.test')).rejects.toThrow('ENODATA');
   expect(await resolver.resolve4('net1-gw.lab.test')).toEqual(['10.0.0.1']);
   await addZone('d.f.ip6.arpa.');
+  await bed.sync();
+  expect(bed.findings()).toContain('vm100.lab.test. already has a record');
+  await bed.put(100, vmText(100).replace('vm100', 'same'));
+  await bed.sync();
   await bed.put(100, vmText(100).replace('vm100', 'Web'));
   await bed.sync();
   expect(bed.findings()).toBe('');
@@ -164,4 +191,5 @@ security-poll-suffix=
   await bed.remove(100);
   await bed.sync();
   await expect(resolver.resolve4('web.lab.test')).rejects.toThrow('ENOTFOUND');
+  expect(await resolver.resolve4('same.lab.test', { ttl: true })).toEqual([{ address: '10.0.0.2', ttl: 60 }]);
 });

@@ -15,6 +15,8 @@ export const sdnIpam = {
   'sdnIpam.badResponse': '応答の形式が正しくありません',
   'sdnIpam.status': 'サーバは {0} にステータス {1} を返しました',
   'sdnIpam.noDnsZone': 'サーバに {0} を含むゾーンがありません',
+  'sdnIpam.nameTaken':
+    '{0} には Ryokan 以外で作成されたレコードがあります。そのレコードを削除するか、ゲストの名前またはアドレスを変更してください',
   'sdnIpam.serverFailed':
     'サーバ「{0}」を更新できませんでした。新しいゲストにアドレスや DNS 名が割り当てられない可能性があります。',
   'sdnIpam.serverRemedy': 'サーバの状態、URL、キーを確認してください。更新は 1 分ごとに再試行されます。',

@@ -4,8 +4,11 @@ import { msg } from '@ryokan/api/text.ts';
 import { type EgressRequest, egressRequest } from '../../../../host/net/egress-request.ts';
 import type { DnsServer, Ipam } from '../../model.ts';
 
+/** The server has certainly not carried out the request. */
+export class RefusedError extends RyokanError {}
+
 /** The server works but refuses one record, so the other records are still worth trying. */
-export class RecordError extends RyokanError {}
+export class RecordError extends RefusedError {}
 
 export const unexpectedResponse = (): RyokanError =>
   new RyokanError('failed', msg('sdnIpam.badResponse')`the response does not have the expected format`);
@@ -34,9 +37,8 @@ export function jsonClient(server: Ipam | DnsServer, headers: Record<string, str
       const reason = msg(
         'sdnIpam.status',
       )`the server responded to ${`${method} ${path}`} with status ${status}`;
-      throw [400, 409, 422].includes(status)
-        ? new RecordError('failed', reason)
-        : new RyokanError('failed', reason);
+      if ([400, 409, 422].includes(status)) throw new RecordError('failed', reason);
+      throw status < 500 ? new RefusedError('failed', reason) : new RyokanError('failed', reason);
     }
     try {
       return status === 204 ? undefined : (JSON.parse(text) as T);

@@ -3,7 +3,8 @@ import { parseIp } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { DnsServer } from '../../model.ts';
 import { canonicalIp } from '../state.ts';
-import { jsonClient, RecordError, requireList } from './http.ts';
+import { jsonClient, requireList } from './http.ts';
+import { type RemoteRecord, unavailableRecord } from './remote-record.ts';
 
 interface RecordSet {
   readonly name: string;
@@ -13,6 +14,8 @@ interface RecordSet {
 }
 
 const defaultTtlSeconds = 14_400;
+/** A name with a record of one of these types belongs to a host or a zone. */
+const hostTypes = ['A', 'AAAA', 'ALIAS', 'CNAME', 'NS', 'PTR'];
 
 export function reverseName(ip: string): string {
   const address = parseIp(ip);
@@ -21,27 +24,40 @@ export function reverseName(ip: string): string {
     : `${ip.split('.').reverse().join('.')}.in-addr.arpa.`;
 }
 
-export async function setDnsRecord(
+export async function findDnsRecord(
   server: DnsServer,
   { name, type, content }: Readonly<Record<'name' | 'type' | 'content', string>>,
-  isWanted: boolean,
+  isOwn: (type: string, content: string) => boolean,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<RemoteRecord> {
   const request = jsonClient(server, { 'x-api-key': server.key }, signal);
   const [zone] = requireList(await request<{ id: string; name: string }[]>('GET', '/zones?dnssec=false'))
     .filter((candidate) => `.${name}`.endsWith(`.${candidate.name.toLowerCase()}`))
     .sort((a, b) => b.name.length - a.name.length);
-  if (!zone && !isWanted) return;
-  if (!zone) throw new RecordError('failed', msg('sdnIpam.noDnsZone')`the server has no zone for ${name}`);
+  if (!zone) return unavailableRecord(msg('sdnIpam.noDnsZone')`the server has no zone for ${name}`);
   // A change replaces the whole record set. The filter `rrset_name` would hide its disabled records.
   const path = `/zones/${zone.id}`;
-  const existing = requireList((await request<{ rrsets: RecordSet[] }>('GET', path))?.rrsets).find(
-    (set) => set.name.toLowerCase() === name && set.type === type,
+  const sets = requireList((await request<{ rrsets: RecordSet[] }>('GET', path))?.rrsets).filter(
+    (set) => set.name.toLowerCase() === name && hostTypes.includes(set.type),
   );
-  const others = (existing?.records ?? []).filter((record) => canonicalIp(record.content) !== content);
-  const records = isWanted ? [...others, { content, disabled: false }] : others;
-  const ttl = existing && others.length > 0 ? existing.ttl : (server.ttl ?? defaultTtlSeconds);
-  await request('PATCH', path, {
-    rrsets: [{ name, type, ttl, records, changetype: records.length > 0 ? 'REPLACE' : 'DELETE' }],
-  });
+  const isShared = sets.some((set) => set.records.some((record) => !isOwn(set.type, contentOf(record))));
+  const existing = sets.find((set) => set.type === type);
+  const present = existing?.records ?? [];
+  const others = present.filter((record) => contentOf(record) !== content);
+  const ttl = existing && isShared ? existing.ttl : (server.ttl ?? defaultTtlSeconds);
+  const write = (records: RecordSet['records']) =>
+    request('PATCH', path, {
+      rrsets: [{ name, type, ttl, records, changetype: records.length > 0 ? 'REPLACE' : 'DELETE' }],
+    });
+  if (others.length < present.length)
+    return { state: 'present', update: () => write(present), remove: () => write(others) };
+  if (isShared)
+    return unavailableRecord(
+      msg(
+        'sdnIpam.nameTaken',
+      )`${name} already has a record that Ryokan did not create. Remove that record, or give the guest another name or address`,
+    );
+  return { state: 'absent', create: () => write([...others, { content, disabled: false }]) };
 }
+
+const contentOf = ({ content }: { readonly content: string }): string => canonicalIp(content).toLowerCase();

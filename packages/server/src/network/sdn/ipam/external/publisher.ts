@@ -14,10 +14,11 @@ import {
   type Shortage,
 } from '../assign.ts';
 import { type Allocation, gatewayOf, readAllocations } from '../state.ts';
-import { RecordError } from './http.ts';
+import { RecordError, RefusedError } from './http.ts';
 import { gatewayOwner, ownerOf, remoteSubnet } from './ipam-servers.ts';
-import { setDnsRecord } from './powerdns.ts';
+import { findDnsRecord } from './powerdns.ts';
 import { addressRecord, type ExternalRecord, keyOf, recordChanges } from './records.ts';
+import { type RemoteRecord, unavailableRecord } from './remote-record.ts';
 
 /** The caller must hold the cluster lock that `assertHeld` checks. */
 export class Publisher {
@@ -78,28 +79,63 @@ export class Publisher {
     }
   }
 
+  /** Changes or removes a record only if Ryokan created it. An identical one that already exists is used as it is. */
   async #send(record: ExternalRecord, isWanted: boolean): Promise<void> {
     const { ipams, dns } = readPendingConfig(this.store);
-    // The record is noted first, so that it can be removed later even if the response is lost.
-    if (isWanted) await this.#note(record, '');
-    const [ipam, dnsServer] = [findById(ipams, record.server), findById(dns, record.server)];
-    if (record.type === 'address' && ipam?.url) await this.#setAddress(ipam, record, isWanted);
-    if (record.type !== 'address' && dnsServer) await setDnsRecord(dnsServer, record, isWanted, this.signal);
-    await this.#note(record, isWanted ? record.version : undefined);
+    const ipam = record.type === 'address' ? findById(ipams, record.server) : undefined;
+    const dnsServer = record.type === 'address' ? undefined : findById(dns, record.server);
+    const url = (ipam ?? dnsServer)?.url ?? '';
+    const noted = catalog.sdnPublished.read(this.store)?.records ?? [];
+    const ownKeys = new Set(noted.filter(({ createdOn }) => createdOn === url).map(keyOf));
+    const isOwn = (type = record.type, content = record.content) =>
+      ownKeys.has(keyOf({ ...record, type, content }));
+    const remote = ipam?.url
+      ? await this.#findAddress(ipam, record)
+      : dnsServer && (await findDnsRecord(dnsServer, record, isOwn, this.signal));
+    const owned = { ...record, createdOn: url };
+    if (!isWanted) {
+      if (remote?.state === 'present' && isOwn()) await remote.remove();
+      await this.#note(record, undefined);
+    } else if (remote?.state === 'absent') {
+      await this.#create(owned, remote.create);
+    } else if (remote?.state === 'present' && isOwn()) {
+      await remote.update();
+      await this.#note(owned, record.version);
+    } else {
+      // A gateway is often a router that the IPAM already lists.
+      if (remote?.state === 'unavailable' && record.content !== gatewayOwner)
+        throw new RecordError('failed', remote.reason);
+      await this.#note(record, record.version);
+    }
   }
 
-  async #setAddress(
+  async #create(record: ExternalRecord, create: () => Promise<unknown>): Promise<void> {
+    // The record is noted first, so that it can be removed later even if the response is lost.
+    await this.#note(record, '');
+    try {
+      await create();
+    } catch (error) {
+      if (error instanceof RefusedError) await this.#note(record, undefined);
+      throw error;
+    }
+    await this.#note(record, record.version);
+  }
+
+  async #findAddress(
     ipam: Ipam,
     { cidr = '', name: ip, content: owner, hostname = '' }: ExternalRecord,
-    isWanted: boolean,
-  ): Promise<void> {
+  ): Promise<RemoteRecord> {
     const subnet = remoteSubnet(ipam, cidr, this.signal);
     const entries = (await subnet.list()).filter((entry) => entry.ip === ip);
-    const own = entries.find((entry) => entry.owner === owner);
-    if (own) await (isWanted ? subnet.rename(own, hostname) : subnet.remove(own));
-    else if (isWanted && entries.length === 0) await subnet.add(ip, owner, hostname);
-    // A gateway is often a router that the IPAM already lists.
-    else if (isWanted && owner !== gatewayOwner) throw new RecordError('exists', addressTaken(ip));
+    const match = entries.find((entry) => entry.owner === owner);
+    if (match)
+      return {
+        state: 'present',
+        update: () => subnet.rename(match, hostname),
+        remove: () => subnet.remove(match),
+      };
+    if (entries.length > 0) return unavailableRecord(addressTaken(ip));
+    return { state: 'absent', create: () => subnet.add(ip, owner, hostname) };
   }
 
   /** Without a version, forgets the record. */

@@ -18,6 +18,8 @@ export interface ExternalRecord {
   readonly hostname?: string;
   /** The settings whose change requires sending the record again. Empty until the server has confirmed it. */
   readonly version: string;
+  /** The URL of the server on which Ryokan created the record. Absent if the record was already there. */
+  readonly createdOn?: string;
 }
 
 export const keyOf = ({ server, type, name, content }: ExternalRecord): string =>
