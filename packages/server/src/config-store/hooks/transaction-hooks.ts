@@ -4,6 +4,15 @@ import { type CommitOptions, type Condition, type ConfigStore, ConflictError, ty
 
 export type StoreView = Pick<ConfigStore, 'get'>;
 
+/** Returns the documents as they will be after `writes`. Only their text is meaningful. */
+export const viewAfter = (store: StoreView, writes: readonly Write[]): StoreView => ({
+  get(path) {
+    const write = writes.find((other) => other.path === path);
+    if (!write) return store.get(path);
+    return write.text === null ? undefined : { path, text: write.text, revision: 0 };
+  },
+});
+
 export interface Transaction {
   readonly options: CommitOptions;
   /** Includes the writes of earlier hooks. */
@@ -57,13 +66,7 @@ async function commitOnce(
       return writes;
     },
     before: store,
-    after: {
-      get(path) {
-        const write = writes.find((other) => other.path === path);
-        if (!write) return store.get(path);
-        return write.text === null ? undefined : { path, text: write.text, revision: 0 };
-      },
-    },
+    after: { get: (path) => viewAfter(store, writes).get(path) },
     dependOn(path) {
       if (!conditions.some((other) => other.path === path))
         conditions.push({ path, revision: store.get(path)?.revision ?? 0 });

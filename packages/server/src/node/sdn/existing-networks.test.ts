@@ -7,6 +7,7 @@ import { writeSystemFile } from '../../host/system-files.ts';
 import { bridgeAclPath } from '../../network/bridge-access.ts';
 import { compileNode } from '../../network/sdn/compiler/compile.ts';
 import { mergeParts } from '../../network/sdn/compiler/plan.ts';
+import { changeSdn, rollBackSdn } from '../../network/sdn/config/change.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
 import { formatRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
 import { appliedFile, nothingApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
@@ -15,7 +16,7 @@ import { waitForVnet } from '../../network/sdn/runtime/guest-port.ts';
 import { foreignInterfaces } from '../../network/sdn/runtime/host-facts.ts';
 import { recordNameConflicts } from '../../network/sdn/runtime/name-conflicts.ts';
 import { failedDevices } from '../../network/sdn/runtime/reload.ts';
-import { addressTestbed, vmText } from './testing/address-testbed.ts';
+import { addressTestbed, author, vmText } from './testing/address-testbed.ts';
 
 test('takes a configuration from Proxmox VE into use only with an apply', async () => {
   const bed = await addressTestbed();
@@ -110,4 +111,24 @@ test.each([
 ])('finds the subnet that would cut off the client %s', async (remote, cidr) => {
   const { store } = await addressTestbed();
   expect(subnetOfClient(readRunningConfig(store), 'pve1', remote)?.cidr).toBe(cidr);
+});
+
+test('removes ACL rules and pool members once their network is neither applied nor pending', async () => {
+  const bed = await addressTestbed();
+  const paths = ['home', 'home/net1', 'home/net1/5', 'home/net10', 'localnetwork/net1'];
+  const rules = paths.map((path) => `acl:1:/sdn/zones/${path}:ann@pve:PVESDNUser:\n`).join('');
+  const text = `user:ann@pve:1:0::::::\npool:web::::vnet/home/net1/*,vnet/localnetwork/net1:\n${rules}`;
+  await bed.write({ 'user.cfg': text });
+  const users = () => bed.store.get('user.cfg')?.text;
+  await changeSdn(bed.store, { author }, (config) => ({ ...config, vnets: [], subnets: [] }));
+  expect(users()).toBe(text);
+  await bed.apply({});
+  expect(users()).not.toMatch(/home\/net1\b/);
+  expect(users()).toContain('home/net10');
+  await bed.write({ 'sdn/vnets.cfg': 'vnet: net10\n\tzone home\n' });
+  await rollBackSdn(bed.store, { author }, false);
+  expect(users()?.match(/home/g)).toHaveLength(1);
+  await bed.apply({ 'sdn/zones.cfg': null });
+  expect(users()).not.toContain('home');
+  expect(users()?.match(/localnetwork/g)).toHaveLength(2);
 });

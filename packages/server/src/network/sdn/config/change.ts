@@ -18,6 +18,7 @@ import {
 import { kinds } from './kinds.ts';
 import { pendingChanges } from './pending.ts';
 import { describeProblem, type SdnProblem } from './problem.ts';
+import { removedAccessWrites } from './removed-access.ts';
 import { sdnProblems } from './validate.ts';
 import { withWireguardKeys } from './wireguard-keys.ts';
 
@@ -41,12 +42,13 @@ const maxAttempts = 50;
 function transact(store: ConfigStore, author: string, plan: () => readonly Write[]): Promise<void> {
   return queueUpdate(store, lockPath, async () => {
     for (let attempt = 1; ; attempt++) {
-      const conditions = [lockPath, runningPath, ...filePaths].map((path) => ({
+      const conditions = [lockPath, runningPath, catalog.users.path(), ...filePaths].map((path) => ({
         path,
         revision: store.get(path)?.revision ?? 0,
       }));
       try {
-        await store.commit(conditions, plan(), { author });
+        const writes = plan();
+        await store.commit(conditions, [...writes, ...removedAccessWrites(store, writes)], { author });
         return;
       } catch (error) {
         if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
