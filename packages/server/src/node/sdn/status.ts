@@ -6,6 +6,7 @@ import { portVlans } from '../../network/host/guest-ports.ts';
 import { activeTrial } from '../../network/host/trial/trial.ts';
 import { formatStanzas, ownInterfaces } from '../../network/sdn/compiler/stanzas.ts';
 import { readPendingConfig } from '../../network/sdn/config/documents.ts';
+import { Frr } from '../../network/sdn/routing/frr.ts';
 import { withoutPasswords } from '../../network/sdn/routing/frr-config.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
@@ -16,7 +17,10 @@ import type { Services } from '../services.ts';
 import type { SdnAgent } from './agent.ts';
 import { planNodeChange } from './node-change.ts';
 
-export function nodeFindings(services: Services, { serviceFailure, catchUpFailure }: SdnAgent): Finding[] {
+export async function nodeFindings(
+  services: Services,
+  { serviceFailure, catchUpFailure }: SdnAgent,
+): Promise<Finding[]> {
   const { plan } = readApplied(services.paths.root);
   const remedy = msg('sdnNode.applyRemedy')`Remove the cause, then apply the SDN configuration again.`;
   const findings = plan.problems.map(({ text }) =>
@@ -37,6 +41,21 @@ export function nodeFindings(services: Services, { serviceFailure, catchUpFailur
     const text = msg('sdnNode.outdated')`The node could not apply the current SDN configuration.`;
     findings.push(finding('sdn-outdated', 'warning', text, { evidence: catchUpFailure, remedy }));
   }
+  const silent = activeTrial(services) ? [] : await new Frr(services.paths).unresponsiveDaemons();
+  if (silent.length > 0)
+    findings.push(
+      finding(
+        'sdn-frr',
+        'warning',
+        msg('sdnRouting.unresponsive')`FRR does not respond, so routes may be outdated.`,
+        {
+          evidence: listOf(silent.map(({ name, pid }) => `${name} (PID ${pid})`)),
+          remedy: msg(
+            'sdnRouting.unresponsiveRemedy',
+          )`Check the load of the node. If this persists, run 'kill -9 PID'. The service then restarts automatically.`,
+        },
+      ),
+    );
   return findings;
 }
 

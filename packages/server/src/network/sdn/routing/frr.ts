@@ -21,6 +21,7 @@ import { withoutPasswords } from './frr-config.ts';
 const programFolder = '/usr/lib/frr';
 const reloadScript = join(programFolder, 'frr-reload.py');
 const responseTimeoutMs = 120_000;
+const probeTimeoutMs = 10_000;
 const exitTimeoutMs = 10_000;
 
 /** The daemons in starting order, with the lines that need them. FRR 8 has no mgmtd. */
@@ -118,14 +119,27 @@ export class Frr {
     return (await this.vtysh(['--command', `show ${subject}`])).stdout;
   }
 
+  /** Returns the daemons that run but do not respond. They may only be busy, and a restart would drop their routes. */
+  async unresponsiveDaemons(): Promise<{ name: string; pid: number }[]> {
+    const probes = Object.keys(daemons).map(async (name) => {
+      const running = readPidFile(this.pidFile(name));
+      if (!running) return [];
+      return this.vtysh(['--daemon', name, '--command', 'show version'], [0], probeTimeoutMs).then(
+        () => [],
+        () => [{ name, pid: running.pid }],
+      );
+    });
+    return (await Promise.all(probes)).flat();
+  }
+
   private pidFile(daemon: string): string {
     return join(this.folder, `${daemon}.pid`);
   }
 
-  private vtysh(args: readonly string[], okCodes = [0]): Promise<RunResult> {
+  private vtysh(args: readonly string[], okCodes = [0], timeout = responseTimeoutMs): Promise<RunResult> {
     return run('vtysh', ['--vty_socket', this.sockets, '--config_dir', this.folder, ...args], {
       okCodes,
-      timeout: responseTimeoutMs,
+      timeout,
     });
   }
 

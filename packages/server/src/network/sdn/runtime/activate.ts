@@ -11,9 +11,14 @@ import { hostInterfaceNames } from './host-facts.ts';
 
 /** Idempotent, and cheap if nothing has changed. */
 export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promise<void> {
-  await loadRuleset(paths, applied);
-  await labelVnets(applied.plan);
-  await joinSharedVlans(applied.plan).finally(() => applyRouting(paths, applied.plan.files));
+  try {
+    await loadRuleset(paths, applied);
+    await labelVnets(applied.plan);
+    await joinSharedVlans(applied.plan);
+  } finally {
+    // The cluster's own traffic may depend on a fabric, so no other failure may keep FRR from being restarted.
+    await applyRouting(paths, applied.plan.files);
+  }
   limitArpReplies(applied.plan);
 }
 

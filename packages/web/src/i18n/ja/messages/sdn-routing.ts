@@ -18,5 +18,8 @@ export const sdnRouting = {
     'このノードでは FRR が動作していません。SDN の設定を適用し、ノードの状態を確認してください。',
   'sdnRouting.notStarted': 'FRR のサービス「{0}」が起動しませんでした。{1} を確認してください。',
   'sdnRouting.rejected': 'FRR がルーティングの設定を受け付けませんでした。次の設定を修正してください: {0}',
+  'sdnRouting.unresponsive': 'FRR が応答しないため、経路が更新されていない可能性があります。',
+  'sdnRouting.unresponsiveRemedy':
+    'ノードの負荷を確認してください。この状態が続く場合は「kill -9 PID」を実行してください。サービスは自動的に再起動します。',
   'sdnRouting.notEvpn': '「{0}」はこのノードで EVPN を使用していません。',
 };
