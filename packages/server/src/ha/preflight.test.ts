@@ -60,7 +60,7 @@ describe('preflight', () => {
 
   it('applies a failed start check only to the config that was checked', async () => {
     await reasonFor('cores: 8\n');
-    const [check] = startChecks(loadGuest(testServices({ store }), 100));
+    const [check] = startChecks({ store }, loadGuest(testServices({ store }), 100));
     const readiness = { ...ready, refusals: { [check?.name ?? '']: { reason: 'too few CPUs' } } };
     expect(await reasonFor('cores: 8\n', { readiness })).toBe("it cannot start on node 'pve2': too few CPUs");
     expect(await reasonFor('cores: 8\nlock: backup\n', { readiness })).toContain('too few CPUs');

@@ -45,7 +45,10 @@ async function refusal(services: GuestServices, guest: Guest, target: string, ve
 }
 
 /** Names host paths and scripts by their config keys, because VM.Migrate does not permit reading the config. */
-export function missingIn({ unmet }: Verdict) {
+export function missingIn(verdict: Verdict) {
+  const unmet = verdict.unmet.map(
+    (need): Requirement => (need.kind === 'check' && need.vnet ? { kind: 'bridge', name: need.vnet } : need),
+  );
   const listed = (field: 'name' | 'key', ...kinds: Requirement['kind'][]) => [
     ...new Set(unmet.filter(({ kind }) => kinds.includes(kind)).flatMap((need) => need[field] ?? [])),
   ];

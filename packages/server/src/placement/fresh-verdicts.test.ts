@@ -7,9 +7,10 @@ import { type GuestType, registerGuest } from '../guests/core/guest-store.ts';
 import { loadGuest } from '../guests/guest.ts';
 import { planRefusals } from '../migration/migrate.ts';
 import { assertTargetCompatible } from '../migration/preflight.ts';
+import { recordNameConflicts } from '../network/sdn/runtime/name-conflicts.ts';
 import { freshVerdicts } from './fresh-verdicts.ts';
 import { Prober } from './probes.ts';
-import { arrivalProbes } from './requirements.ts';
+import { arrivalProbes, requirementsOf } from './requirements.ts';
 
 let bed: Testbed;
 
@@ -17,10 +18,10 @@ beforeEach(async () => {
   bed = await Testbed.make();
   vi.spyOn(nodeCalls, 'callNode').mockImplementation(async (_services, node, { path }, signal) => {
     if (node === 'silent') await new Promise((_resolve, reject) => signal?.addEventListener('abort', reject));
-    if (path.includes('/network')) return [{ iface: 'vmbr0' }];
+    if (path.includes('/network')) return [{ iface: 'vmbr0' }, { iface: 'lo' }];
     if (path.includes('/mapping')) return [];
     if (node === 'older') throw new RyokanError('not-implemented', 'not implemented');
-    return new Prober(bed.services).report(arrivalProbes(loadGuest(bed.services, 100)), 60_000);
+    return new Prober(bed.services).report(arrivalProbes(bed.services, loadGuest(bed.services, 100)), 60_000);
   });
 });
 afterEach(async () => {
@@ -92,4 +93,22 @@ test('plans the migration of a directory without a size limit without measuring 
   expect(await planRefusals(bed.services, guest, ['pve2'])).toEqual(new Map());
   expect(inspect).toHaveBeenCalled();
   expect(measure).not.toHaveBeenCalled();
+});
+
+test.each<[GuestType, string]>([
+  ['lxc', 'name=eth0'],
+  ['qemu', 'virtio=BC:24:11:00:00:01'],
+])('rules out a node whose own interface is named like the VNet of a guest (%s)', async (type, device) => {
+  // The loopback device is the only interface that every host has.
+  const vnets = { ids: { lo: { type: 'vnet', zone: 'home' } } };
+  const text = JSON.stringify({ version: 1, 'applied-by': 'ryokan', vnets });
+  await bed.services.store.commit([], [{ path: 'sdn/.running-config', text }]);
+  await recordNameConflicts(bed.services);
+  const guest = await guestWith(type, `net0: ${device},bridge=lo`);
+  const [verdict] = await freshVerdicts(bed.services, guest, ['current']);
+  expect(String(verdict?.unmet[0]?.reason)).toContain('its own interface');
+  await expect(assertTargetCompatible(bed.services, guest, 'current')).rejects.toThrow(
+    'bridges of the guest: lo',
+  );
+  expect(requirementsOf(bed.services, guest, 'recovery').map(({ name }) => name)).toContain('vnet:100:lo');
 });

@@ -9,10 +9,10 @@ import { hostPathsOf, usedVolumes } from './lxc/volumes.ts';
 import { volumesIn } from './qemu/local-volumes.ts';
 import { type NodeDevice, nodeDevices } from './qemu/node-devices.ts';
 import { disksToMove } from './shared-host-paths.ts';
-import { type StartCheck, startChecks } from './start-checks.ts';
+import { bridgeOf, type StartCheck, startChecks } from './start-checks.ts';
 import { onLocalStorage, onLocalStorageOf } from './storages.ts';
 
-type StorageServices = Pick<GuestServices, 'storage'>;
+type ConfigServices = Pick<GuestServices, 'store' | 'storage'>;
 
 /**
  * - `offline`: a stopped guest migrates and is not started.
@@ -40,7 +40,7 @@ export type Requirement = { readonly name: string; readonly key?: string; readon
 );
 
 /** Returns the requirements in the order in which the user should fix them. Throws if the config prevents the move. */
-export function requirementsOf(services: StorageServices, guest: Guest, move: MoveKind): Requirement[] {
+export function requirementsOf(services: ConfigServices, guest: Guest, move: MoveKind): Requirement[] {
   if (move === 'offline' || move === 'online') {
     // The migration plan covers local volumes and devices, because the options of the request decide about them.
     const volumes = allVolumes(guest);
@@ -49,13 +49,13 @@ export function requirementsOf(services: StorageServices, guest: Guest, move: Mo
       ...volumes.filter((volume) => !local.includes(volume)).map(storageOf),
       ...bridgeRequirements(guest),
       ...deviceRequirements(guest).filter(({ mapping }) => mapping),
-      ...(move === 'online' ? arrivalProbes(guest) : []),
+      ...(move === 'online' ? arrivalProbes(services, guest) : []),
     ];
   }
   // A migrated VM keeps running, so its changes stay pending.
   const keepsRunning = move === 'migration' && isVm(guest);
   const changed = keepsRunning ? undefined : withPendingChanges(guest);
-  const checks = checksOf(changed ?? guest).filter(
+  const checks = checksOf(services, changed ?? guest).filter(
     ({ isColdStartOnly }) => !(keepsRunning && isColdStartOnly),
   );
   const present = haRequirements(services, guest, move);
@@ -64,7 +64,7 @@ export function requirementsOf(services: StorageServices, guest: Guest, move: Mo
   return [...present, ...pending.map((need) => ({ ...need, isPending: true as const }))];
 }
 
-function haRequirements(services: StorageServices, guest: Guest, move: MoveKind): Requirement[] {
+function haRequirements(services: ConfigServices, guest: Guest, move: MoveKind): Requirement[] {
   const { vmid, driver, config } = guest;
   const devices = deviceRequirements(guest);
   // No other node has such a device, and listing the volumes would throw if it is a disk.
@@ -97,11 +97,12 @@ function haRequirements(services: StorageServices, guest: Guest, move: MoveKind)
 }
 
 /** Returns the probes whose failure is certain to fail the migration of a running guest. */
-export function arrivalProbes(guest: Guest): ProbedRequirement[] {
+export function arrivalProbes(services: ConfigServices, guest: Guest): ProbedRequirement[] {
   // A running VM keeps its hardware, so a check of the whole config says nothing about it.
-  if (isVm(guest)) return checksOf(guest).filter(({ key, isColdStartOnly }) => key && !isColdStartOnly);
+  if (isVm(guest))
+    return checksOf(services, guest).filter(({ key, isColdStartOnly }) => key && !isColdStartOnly);
   const started = withPendingChanges(guest) ?? guest;
-  return [...fileProbes(started), ...checksOf(started)];
+  return [...fileProbes(started), ...checksOf(services, started)];
 }
 
 export const storageProbes = (guest: Guest): ProbedRequirement[] =>
@@ -119,8 +120,8 @@ export function fileProbes(guest: Guest): ProbedRequirement[] {
   ].filter(({ name }) => name !== '');
 }
 
-export const checksOf = (guest: Guest) =>
-  startChecks(guest).map((check) => ({ ...check, kind: 'check' as const }));
+export const checksOf = (services: ConfigServices, guest: Guest) =>
+  startChecks(services, guest).map((check) => ({ ...check, kind: 'check' as const }));
 
 /** Returns the guest as its next start would run it, or undefined if that start changes nothing. */
 export function withPendingChanges(guest: Guest): Guest | undefined {
@@ -134,10 +135,7 @@ export function withPendingChanges(guest: Guest): Guest | undefined {
 }
 
 export function bridgesOf(properties: ConfigProperties): string[] {
-  const found = Object.entries(properties).flatMap(([key, text]) => {
-    const bridge = /^net\d+$/.test(key) ? /(?:^|,)bridge=([^,]+)/.exec(text)?.[1] : undefined;
-    return bridge === undefined ? [] : [bridge];
-  });
+  const found = Object.entries(properties).flatMap(([key, text]) => bridgeOf(key, text) ?? []);
   return [...new Set(found)];
 }
 

@@ -9,23 +9,28 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { isScriptRefused } from '../guests/core/hookscript.ts';
 import type { Guest } from '../guests/guest.ts';
+import { readRunningOrPending } from '../network/sdn/config/documents.ts';
+import { findById } from '../network/sdn/model.ts';
 import { vmStartChecks } from './qemu/start-checks.ts';
 
 export interface StartCheck {
   readonly name: string;
   /** The config key that the check is about. Absent if it covers the whole config. */
   readonly key?: string;
+  /** The VNet that the node lacks if the check fails. */
+  readonly vnet?: string;
   /** True if a VM that arrives by migration does not depend on the check. */
   readonly isColdStartOnly?: boolean;
   /** Returns why the start would fail on this node. Rejects if that cannot be determined. */
   run(services: GuestServices): Promise<AnyText | undefined>;
 }
 
-export function startChecks(guest: Guest): StartCheck[] {
+export function startChecks({ store }: Pick<GuestServices, 'store'>, guest: Guest): StartCheck[] {
   const { hookscript } = guest.config.properties;
   return [
     ...(guest.driver.type === 'qemu' ? vmStartChecks(guest) : []),
     ...(hookscript ? [hookCheck(hookscript)] : []),
+    ...vnetChecks(store, guest),
   ];
 }
 
@@ -38,3 +43,16 @@ const hookCheck = (volid: string): StartCheck => ({
       ? msg('ha.hookRefused')`its hook script '${volid}' is not the one that root@pam approved`
       : undefined,
 });
+
+export const bridgeOf = (key: string, text: string): string | undefined =>
+  /^net\d+$/.test(key) ? /(?:^|,)bridge=([^,]+)/.exec(text)?.[1] : undefined;
+
+/** A node's list of bridges does not show whether a name is that of the VNet or of the node's own interface. */
+const vnetChecks = (store: GuestServices['store'], { vmid, config }: Guest): StartCheck[] =>
+  Object.entries(config.properties).flatMap(([key, text]) => {
+    const bridge = bridgeOf(key, text);
+    if (!bridge || !findById(readRunningOrPending(store).vnets, bridge)) return [];
+    const run = async (services: GuestServices) =>
+      (await import('../network/sdn/runtime/name-conflicts.ts')).nameConflictOf(services, bridge, vmid);
+    return [{ name: `vnet:${vmid}:${bridge}`, key, vnet: bridge, run }];
+  });

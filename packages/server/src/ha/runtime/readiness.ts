@@ -83,7 +83,7 @@ export class ReadinessProbe {
       ...storageProbes(guest).filter(({ name }) => isOnNode(services, name, services.settings.node)),
       ...fileProbes(guest),
       // A guest that is meant to be stopped moves without a start.
-      ...(stopped.includes(guest.vmid) ? [] : checksOf(guest)),
+      ...(stopped.includes(guest.vmid) ? [] : checksOf(services, guest)),
     ];
     return [...haGuests(services.store).keys()].flatMap((vmid) => {
       try {

@@ -188,7 +188,7 @@ async function placementNotes(
       : [blocker(msg('ha.noBridge')`node '${node}' does not have the bridge '${bridge}'`, key)],
   );
   const planned = { vmid, node, driver: guestDrivers[guest.type], config: newConfigFile(guest.config) };
-  for (const check of startChecks({ ...planned, disks: () => [], isRunning: () => false })) {
+  for (const check of startChecks(services, { ...planned, disks: () => [], isRunning: () => false })) {
     try {
       const reason = await check.run(services);
       if (reason) notes.push(blocker(reason, check.key));

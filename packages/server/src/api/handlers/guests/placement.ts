@@ -9,5 +9,7 @@ import type { HandlerTable } from '../../handler-table.ts';
 
 export function placementHandlers(table: HandlerTable, services: GuestServices): void {
   const prober = new Prober(services);
-  table.on(nodeArrivalProbes, ({ vmid }) => prober.report(arrivalProbes(loadGuest(services, vmid))));
+  table.on(nodeArrivalProbes, ({ vmid }) =>
+    prober.report(arrivalProbes(services, loadGuest(services, vmid))),
+  );
 }

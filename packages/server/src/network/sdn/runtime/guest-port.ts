@@ -21,14 +21,9 @@ export async function waitForVnet(host: VnetHost, bridge: string, vmid: number):
   if (!zone) return;
   const names = interfaceExists(bridge) ? await import('./name-conflicts.ts') : undefined;
   if (names?.isHostInterface(host, bridge)) {
-    const conflicts = await names.recordNameConflicts(host);
-    if (conflicts.some((conflict) => conflict.bridge === bridge && conflict.vmids.includes(vmid))) return;
-    throw new RyokanError(
-      'state',
-      msg(
-        'sdnNode.hostBridge',
-      )`VNet '${bridge}' is not available on this node, which has its own interface with that name. Rename that interface, or run the guest on another node.`,
-    );
+    const conflict = await names.nameConflictOf(host, bridge, vmid);
+    if (conflict) throw new RyokanError('state', conflict);
+    return;
   }
   if (!isOnNode(zone, settings.node))
     throw new RyokanError(

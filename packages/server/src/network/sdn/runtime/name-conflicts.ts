@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { defineStateFile } from '../../../host/records/state-file.ts';
@@ -63,4 +64,19 @@ export async function recordNameConflicts(host: VnetHost): Promise<NameConflict[
   if (JSON.stringify(conflicts) !== JSON.stringify(known))
     await conflictsFile.write(host.paths.root, { conflicts });
   return conflicts;
+}
+
+/** Returns the reason if an interface of this node keeps the guest from using the VNet. */
+export async function nameConflictOf(
+  host: VnetHost,
+  bridge: string,
+  vmid: number,
+): Promise<Text | undefined> {
+  if (!isHostInterface(host, bridge)) return undefined;
+  const conflicts = await recordNameConflicts(host);
+  if (conflicts.some((conflict) => conflict.bridge === bridge && conflict.vmids.includes(vmid)))
+    return undefined;
+  return msg(
+    'sdnNode.hostBridge',
+  )`VNet '${bridge}' is not available on this node, which has its own interface with that name. Rename that interface, or run the guest on another node.`;
 }
