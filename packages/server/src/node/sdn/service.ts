@@ -70,6 +70,11 @@ export const sdnChecks = (services: Services): HealthCheck[] => [
       usesSdn(services) ? (await import('./status.ts')).nodeFindings(services, await sdnAgent(services)) : [],
   },
   {
+    id: 'sdn-frr',
+    intervalMs: 60_000,
+    run: async () => (hasApplied(services) ? (await import('./status.ts')).frrFindings(services) : []),
+  },
+  {
     id: 'sdn-probe',
     scope: 'cluster',
     intervalMs: probeIntervalMs,

@@ -17,10 +17,7 @@ import type { Services } from '../services.ts';
 import type { SdnAgent } from './agent.ts';
 import { planNodeChange } from './node-change.ts';
 
-export async function nodeFindings(
-  services: Services,
-  { serviceFailure, catchUpFailure }: SdnAgent,
-): Promise<Finding[]> {
+export function nodeFindings(services: Services, { serviceFailure, catchUpFailure }: SdnAgent): Finding[] {
   const { plan } = readApplied(services.paths.root);
   const remedy = msg('sdnNode.applyRemedy')`Remove the cause, then apply the SDN configuration again.`;
   const findings = plan.problems.map(({ text }) =>
@@ -41,22 +38,25 @@ export async function nodeFindings(
     const text = msg('sdnNode.outdated')`The node could not apply the current SDN configuration.`;
     findings.push(finding('sdn-outdated', 'warning', text, { evidence: catchUpFailure, remedy }));
   }
-  const silent = activeTrial(services) ? [] : await new Frr(services.paths).unresponsiveDaemons();
-  if (silent.length > 0)
-    findings.push(
-      finding(
-        'sdn-frr',
-        'warning',
-        msg('sdnRouting.unresponsive')`FRR does not respond, so routes may be outdated.`,
-        {
-          evidence: listOf(silent.map(({ name, pid }) => `${name} (PID ${pid})`)),
-          remedy: msg(
-            'sdnRouting.unresponsiveRemedy',
-          )`Check the load of the node. If this persists, run 'kill -9 PID'. The service then restarts automatically.`,
-        },
-      ),
-    );
   return findings;
+}
+
+export async function frrFindings(services: Services): Promise<Finding[]> {
+  const silent = activeTrial(services) ? [] : await new Frr(services.paths).unresponsiveDaemons();
+  if (silent.length === 0) return [];
+  return [
+    finding(
+      'sdn-frr',
+      'warning',
+      msg('sdnRouting.unresponsive')`FRR does not respond, so routes may be outdated.`,
+      {
+        evidence: listOf(silent.map(({ name, pid }) => `${name} (PID ${pid})`)),
+        remedy: msg(
+          'sdnRouting.unresponsiveRemedy',
+        )`Check the load of the node. If this persists, run 'kill -9 PID'. The service then restarts automatically.`,
+      },
+    ),
+  ];
 }
 
 export async function pendingDiffs(services: Services) {

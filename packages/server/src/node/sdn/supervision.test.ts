@@ -10,8 +10,7 @@ import { Frr } from '../../network/sdn/routing/frr.ts';
 import { activatePlan } from '../../network/sdn/runtime/activate.ts';
 import { nothingApplied } from '../../network/sdn/runtime/applied.ts';
 import type { Services } from '../services.ts';
-import type { SdnAgent } from './agent.ts';
-import { nodeFindings } from './status.ts';
+import { frrFindings } from './status.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-frr-')));
 afterEach(() => void vi.restoreAllMocks());
@@ -30,8 +29,7 @@ test('reports the FRR daemon that runs but does not respond', async () => {
     if (args?.includes('bgpd')) throw new Error('timeout');
     return partial<exec.RunResult>({ code: 0 });
   });
-  const agent = partial<SdnAgent>({ serviceFailure: undefined, catchUpFailure: undefined });
-  const findings = () => nodeFindings(partial<Services>({ paths }), agent);
+  const findings = () => frrFindings(partial<Services>({ paths }));
   expect(await findings()).toEqual([]);
   mkdirSync(join(paths.run, 'frr'), { recursive: true });
   for (const name of ['zebra', 'bgpd']) claimPidFile(join(paths.run, 'frr', `${name}.pid`));
