@@ -34,13 +34,18 @@ export const vnetOptions = (vnet: Vnet, ports: readonly string[], mtu: number | 
 ];
 
 /**
- * ifupdown2 does not wait for a new veth device to appear in its cache, and then skips its options. The command sets
- * the MTU, and the cache catches up while it runs.
+ * Repeats options as commands, for a veth, dummy or WireGuard device. ifupdown2 does not wait for such a device to
+ * appear in its cache after creating it, and then skips its options without an error.
  */
-export const vethMtu = (name: string, mtu: number | undefined): string[] => [
-  ...option('mtu', mtu),
-  ...option(`pre-up ip link set dev ${name} mtu`, mtu),
-];
+export function enforced(name: string, options: readonly string[]): string[] {
+  const commands = options.flatMap((line) => {
+    const [key, value] = line.split(' ');
+    if (key === 'mtu') return `pre-up ip link set dev ${name} mtu ${value}`;
+    if (key === 'address') return `up ip address replace ${value} dev ${name}`;
+    return line === 'ip-forward on' ? `up echo 1 >/proc/sys/net/ipv4/conf/${name}/forwarding` : [];
+  });
+  return [...options, ...commands];
+}
 
 /** Returns the pair `ln_ID` and `pr_ID`, which connects two bridges. */
 export const vethPair = (id: string, mtu: number | undefined): PlannedInterface[] =>
@@ -49,7 +54,7 @@ export const vethPair = (id: string, mtu: number | undefined): PlannedInterface[
     { name: `pr_${id}`, peer: `ln_${id}` },
   ].map(({ name, peer }) => ({
     name,
-    options: ['link-type veth', `veth-peer-name ${peer}`, ...vethMtu(name, mtu)],
+    options: enforced(name, ['link-type veth', `veth-peer-name ${peer}`, ...option('mtu', mtu)]),
   }));
 
 /** Returns the words of an option. ifupdown2 accepts both `-` and `_` in its name. */

@@ -108,3 +108,9 @@ test('opens EVPN sessions without BFD, and restores IPv6 gateways after the MAC 
     'up ip address replace fd01::1/64 dev web nodad',
   );
 });
+
+test("sets a fabric's address even if ifupdown2 skips the options of the new device", () => {
+  expect(stanzasOf(withFabric(emptySdnConfig, 'ospf'))).toContain(
+    'up ip address replace 172.20.0.1/32 dev dummy_fab',
+  );
+});

@@ -2,7 +2,7 @@
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { PlannedInterface, PlanPart } from '../compiler/plan.ts';
-import { bridgeOptions, ipv6GatewayOptions, option, vethMtu, vnetOptions } from '../compiler/stanzas.ts';
+import { bridgeOptions, enforced, ipv6GatewayOptions, option, vnetOptions } from '../compiler/stanzas.ts';
 import { defaultMtu, skippedZone, switchedVnet } from '../compiler/zone.ts';
 import { type Controller, findById, type Subnet, type Vnet, type Zone } from '../model.ts';
 import { isExitNode, underlayOf } from './controllers.ts';
@@ -114,13 +114,14 @@ function vrfInterfaces(input: EvpnZone): PlannedInterface[] {
     name: `${prefix}_${zone.id}`,
     options: [...options, ...forwarding(subnets)],
   });
-  const veth = (own: string, peer: string, host: number) => [
-    'link-type veth',
-    `address 10.255.255.${host}/30`,
-    ...(hasIpv6 ? [`address fe80::${host}/126`] : []),
-    `veth-peer-name ${peer}_${zone.id}`,
-    ...vethMtu(`${own}_${zone.id}`, mtu + overheadBytes),
-  ];
+  const veth = (own: string, peer: string, host: number) =>
+    enforced(`${own}_${zone.id}`, [
+      'link-type veth',
+      `address 10.255.255.${host}/30`,
+      ...(hasIpv6 ? [`address fe80::${host}/126`] : []),
+      `veth-peer-name ${peer}_${zone.id}`,
+      `mtu ${mtu + overheadBytes}`,
+    ]);
   return [
     device('vrf', 'vrf-table auto', ...unreachable),
     tunnel(input, `vrfvx_${zone.id}`, zone['vrf-vxlan']),

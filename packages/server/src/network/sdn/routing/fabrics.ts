@@ -3,6 +3,7 @@ import { fabricInterfaceFields, redistributeFields } from '@ryokan/api/schema/sd
 import type { Static } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { PeerTraffic, PlannedInterface, PlanPart } from '../compiler/plan.ts';
+import { enforced } from '../compiler/stanzas.ts';
 import { type Fabric, type FabricNode, parseEach } from '../model.ts';
 import { activation } from './controllers.ts';
 import { canonicalIp, familyOf, hostRoute, ipv4, networkOf } from './frr-config.ts';
@@ -52,8 +53,9 @@ function stanzas({ fabric, node, addresses, links }: Membership): PlannedInterfa
     ...cidrs.flatMap((cidr) => (cidr ? [`address ${cidr}`] : [])),
     ...(node.ip ? ['ip-forward on'] : []),
   ];
+  const dummy = `dummy_${fabric.id}`;
   return [
-    { name: `dummy_${fabric.id}`, options: ['link-type dummy', ...options(addresses.map(hostRoute))] },
+    { name: dummy, options: enforced(dummy, ['link-type dummy', ...options(addresses.map(hostRoute))]) },
     ...links.map(({ name, ip = node.ip && hostRoute(node.ip), ip6 }) => ({
       name,
       extendsHost: true,

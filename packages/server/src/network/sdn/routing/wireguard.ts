@@ -5,7 +5,7 @@ import { fabricInterfaceFields, wireguardPeerFields } from '@ryokan/api/schema/s
 import type { Static } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { mergeParts, type PlanPart } from '../compiler/plan.ts';
-import { option } from '../compiler/stanzas.ts';
+import { enforced, option } from '../compiler/stanzas.ts';
 import { type Fabric, type FabricNode, findById, parseEach } from '../model.ts';
 import { addressOf, hostRoute, networkOf } from './frr-config.ts';
 import type { Router } from './router.ts';
@@ -59,7 +59,7 @@ function compileLink(router: Router, fabric: Fabric, node: FabricNode, link: Lin
       .map((cidr) => `up ip route replace ${cidr} dev ${name} metric ${routeMetric}`),
   ];
   return {
-    interfaces: [{ name, options }],
+    interfaces: [{ name, options: enforced(name, options) }],
     files: { [wireguardFilePrefix + name]: `${lines.join('\n')}\n` },
     // WireGuard authenticates its peers, whose addresses may change.
     peerTraffic: [{ protocol: 'udp', port }],
