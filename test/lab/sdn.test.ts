@@ -118,8 +118,11 @@ scenario(
 scenario(
   'carries VXLAN through WireGuard, also during another apply',
   switched,
-  `for n in 1 2; do add_guest 15$n $n secret 40 1370; done
+  `nft 'add table ip tap; add chain ip tap plain { type filter hook prerouting priority 0; }; add rule ip tap plain udp dport 4789 counter'
+  for n in 1 2; do add_guest 15$n $n secret 40 1370; done
   reaches 151 10.40.0.152 1370
+  # Broadcasts are also meant for n3, to which these nodes have no tunnel.
+  nft list table ip tap | grep -q 'packets 0 ' || echo 'frames left unencrypted'
   lossless 151 10.40.0.152 product 1 apply
   reaches 111 10.10.0.112; reaches 141 10.31.0.142 1496`,
 );

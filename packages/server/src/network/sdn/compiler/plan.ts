@@ -81,6 +81,8 @@ export interface PeerTraffic {
   readonly interfaces?: readonly string[];
   /** VXLAN has no authentication, so packets with these VNIs are dropped unless they come from `peers`. */
   readonly vnis?: readonly number[];
+  /** True if packets with these VNIs may leave only through WireGuard. */
+  readonly isEncrypted?: boolean;
 }
 
 /** The reason why a zone or fabric cannot be set up on this node. */

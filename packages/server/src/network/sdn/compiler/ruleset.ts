@@ -53,6 +53,7 @@ export function compileRuleset(input: RulesetInput): string {
   const chains = [
     ['input', 'filter hook input priority 10', inputRules(input.plan, separated)],
     ['forward', 'filter hook forward priority 10', forwardRules(input, separated)],
+    ['output', 'filter hook output priority 10', outputRules(input.plan)],
     ['postrouting', 'nat hook postrouting priority srcnat', natRules(input.plan)],
   ] as const;
   return formatChains(chains);
@@ -88,6 +89,14 @@ const acceptAllowed = `meta mark & ${allowedMark} != 0 ${clearAllowedMark} accep
 
 const tunnelMatch = (port: number | undefined, vnis: readonly number[]) =>
   `udp dport ${port} @th,96,24 ${setOf(vnis)}`;
+
+/** Without a route through the tunnel, the frames of guests would take the default route unencrypted. */
+const outputRules = ({ peerTraffic }: NodePlan): string[] =>
+  peerTraffic.flatMap(({ port, vnis = [], isEncrypted }) =>
+    isEncrypted && vnis.length > 0
+      ? [`${tunnelMatch(port, vnis)} meta oifkind "wireguard" accept`, `${tunnelMatch(port, vnis)} drop`]
+      : [],
+  );
 
 function inputRules(plan: NodePlan, separated: readonly string[]): string[] {
   const tunnels = plan.peerTraffic.flatMap(({ port, peers = [], vnis = [] }) => {

@@ -18,6 +18,7 @@ interface Underlay {
   readonly source: string | undefined;
   /** Undefined if the path is not known before the routing service runs. */
   readonly mtu: number | undefined;
+  readonly isEncrypted?: boolean;
 }
 
 export function compileVxlanZone(input: ZoneInput): PlanPart {
@@ -65,7 +66,15 @@ export function compileVxlanZone(input: ZoneInput): PlanPart {
   });
   return {
     ...mergeParts(parts),
-    peerTraffic: [{ protocol: 'udp', port: zone['vxlan-port'] ?? defaultPort, peers: remotes, vnis }],
+    peerTraffic: [
+      {
+        protocol: 'udp',
+        port: zone['vxlan-port'] ?? defaultPort,
+        peers: remotes,
+        vnis,
+        ...(underlay.isEncrypted ? { isEncrypted: true } : {}),
+      },
+    ],
     problems: underlay.mtu && mtu > limit ? [{ zone: zone.id, text: tooLarge, kind: 'warning' }] : [],
   };
 }
@@ -91,9 +100,11 @@ function fabricUnderlay({ zone, config, facts }: ZoneInput): Underlay | undefine
   const members = config.fabricNodes.filter((member) => member.fabric_id === zone.fabric);
   const source = members.find((member) => member.node_id === facts.node)?.ip;
   if (!source) return undefined;
+  const isEncrypted = findById(config.fabrics, zone.fabric)?.protocol === 'wireguard';
   return {
     remotes: members.flatMap(({ ip }) => (ip && ip !== source ? [ip] : [])),
     source,
-    mtu: findById(config.fabrics, zone.fabric)?.protocol === 'wireguard' ? wireguardMtu : undefined,
+    mtu: isEncrypted ? wireguardMtu : undefined,
+    isEncrypted,
   };
 }

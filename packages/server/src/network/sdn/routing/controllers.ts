@@ -14,6 +14,7 @@ export interface Underlay {
   readonly isLoopback: boolean;
   /** Undefined if the path is not known before FRR runs. */
   readonly mtu: number | undefined;
+  readonly isEncrypted?: boolean;
 }
 
 export function underlayOf(router: Router, controller: Controller): Underlay | undefined {
@@ -57,6 +58,7 @@ function fabricUnderlay({ config, memberships }: Router, controller: Controller)
     peers,
     isLoopback: true,
     mtu: own.protocol === 'wireguard' ? wireguardMtu : undefined,
+    isEncrypted: own.protocol === 'wireguard',
   };
 }
 

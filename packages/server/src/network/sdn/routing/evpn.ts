@@ -66,7 +66,15 @@ export function compileEvpnZone(router: Router, zone: Zone): PlanPart {
         .filter((subnet) => subnet.vnet === vnet.id)
         .map(({ cidr, gateway, snat }) => ({ cidr, gateway, snat: isExit && Boolean(snat) })),
     })),
-    peerTraffic: [{ protocol: 'udp', port: zone['vxlan-port'] ?? 4789, peers, vnis }],
+    peerTraffic: [
+      {
+        protocol: 'udp',
+        port: zone['vxlan-port'] ?? 4789,
+        peers,
+        vnis,
+        ...(underlay.isEncrypted ? { isEncrypted: true } : {}),
+      },
+    ],
   };
 }
 
