@@ -83,12 +83,20 @@ const webSources = [
   'package-lock.json',
 ];
 
+const nativeLibrary = {
+  name: 'library',
+  file: 'libryokan.so',
+  folder: 'packages/native-library',
+  linkFlags: ['-shared', '-fPIC'],
+} as const;
+
 /** C programs in dist/, with their source folders and linker flags. */
 const nativePrograms = [
   // Linked statically, so that it does not have to read any file while the rest of the system hangs.
-  { name: 'guard', folder: 'packages/guard', linkFlags: ['-static'] },
+  { name: 'guard', file: 'ryokan-guard', folder: 'packages/guard', linkFlags: ['-static'] },
   // Linked dynamically, so that security updates of the host's crypt(3) apply.
-  { name: 'helper', folder: 'packages/native-helper', linkFlags: ['-lcrypt'] },
+  { name: 'helper', file: 'ryokan-helper', folder: 'packages/native-helper', linkFlags: ['-lcrypt'] },
+  nativeLibrary,
 ] as const;
 
 /** Native modules and esbuild itself are loaded from node_modules at run time. Everything else is bundled. */
@@ -119,6 +127,12 @@ interface Part {
 
 const adminPart: Part = { name: 'admin', sources: adminSources, make: buildAdmin };
 
+const nativePart = (program: (typeof nativePrograms)[number], packages?: Promise<unknown>): Part => ({
+  name: program.name,
+  sources: [program.folder],
+  make: () => buildNative(program, packages),
+});
+
 /** Brings dist/ up to date. */
 export async function build(request: BuildRequest = {}): Promise<void> {
   await recordVersion();
@@ -128,11 +142,7 @@ export async function build(request: BuildRequest = {}): Promise<void> {
     { name: 'messages', sources: [`${japaneseMessages}.ts`, japaneseMessages], make: buildMessages },
     { name: 'cli', sources: cliSources, make: buildClient },
     { name: 'web', sources: webSources, make: buildWeb },
-    ...nativePrograms.map((program) => ({
-      name: program.name,
-      sources: [program.folder],
-      make: () => buildNative(program, request.packages),
-    })),
+    ...nativePrograms.map((program) => nativePart(program, request.packages)),
   ];
   await Promise.all(parts.map((part) => buildPart(part, { force: request.force })));
   // The manual is stored in dist/web. It is a part of its own, so that editing it does not rebuild the Web UI.
@@ -149,6 +159,10 @@ async function recordVersion(): Promise<void> {
 
 /** Brings only the `ryokan` program up to date. This is quick, prints nothing and needs no C compiler. */
 export const buildAdminOnly = (): Promise<void> => buildPart(adminPart, { quiet: true });
+
+/** Brings only the C library up to date, which the unit tests load. */
+export const buildLibraryOnly = (packages: Promise<unknown>): Promise<void> =>
+  buildPart(nativePart(nativeLibrary, packages), { quiet: true });
 
 async function buildPart(
   { name, sources, make }: Part,
@@ -294,11 +308,11 @@ async function describeFailure(error: unknown): Promise<never> {
 }
 
 async function buildNative(
-  { name, folder, linkFlags }: (typeof nativePrograms)[number],
+  { name, file, folder, linkFlags }: (typeof nativePrograms)[number],
   packages: Promise<unknown> = Promise.resolve(),
 ): Promise<void> {
   await packages;
-  const target = inProject('dist', `ryokan-${name}`);
+  const target = inProject('dist', file);
   const fresh = `${target}.${process.pid}`;
   const sources = filesBelow(inProject(folder)).filter((path) => path.endsWith('.c'));
   try {

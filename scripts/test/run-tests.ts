@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { note, Problem, printLine } from '@ryokan/admin/terminal.ts';
-import { build, bundle } from '../build/build.ts';
+import { build, buildLibraryOnly, bundle } from '../build/build.ts';
 import { ensurePackages, missingPackages } from '../build/debian.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { runInForeground } from '../foreground.ts';
@@ -135,7 +135,7 @@ async function runPlan(
   const jobs = planned.filter((job) => !obstacleTo(job));
   const needsBuild = jobs.some(({ suite }) => suite.needsRoot);
   const packages = preparePackages(needsBuild);
-  await Promise.all([packages, needsBuild && build({ packages })]);
+  await Promise.all([packages, needsBuild ? build({ packages }) : buildLibraryOnly(packages)]);
   const files = jobs.flatMap(({ system, file }) => (system === 'debian13' ? file : []));
   const debian13 = files.length > 0 ? await debian13Launcher(additions, files) : launchOnHost;
   const { results, omitted } = await runJobs(jobs, {

@@ -1,4 +1,4 @@
-/** Writes a backup file through an external compressor. */
+/** Writes a compressed backup file. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,12 @@ import { availableParallelism } from 'node:os';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isNoSpace } from '../host/files.ts';
+import { withPooledBuffer } from '../host/native/buffer-pool.ts';
+import { maxComputeThreads } from '../host/native/compute.ts';
+import { beginWriteBack } from '../host/native/write-back.ts';
+import { compressFrame } from '../host/native/zstd.ts';
 import { ioniceCommand } from '../host/process/ionice.ts';
+import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
 import { storageFull, type TargetSpace } from './space/target-space.ts';
 
 export type Compression = 'zstd' | 'gzip' | 'lzo' | 'none';
@@ -27,11 +32,20 @@ export interface CompressOptions {
   readonly threads: number;
   /** I/O priority from 0 (highest) to 7, or 8 for the idle class. */
   readonly ionice: number;
+  /**
+   * Set if the format accepts the written parts in any order, and detects a missing part. zstd then runs in-process and
+   * makes a frame of each part, so that no single thread has to pass on all the data.
+   */
+  readonly hasIndependentParts?: boolean;
 }
 
-function compressorCommand({ compression, threads }: CompressOptions): string[] {
-  const half = Math.max(1, Math.floor(availableParallelism() / 2));
-  if (compression === 'zstd') return ['zstd', '-1', '--quiet', `--threads=${threads || half}`, '--stdout'];
+const zstdThreads = ({ threads }: CompressOptions): number =>
+  threads || Math.max(1, Math.floor(availableParallelism() / 2));
+
+function compressorCommand(options: CompressOptions): string[] {
+  const { compression } = options;
+  if (compression === 'zstd')
+    return ['zstd', '-1', '--quiet', `--threads=${zstdThreads(options)}`, '--stdout'];
   return compression === 'gzip' ? ['gzip', '--fast', '--stdout'] : ['lzop', '--fast', '--stdout'];
 }
 
@@ -55,11 +69,16 @@ export class CompressedFile {
   /** The bytes that `finish` sends. Only set for an uncompressed stream to a FIFO. */
   private withheld: Buffer | undefined;
   private readonly ended: Promise<unknown> | undefined;
+  private readonly compressors: ConcurrencyLimit;
+  private readonly writes = new ConcurrencyLimit(1, Number.POSITIVE_INFINITY);
 
   private constructor(
     private readonly file: FileHandle,
     private readonly program: ChildProcess | undefined,
+    /** Number of parts that are compressed in-process at a time. 0 if none are. */
+    readonly threads = 0,
   ) {
+    this.compressors = new ConcurrencyLimit(threads, Number.POSITIVE_INFINITY);
     program?.stderr?.on('data', (data) => {
       if (this.stderr.length < 4000) this.stderr += String(data);
     });
@@ -91,7 +110,7 @@ export class CompressedFile {
     try {
       if (!(await probe.stat()).isFIFO()) throw noReader();
       const output = CompressedFile.on(await open(path, constants.O_WRONLY), options);
-      if (!output.program) output.withheld = Buffer.alloc(0);
+      if (options.compression === 'none') output.withheld = Buffer.alloc(0);
       return output;
     } finally {
       await probe.close();
@@ -100,16 +119,26 @@ export class CompressedFile {
 
   private static on(file: FileHandle, options: CompressOptions): CompressedFile {
     if (options.compression === 'none') return new CompressedFile(file, undefined);
+    if (options.compression === 'zstd' && options.hasIndependentParts)
+      return new CompressedFile(file, undefined, Math.min(zstdThreads(options), maxComputeThreads));
     const [program, args] = ioniceCommand(options.ionice, compressorCommand(options));
     return new CompressedFile(file, spawn(program, args, { stdio: ['pipe', file.fd, 'pipe'] }));
   }
 
   /**
    * Writes data. The caller may reuse the buffer once the promise resolves. Rejects with 'no-space' if the
-   * storage is full.
+   * storage is full. Concurrent calls need `hasIndependentParts`.
    */
-  async write(bytes: Buffer): Promise<void> {
-    this.taken += bytes.length;
+  write(bytes: Buffer): Promise<void> {
+    const append = (encoded: Buffer) => this.writes.run(() => this.append(encoded, bytes.length));
+    if (this.threads === 0) return append(bytes);
+    return withPooledBuffer(async (memory) =>
+      append(await this.compressors.run(() => compressFrame(bytes, memory))),
+    );
+  }
+
+  private async append(bytes: Buffer, uncompressedBytes: number): Promise<void> {
+    this.taken += uncompressedBytes;
     if (this.space && this.taken >= this.nextSpaceCheck) await this.assertSpace(this.space);
     if (!this.withheld) return this.send(bytes);
     const all = Buffer.concat([this.withheld, bytes]);
@@ -137,6 +166,8 @@ export class CompressedFile {
         });
         offset += bytesWritten;
       }
+      // Otherwise the disk would be idle until `finish`.
+      if (this.threads > 0) await beginWriteBack(this.file);
       return;
     }
     await new Promise<void>((resolve, reject) => {

@@ -70,7 +70,7 @@ export const defaultOptions = {
   bwlimit: 0,
 } as const;
 
-/** Enough workers to keep two CPUs busy. */
+/** Each worker keeps 1 MiB of reads in flight. More would delay the guest's own requests. */
 const defaultWorkers = 6;
 /** Each worker uses about 10 MB of memory. */
 const maxWorkers = 16;

@@ -18,7 +18,7 @@ import { stagingPath } from '../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
-import { CompressedFile, compressionSuffixes } from './compress.ts';
+import { CompressedFile, type CompressOptions, compressionSuffixes } from './compress.ts';
 import type { BackupSettings } from './options.ts';
 import { markedBackups } from './retention/prune.ts';
 import { storageFull, TargetSpace } from './space/target-space.ts';
@@ -55,7 +55,7 @@ export async function writeArchive(
   task.undo(stagedFileUndo, { path: staged, ...(settings.dumpdir === undefined ? {} : { isUserFolder: 1 }) });
   task.log(msg('backup.archiveStarts')`creating vzdump archive '${path}'`);
   const space = new TargetSpace(services, settings.dumpdir ?? settings.storage, dirname(path));
-  const output = await space.guard(0, () => CompressedFile.create(staged, settings, space));
+  const output = await space.guard(0, () => CompressedFile.create(staged, compressOptions(request), space));
   const size = await fillArchive(services, request, output, task);
   task.log(msg('backup.archiveSize')`archive file size: ${readableSize(size)}`);
   return destinationOf(services.storage, settings).adopt(
@@ -75,8 +75,13 @@ export async function sendArchive(
   task: TaskContext,
 ): Promise<void> {
   task.log(msg('backup.sendsToStdout')`sending archive to stdout`);
-  await fillArchive(services, request, await CompressedFile.toPipe(pipe, request.settings), task);
+  await fillArchive(services, request, await CompressedFile.toPipe(pipe, compressOptions(request)), task);
 }
+
+const compressOptions = ({ guest, settings }: WriteRequest): CompressOptions => ({
+  ...settings,
+  hasIndependentParts: backupStrategies[guest.driver.type].writer.archiveExtension === 'vma',
+});
 
 /** Fills and closes `output`, and returns its size. */
 async function fillArchive(

@@ -9,6 +9,7 @@ import { availableParallelism } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
+import { threadPoolSize } from '../host/native/compute.ts';
 import { mallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { launch } from '../host/process/launch.ts';
 import { guarded } from '../host/unexpected-errors.ts';
@@ -169,7 +170,7 @@ export class WorkerPool {
     const [program, ...args] = this.options.command as [string, ...string[]];
     this.starting++;
     // Enlarge the libuv thread pool, so that file operations do not queue behind backup compression.
-    const env = { ...process.env, ...mallocTrimEnv, UV_THREADPOOL_SIZE: '16' };
+    const env = { ...process.env, ...mallocTrimEnv, UV_THREADPOOL_SIZE: String(threadPoolSize) };
     const { child } = launch(program, args, { env, stdout: 'inherit', stderr: 'inherit' });
     child.on('error', (error) => {
       this.starting--;

@@ -2,14 +2,15 @@
 
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { chunkSize } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../compress.ts';
-import { archiveDisk } from './archive-disk.ts';
-import { archiveInterleaved } from './archive-interleaved.ts';
 import { deviceOf } from './disk-map.ts';
-import type { VmaFile } from './vma/layout.ts';
+import { forEachDisk } from './each-disk.ts';
+import { chunksIn, readChunks } from './read-chunks.ts';
+import { clusterSize, type VmaFile } from './vma/layout.ts';
 import { VmaWriter } from './vma/writer.ts';
 
 export async function archiveVm(
@@ -20,7 +21,7 @@ export async function archiveVm(
   pace: ReadLimits,
   task: TaskContext,
 ): Promise<void> {
-  const { disks, open, orders } = vm;
+  const { disks, open } = vm;
   const devices: { name: string; size: number }[] = [];
   for (const disk of disks)
     await open(disk, async ({ size }) => void devices.push({ name: deviceOf(disk.key), size }));
@@ -31,17 +32,21 @@ export async function archiveVm(
   const total = devices.reduce((sum, { size }) => sum + size, 0);
   const begin = performance.now();
   let [done, zeros] = [0, 0];
-  const onBytes = (bytes: number) => {
-    done += bytes;
-    task.progress(done / total, `VM ${vmid}`);
-  };
-  const options = { ...pace, signal: task.signal, onBytes };
-  if (orders?.size) zeros = await archiveInterleaved(vm, writer, options);
-  else
-    for (const [device, disk] of disks.entries())
-      await open(disk, async (client) => {
-        zeros += await archiveDisk(client, writer, device, options);
+  const depth = pace.workers + output.threads;
+  await forEachDisk(vm, { ...pace, depth, signal: task.signal }, (disk, device, share) =>
+    open(disk, async (client) => {
+      const withData = await chunksIn(client, client.size);
+      const isWanted = (chunk: number) => withData[chunk] === 1;
+      await readChunks(client, isWanted, share, async ({ number, length, data }) => {
+        const cluster = (number * chunkSize) / clusterSize;
+        if (data) await writer.data(device, cluster, data);
+        else await writer.zeros(device, cluster, Math.ceil(length / clusterSize));
+        if (!data) zeros += length;
+        done += length;
+        task.progress(done / total, `VM ${vmid}`);
       });
+    }),
+  );
   await writer.finish();
   const seconds = Math.max(0.001, (performance.now() - begin) / 1000);
   const speed = `${readableSize(Math.round(total / seconds))}/s`;

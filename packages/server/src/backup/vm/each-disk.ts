@@ -2,9 +2,9 @@
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
-import type { ReadLimits } from '../../util/rate-limit.ts';
+import type { ReadChunksOptions } from './read-chunks.ts';
 
-type Pace = ReadLimits & { readonly signal: AbortSignal };
+type Pace = ReadChunksOptions & { readonly depth: number };
 
 /** Reads the disks in sequence, or all at once if one is not fleeced, because its writes cannot wait for its turn. */
 export async function forEachDisk(
@@ -19,11 +19,13 @@ export async function forEachDisk(
     failed.signal,
     ...[...(orders?.values() ?? [])].map((order) => order.signal),
   ]);
-  const share = { ...pace, signal, workers: Math.ceil(pace.workers / concurrency) };
-  await mapConcurrent(disks.length, concurrency, (number) =>
-    work(disks[number] as GuestDisk, number, share).catch((error: unknown) => {
+  const [workers, depth] = [Math.ceil(pace.workers / concurrency), Math.ceil(pace.depth / concurrency)];
+  await mapConcurrent(disks.length, concurrency, (number) => {
+    const disk = disks[number] as GuestDisk;
+    const share = { ...pace, signal, workers, depth, order: orders?.get(disk.key) };
+    return work(disk, number, share).catch((error: unknown) => {
       failed.abort(error);
       throw failed.signal.reason;
-    }),
-  );
+    });
+  });
 }

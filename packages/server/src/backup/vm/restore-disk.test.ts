@@ -7,7 +7,7 @@ import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
-import { withNewImage } from '../../storage/images/image-server.ts';
+import { withNewImage } from '../../storage/images/image-writer.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { RestoredDisk } from './restore-disk.ts';
 import { storeDisk } from './store-disk.ts';

@@ -20,7 +20,7 @@ import {
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
-import { type NewImage, withNewImage } from '../../storage/images/image-server.ts';
+import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
@@ -165,7 +165,7 @@ export async function fillDisks(
   task: TaskContext,
 ): Promise<Target[]> {
   const targets = await makeDisks(services, vmid, source, disks, options, task);
-  await withTargets(services, targets, task, async (clients) => {
+  await withTargets(services, targets, source, task, async (clients) => {
     const total = targets.reduce((sum, { size }) => sum + size, 0);
     let done = 0;
     await source.fill(clients, async (length, isData) => {
@@ -236,6 +236,7 @@ async function makeDisk(
 async function withTargets(
   services: GuestServices,
   targets: readonly Target[],
+  { writesChunks }: VmSource,
   task: TaskContext,
   work: (disks: ReadonlyMap<string, RestoredDisk>) => Promise<void>,
 ): Promise<void> {
@@ -248,7 +249,13 @@ async function withTargets(
     const next = (client: NewImage) =>
       open(index + 1, new Map([...disks, [device, new RestoredDisk(client, zeroed)]]));
     const undo = task.undo.bind(task);
-    const options = { name: volid, run: services.paths.run, signal: task.signal, undo };
+    const options = {
+      name: volid,
+      run: services.paths.run,
+      signal: task.signal,
+      undo,
+      bypassesCache: writesChunks,
+    };
     await withNewImage(image, zeroed, options, next);
   };
   await open(0, new Map());

@@ -7,9 +7,7 @@ import { expect, test } from 'vitest';
 import { run } from '../../host/process/exec.ts';
 import { chunkSize, sha256 } from '../../storage/datastore/index-file.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { archiveDisk } from './archive-disk.ts';
 import { storeDisk } from './store-disk.ts';
-import { VmaWriter } from './vma/writer.ts';
 
 const size = 3.5 * chunkSize;
 const filled = (...values: readonly number[]) =>
@@ -28,23 +26,18 @@ const signal = new AbortController().signal;
 const limit = new RateLimit(undefined);
 
 test.each([1, 3])('limits concurrent reads to %i with that many workers', async (workers) => {
-  let [bytesInFlight, peakBytes] = [0, 0];
+  let [reads, peakReads] = [0, 0];
   const disk = {
     size,
     extents: extentsOf(0, 1, 2, 3),
-    async read(_offset: number, target: Buffer) {
-      bytesInFlight += target.length;
-      peakBytes = Math.max(peakBytes, bytesInFlight);
-      await sleep(1);
-      bytesInFlight -= target.length;
+    async read() {
+      peakReads = Math.max(peakReads, ++reads);
+      await sleep(50);
+      reads--;
     },
   };
-  await storeDisk(disk, sink, { limit, workers, signal, onBytes() {} });
-  expect(peakBytes).toBe(workers * 1024 ** 2);
-  const output = await VmaWriter.begin({ files: [], devices: [{ name: 'a', size }] }, 0, async () => {});
-  peakBytes = 0;
-  await archiveDisk(disk, output, 0, { limit, workers, signal, onBytes() {} });
-  expect(peakBytes).toBe(workers * 1024 ** 2);
+  await storeDisk(disk, sink, { limit, workers, depth: 8, signal, onBytes() {} });
+  expect(peakReads).toBe(workers);
 });
 
 test('stores the point-in-time content and rereads only the chunks that the guest has written since', async () => {
@@ -67,7 +60,7 @@ test('stores the point-in-time content and rereads only the chunks that the gues
     const later = async () => ({ extents: extentsOf(1, 2), close: () => (isOpen = false) });
     const options = { limit, workers: 6, signal, onBytes() {} };
     const { index } = await storeDisk(disk, sink, { ...options, direct: { path, later } });
-    expect(rereadChunks).toEqual([1, 1.25, 1.5, 1.75]);
+    expect(rereadChunks).toEqual([1]);
     expect(isOpen).toBe(false);
     for (let chunk = 0; chunk < index.count; chunk++) {
       const begin = index.offsetOf(chunk);

@@ -1,23 +1,17 @@
 /** Stores a disk in a datastore. It reads only chunks that may have changed and writes only new chunks. */
 import { open } from 'node:fs/promises';
 import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
-import type { ChunkOrder } from '../../guests/qemu/point-in-time/overwrite-buffer.ts';
 import { dropPageCache } from '../../host/native/page-cache.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
-import { chunkSize, FixedIndex } from '../../storage/datastore/index-file.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
-import { mapConcurrent } from '../../util/map-concurrent.ts';
-import type { ReadLimits } from '../../util/rate-limit.ts';
-import { readSize } from './archive-disk.ts';
+import { FixedIndex } from '../../storage/datastore/index-file.ts';
+import type { NbdClient } from '../../storage/nbd/client.ts';
+import { type Chunk, chunksIn, type ReadChunksOptions, readChunks } from './read-chunks.ts';
 
-export interface StoreDiskOptions extends ReadLimits {
+export interface StoreDiskOptions extends ReadChunksOptions {
   /** The disk's chunk index from the last backup, and the ranges that have changed since then. */
   readonly base?: { readonly index: FixedIndex; readonly changes: Pick<NbdClient, 'extents'> };
+  /** Cannot be combined with `order`, because some chunks are read twice. */
   readonly direct?: DirectImage;
-  /** Cannot be combined with `direct`, which reads some chunks twice. */
-  readonly order?: ChunkOrder | undefined;
-  readonly signal: AbortSignal;
   /** Called with the number of bytes just processed. */
   readonly onBytes: (bytes: number) => void;
 }
@@ -32,7 +26,7 @@ export interface StoredDisk {
 export async function storeDisk(
   disk: Pick<NbdClient, 'size' | 'extents' | 'read'>,
   sink: ChunkSink,
-  { base, direct, order, limit, workers, signal, onBytes }: StoreDiskOptions,
+  { base, direct, onBytes, ...options }: StoreDiskOptions,
 ): Promise<StoredDisk> {
   const { size } = disk;
   const last = base?.index.size === size ? base : undefined;
@@ -40,53 +34,27 @@ export async function storeDisk(
   const withData = await chunksIn(disk, size);
   const changed = last ? await chunksIn(last.changes, size) : undefined;
   let [read, written] = [0, 0];
-  const store = async (chunk: number, source: Pick<NbdClient, 'read'>) => {
-    const length = index.lengthOf(chunk);
-    await limit.throttle(length, signal);
-    const added = await withPooledBuffer(async (memory) => {
-      const part = memory.subarray(0, length);
-      await source.read(chunk * chunkSize, part);
-      order?.release(chunk);
-      return addChunk(sink, part);
-    });
-    index.set(chunk, added.digest);
+  const store = async ({ number, length, data }: Chunk) => {
+    const added = await (data ? addChunk(sink, data) : addZeros(sink, length));
+    index.set(number, added.digest);
     written += added.stored;
-  };
-  /**
-   * Reads a chunk in sequential pieces of `readSize`. Otherwise the NBD client would request all pieces of
-   * the chunk at once.
-   */
-  const inPieces: Pick<NbdClient, 'read'> = {
-    async read(offset, target) {
-      for (let done = 0; done < target.length; done += readSize)
-        await disk.read(offset + done, target.subarray(done, done + readSize));
-    },
   };
   const isRead = (chunk: number) => withData[chunk] === 1 && changed?.[chunk] !== 0;
   const pass = (source: Pick<NbdClient, 'read'>) =>
-    mapConcurrent(index.count, workers, async (position) => {
-      signal.throwIfAborted();
-      const chunk = order?.next() ?? position;
-      if (!isRead(chunk)) order?.release(chunk);
-      if (isRead(chunk)) {
-        await store(chunk, source);
-        read += index.lengthOf(chunk);
-      } else if (changed?.[chunk] !== 0) {
-        const added = await addZeros(sink, index.lengthOf(chunk));
-        index.set(chunk, added.digest);
-        written += added.stored;
-      }
-      onBytes(index.lengthOf(chunk));
+    readChunks({ size, read: (...args) => source.read(...args) }, isRead, options, async (chunk) => {
+      if (changed?.[chunk.number] !== 0) await store(chunk);
+      if (chunk.data) read += chunk.length;
+      onBytes(chunk.length);
     });
-  if (!direct) await pass(inPieces);
+  if (!direct) await pass(disk);
   else {
     await withFile(direct.path, pass);
     const later = await direct.later();
     try {
       const rewritten = await chunksIn(later, size);
-      await mapConcurrent(index.count, workers, async (chunk) => {
-        signal.throwIfAborted();
-        if (rewritten[chunk] && isRead(chunk)) await store(chunk, inPieces);
+      const isStale = (chunk: number) => rewritten[chunk] === 1 && isRead(chunk);
+      await readChunks(disk, isStale, options, async (chunk) => {
+        if (chunk.data) await store(chunk);
       });
     } finally {
       later.close();
@@ -113,17 +81,4 @@ async function withFile(
   } finally {
     await file.close();
   }
-}
-
-/** Returns one byte per chunk, which is 1 if the chunk overlaps a non-zero extent. */
-export async function chunksIn(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint8Array> {
-  const chunks = new Uint8Array(Math.ceil(size / chunkSize));
-  for (let offset = 0; offset < size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
-      const end = Math.min(size, offset + length);
-      if (!zero) chunks.fill(1, Math.floor(offset / chunkSize), Math.ceil(end / chunkSize));
-      offset = end;
-    }
-  }
-  return chunks;
 }

@@ -2,6 +2,7 @@
 
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { chunksInFlight } from '../../host/native/sha256.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -48,9 +49,10 @@ export async function storeVm(
   const { vmid } = backup;
   for (const { name, data } of files)
     await backup.addBlob(name === 'qemu-server.fw' ? 'fw.conf' : name, data);
-  const { disks, open, orders } = content;
+  const { disks, open } = content;
   let done = 0;
-  await forEachDisk(content, { ...pace, signal: task.signal }, async (disk, _number, share) => {
+  const depth = await chunksInFlight();
+  await forEachDisk(content, { ...pace, depth, signal: task.signal }, async (disk, _number, share) => {
     await open(disk, async (client, changes, direct) => {
       const index = last.get(disk.key)?.index;
       const base = changes && index ? { index, changes } : undefined;
@@ -63,7 +65,6 @@ export async function storeVm(
         ...(base ? { base } : {}),
         ...(direct ? { direct } : {}),
         ...share,
-        order: orders?.get(disk.key),
         onBytes,
       });
       await target.finish(stored.index);

@@ -10,7 +10,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../host/every.ts';
 import { errorCode } from '../../host/files.ts';
-import { withNewImage } from '../../storage/images/image-server.ts';
+import { withNewImage } from '../../storage/images/image-writer.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';

@@ -1,8 +1,9 @@
 /** Provides a common interface for reading VM backups from VMA archives and from datastores. */
 
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { chunksInFlight } from '../../host/native/sha256.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../restore/decompress.ts';
 import { type BackupSource, noConfig } from '../restore/source.ts';
@@ -28,6 +29,8 @@ export interface VmSource {
   readonly firewall: string | undefined;
   /** Size of each disk in bytes, keyed by device name such as `drive-scsi0`. */
   readonly sizes: ReadonlyMap<string, number>;
+  /** True if `fill` makes large, concurrent writes from pooled buffers. */
+  readonly writesChunks?: boolean;
   /**
    * Reads the disks that have an entry in `targets`. `onBytes` is called before each range is passed to its
    * target.
@@ -89,8 +92,6 @@ function withArchive<T>(
   });
 }
 
-/** Number of chunks that are read, decompressed and written concurrently. */
-const maxConcurrentChunks = 6;
 /** Granularity of zero detection within a chunk. All-zero parts take up no space in the new image. */
 const partSize = 64 * 1024;
 const zeroPart = Buffer.alloc(partSize);
@@ -102,6 +103,7 @@ async function storedSource(backup: StoredBackup, signal: AbortSignal): Promise<
     config: config.toString('utf8'),
     firewall: (await backup.blob('fw.conf'))?.toString('utf8'),
     sizes: disksIn(backup),
+    writesChunks: true,
     async fill(targets, onBytes) {
       for (const [name, target] of targets) {
         const index = await indexIn(backup, name);
@@ -119,7 +121,7 @@ async function fillDisk(
   onBytes: (length: number, isData: boolean) => Promise<void>,
 ): Promise<void> {
   const zeros = index.zeroDigests(backup);
-  await mapConcurrent(index.count, maxConcurrentChunks, async (chunk) => {
+  await mapConcurrent(index.count, await chunksInFlight(), async (chunk) => {
     signal.throwIfAborted();
     const [offset, length] = [index.offsetOf(chunk), index.lengthOf(chunk)];
     const digest = index.digest(chunk).toString('hex');
@@ -139,8 +141,8 @@ async function fillDisk(
  */
 async function writeParts(target: DiskTarget, offset: number, data: Buffer): Promise<void> {
   const isZero = (place: number) => {
-    const part = data.subarray(place, place + partSize);
-    return part.equals(zeroPart.subarray(0, part.length));
+    const end = Math.min(data.length, place + partSize);
+    return data[place] === 0 && data.compare(zeroPart, 0, end - place, place, end) === 0;
   };
   for (let begin = 0; begin < data.length; ) {
     const zero = isZero(begin);

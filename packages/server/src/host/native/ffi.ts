@@ -1,4 +1,5 @@
 /** Calls functions in system libraries through koffi, on the libuv thread pool. */
+import { installedPath } from '../install-layout.ts';
 
 type Library = ReturnType<typeof import('koffi')['load']>;
 
@@ -9,6 +10,17 @@ export function nativeLibrary<T>(file: string, use: (library: Library) => T): ()
     loaded ??= import('koffi').then(({ load }) => use(load(file)));
     return loaded;
   };
+}
+
+/** Like `nativeLibrary`, for the functions in packages/native-library. */
+export const ownLibrary = <T>(use: (library: Library) => T): (() => Promise<T>) =>
+  nativeLibrary(installedPath('libryokan.so'), use);
+
+let koffi: typeof import('koffi') | undefined;
+
+export async function addressOf(buffer: Buffer): Promise<bigint> {
+  koffi ??= await import('koffi');
+  return koffi.address(buffer);
 }
 
 export interface NativeFunction {

@@ -68,15 +68,27 @@ export async function* pausableInput<T>(
   mustWait: MustWait,
   signal: AbortSignal,
 ): AsyncGenerator<T> {
-  let nextCheckAt = 0;
+  const waitForSpace = spaceWaiter(mustWait, signal);
   for await (const part of input) {
-    if (performance.now() >= nextCheckAt) {
-      await waitUntil(async () => !(await mustWait().catch(() => false)), {
-        intervalMs: pollIntervalMs,
-        signal,
-      });
-      nextCheckAt = performance.now() + pollIntervalMs;
-    }
+    await waitForSpace();
     yield part;
   }
+}
+
+/** Returns a function to await before each write. It waits while `mustWait` returns true. Calls may be concurrent. */
+export function spaceWaiter(mustWait: MustWait, signal: AbortSignal): () => Promise<void> {
+  let nextCheckAt = 0;
+  let checking = Promise.resolve();
+  const check = async () => {
+    nextCheckAt = Number.POSITIVE_INFINITY;
+    await waitUntil(async () => !(await mustWait().catch(() => false)), {
+      intervalMs: pollIntervalMs,
+      signal,
+    });
+    nextCheckAt = performance.now() + pollIntervalMs;
+  };
+  return () => {
+    if (performance.now() >= nextCheckAt) checking = check();
+    return checking;
+  };
 }

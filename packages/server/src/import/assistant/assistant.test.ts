@@ -6,6 +6,7 @@ import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
 import * as network from '../../network/bridge.ts';
 import * as placement from '../../placement/start-checks.ts';
 import * as images from '../../storage/images/image-server.ts';
+import * as imageWriter from '../../storage/images/image-writer.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import { brokenLink, ImportWorld, root } from './assistant.fixture.ts';
 import { describePlan, planImport } from './plan.ts';
@@ -32,7 +33,7 @@ beforeEach(() => {
     partial<Awaited<ReturnType<typeof network.bridges>>[number]>({ name: 'vmbr0' }),
   ]);
   vi.spyOn(images, 'withImage').mockImplementation((_image, { name }, work) => work(openImage(name)));
-  vi.spyOn(images, 'withNewImage').mockImplementation((_image, _isZeroed, { name }, fill) =>
+  vi.spyOn(imageWriter, 'withNewImage').mockImplementation((_image, _isZeroed, { name }, fill) =>
     fill(openImage(name)),
   );
   world = new ImportWorld(volumes);

@@ -2,12 +2,13 @@
  * Encodes and decodes datastore blobs. A blob holds a chunk, config or manifest, prefixed with a magic number
  * and a CRC-32. The format is defined in pbs-datastore/src/data_blob.rs of Proxmox Backup Server.
  */
-import { createDecipheriv, randomBytes, webcrypto } from 'node:crypto';
-import { crc32 } from 'node:zlib';
+import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { decrypt, encrypt, tagSize } from '../../host/native/aes-gcm.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { crc32OnThread } from '../../host/native/crc32.ts';
 import { compress, decompress } from '../../host/native/zstd.ts';
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
@@ -24,7 +25,6 @@ const kinds = Object.keys(magics) as Kind[];
 const headerSize = 12;
 export const minBlobBytes = headerSize;
 const ivSize = 16;
-const tagSize = 16;
 
 /**
  * Encodes data as a blob. The data is compressed unless that would make it larger, then encrypted if a key is
@@ -42,34 +42,21 @@ export async function blobParts(data: Buffer, memory: Buffer, key?: DataKey): Pr
   const isCompressed = packed !== undefined;
   const content = packed ?? data;
   if (!key) return blobOf(isCompressed ? 'packed' : 'plain', content);
-  const iv = randomBytes(ivSize);
-  // Web Crypto encrypts off the main thread and returns the ciphertext followed by the tag.
-  const sealed = Buffer.from(
-    await webcrypto.subtle.encrypt({ name: 'AES-GCM', iv }, await importKey(key), content),
-  );
-  const end = sealed.length - tagSize;
-  return blobOf(
-    isCompressed ? 'packedAndSealed' : 'sealed',
-    sealed.subarray(0, end),
-    iv,
-    sealed.subarray(end),
-  );
+  const [iv, tag] = [randomBytes(ivSize), Buffer.alloc(tagSize)];
+  const sealed = packed ?? bufferOf(data.length, memory);
+  await encrypt(content, sealed, { key: key.bytes, iv, tag });
+  return blobOf(isCompressed ? 'packedAndSealed' : 'sealed', sealed, iv, tag);
 }
 
-function blobOf(kind: Kind, content: Buffer, ...extra: readonly Buffer[]): readonly Buffer[] {
+async function blobOf(kind: Kind, content: Buffer, ...extra: readonly Buffer[]): Promise<readonly Buffer[]> {
   const checksum = Buffer.alloc(4);
-  checksum.writeUInt32LE(crc32(content));
+  checksum.writeUInt32LE(await crc32OnThread(content));
   return [Buffer.concat([magics[kind], checksum, ...extra]), content];
 }
 
-const imported = new WeakMap<DataKey, Promise<webcrypto.CryptoKey>>();
-
-function importKey(key: DataKey): Promise<webcrypto.CryptoKey> {
-  const known =
-    imported.get(key) ?? webcrypto.subtle.importKey('raw', key.bytes, 'AES-GCM', false, ['encrypt']);
-  imported.set(key, known);
-  return known;
-}
+/** Returns a buffer of exactly `length` bytes, in `memory` if it fits. */
+const bufferOf = (length: number, memory: Buffer | undefined): Buffer =>
+  memory && memory.length >= length ? memory.subarray(0, length) : Buffer.allocUnsafe(length);
 
 const kindOf = (blob: Buffer): Kind | undefined =>
   kinds.find((kind) => magics[kind].equals(blob.subarray(0, 8)));
@@ -86,33 +73,41 @@ export async function decodeBlob(blob: Buffer, key?: DataKey, memory?: Buffer): 
   if (kind === undefined || blob.length < headerSize) throw corruptBlobError();
   const sealed = isEncryptedBlob(blob);
   const begin = sealed ? headerSize + ivSize + tagSize : headerSize;
-  if (blob.length < begin || crc32(blob.subarray(begin)) !== blob.readUInt32LE(8)) throw corruptBlobError();
-  const content = sealed ? decryptBlob(blob, key) : blob.subarray(begin);
-  if (kind === 'plain' || kind === 'sealed') return memory ? copyInto(content, memory) : content;
-  // The checksum matched, so a failure here (out of memory, for example) does not prove that the stored blob is corrupt.
-  return decompress(content, memory).catch((cause: unknown) =>
-    Promise.reject(new RyokanError('failed', damagedText, { cause })),
-  );
+  const content = blob.subarray(begin);
+  if (blob.length < begin || (await crc32OnThread(content)) !== blob.readUInt32LE(8))
+    throw corruptBlobError();
+  if (kind === 'plain') return memory ? copyInto(content, memory) : content;
+  if (kind === 'sealed') return decryptBlob(blob, key, memory);
+  if (kind === 'packed') return unpack(content, memory);
+  return withPooledBuffer(async (scratch) => unpack(await decryptBlob(blob, key, scratch), memory));
 }
 
-const copyInto = (content: Buffer, memory: Buffer): Buffer =>
-  memory.length < content.length ? Buffer.from(content) : memory.subarray(0, content.copy(memory));
+/** The checksum has matched, so a failure here (out of memory, for example) does not prove that the blob is corrupt. */
+const unpack = (content: Buffer, memory: Buffer | undefined): Promise<Buffer> =>
+  decompress(content, memory).catch((cause: unknown) =>
+    Promise.reject(new RyokanError('failed', damagedText, { cause })),
+  );
 
-function decryptBlob(blob: Buffer, key: DataKey | undefined): Buffer {
+function copyInto(content: Buffer, memory: Buffer): Buffer {
+  const target = bufferOf(content.length, memory);
+  content.copy(target);
+  return target;
+}
+
+async function decryptBlob(
+  blob: Buffer,
+  key: DataKey | undefined,
+  memory: Buffer | undefined,
+): Promise<Buffer> {
   if (!key) throw missingKeyError();
   const [iv, tag, content] = [
     blob.subarray(headerSize, headerSize + ivSize),
     blob.subarray(headerSize + ivSize, headerSize + ivSize + tagSize),
     blob.subarray(headerSize + ivSize + tagSize),
   ];
-  const cipher = createDecipheriv('aes-256-gcm', key.bytes, iv).setAuthTag(tag);
-  const data = cipher.update(content);
-  try {
-    cipher.final();
-  } catch (cause) {
-    // The CRC was valid, so the key must be wrong.
-    throw missingKeyError(cause);
-  }
+  const data = bufferOf(content.length, memory);
+  // The CRC was valid, so the key must be wrong.
+  if (!(await decrypt(content, data, { key: key.bytes, iv, tag }))) throw missingKeyError();
   return data;
 }
 

@@ -1,6 +1,6 @@
 /** Copies a backup between datastores. Only chunks that the target lacks are read and transferred. */
 
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { addChunk, type NewBackup, type NewIndex, type StoredBackup } from './datastore.ts';
 import { DynamicIndex, FixedIndex } from './index-file.ts';

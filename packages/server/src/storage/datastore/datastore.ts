@@ -135,7 +135,7 @@ export interface StoredBackup {
   /** Returns an index file after checking its checksum against the manifest. */
   index(filename: string): Promise<Buffer>;
   /**
-   * Returns the content of a chunk, using `memory` if it is large enough (see util/buffer-pool.ts). Rejects
+   * Returns the content of a chunk, using `memory` if it is large enough (see host/native/buffer-pool.ts). Rejects
    * if the chunk is missing or corrupt, and with 'unsupported' if its encryption key is not available.
    */
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;

@@ -3,7 +3,7 @@
  * stay the same. The chunk boundaries are specific to Ryokan, but readers accept any boundaries.
  */
 import { createHash } from 'node:crypto';
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { addZeros, type ChunkSink, digestOf, type StoredBackup } from './datastore.ts';
 import { DynamicIndex, type StreamChunk } from './index-file.ts';
 import { maxBytesInFlight, maxChunksInFlight, type StoredStream } from './stored-stream.ts';

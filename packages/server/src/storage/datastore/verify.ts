@@ -1,13 +1,12 @@
 /** Reads all of a deduplicated backup. Corrupt chunks are quarantined, so that the next backup stores them again. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { chunksInFlight } from '../../host/native/sha256.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { unlessDamaged } from './damage.ts';
 import type { StoredBackup } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
-
-const verifyConcurrency = 4;
 
 export interface VerifyOptions {
   /** UPID of the verification task, recorded with the result. */
@@ -111,7 +110,7 @@ async function findDamagedChunks(
   const digests = [...new Set([...digestsIn(index)].map((digest) => digest.toString('hex')))];
   const damaged: string[] = [];
   let done = 0;
-  await mapConcurrent(digests.length, verifyConcurrency, async (number) => {
+  await mapConcurrent(digests.length, await chunksInFlight(), async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
     const isIntact = () => isChunkIntact(backup, digest);

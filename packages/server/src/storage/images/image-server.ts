@@ -2,12 +2,11 @@
  * Exposes images on the node's storages as raw disks over NBD, which gives uniform access to every format and
  * protocol that QEMU supports.
  */
-import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
-import { beginWriteBack, withWriteBack } from '../../host/native/write-back.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { ioniceCommand } from '../../host/process/ionice.ts';
 import type { ImageSource } from '../driver.ts';
@@ -46,7 +45,7 @@ export async function withImage<T>(
   await mkdir(folder, { mode: 0o700 });
   const socket = join(folder, 'nbd');
   const done = new AbortController();
-  const access = options.writable ? ['--discard=unmap', '--cache=writeback'] : ['--read-only'];
+  const access = options.writable ? ['--discard=unmap', '--cache=writeback'] : ['--read-only', '--shared=0'];
   const view = await snapshotViewOptions(image, folder);
   const opened = `${view ?? imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
   // `--load-snapshot` implies read-only access.
@@ -72,7 +71,7 @@ export async function withImage<T>(
   );
   try {
     await waitForNbdServer(socket, ended, options.signal);
-    const disk = await NbdClient.connect(socket);
+    const disk = await NbdClient.connect(socket, '', { readsOnThreads: !options.writable });
     try {
       const result = await work(disk);
       if (options.writable) await disk.flush();
@@ -83,7 +82,7 @@ export async function withImage<T>(
   } catch (error) {
     if (options.signal.aborted || error instanceof RyokanError) throw error;
     done.abort();
-    throw failure(options.name, error, await ended);
+    throw imageFailure(options.name, error, await ended);
   } finally {
     done.abort();
     await ended;
@@ -91,65 +90,8 @@ export async function withImage<T>(
   }
 }
 
-/** Interface for writing the content of a new image. */
-export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes' | 'flush'>;
-
-/**
- * Opens a newly created image for writing. `isZeroed` indicates that it reads as zeros. A zeroed raw file is
- * written directly, without qemu-nbd.
- */
-export async function withNewImage<T>(
-  image: ImageSource,
-  isZeroed: boolean,
-  options: ServeOptions,
-  fill: (disk: NewImage) => Promise<T>,
-): Promise<T> {
-  // Calls are nested for a guest with several disks, and the innermost one would report the error as its own.
-  const nameIfFull = (error: unknown): never => {
-    const named = failure(options.name, error, undefined);
-    throw named.code === 'no-space' ? named : error;
-  };
-  const work = (disk: NewImage) =>
-    fill({
-      write: (...args) => disk.write(...args).catch(nameIfFull),
-      writeZeroes: (...args) => disk.writeZeroes(...args).catch(nameIfFull),
-      flush: () => disk.flush().catch(nameIfFull),
-    });
-  const { source, format } = image;
-  if (!isZeroed || format !== 'raw' || source.driver !== 'file')
-    return withImage(image, { ...options, writable: true }, async (disk) => {
-      if (source.driver !== 'file' && source.driver !== 'host_device') return work(disk);
-      const target = await open(String(source.filename), 'r');
-      return withWriteBack(target, () => work(disk)).finally(() => target.close());
-    });
-  const file = await open(String(source.filename), 'r+');
-  try {
-    const result = await work({
-      async write(offset, data) {
-        await writeAll(file, offset, data);
-        // Start writeback now, so that disk I/O overlaps with decompressing the next data. Otherwise all the
-        // I/O would be left for the final sync.
-        await beginWriteBack(file, offset, data.length);
-      },
-      async writeZeroes() {},
-      flush: () => file.datasync(),
-    });
-    await file.datasync();
-    return result;
-  } catch (error) {
-    if (options.signal.aborted || error instanceof RyokanError) throw error;
-    throw failure(options.name, error, undefined);
-  } finally {
-    await file.close();
-  }
-}
-
-async function writeAll(file: FileHandle, offset: number, data: Buffer): Promise<void> {
-  for (let done = 0; done < data.length; )
-    done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
-}
-
-function failure(name: string, error: unknown, end: unknown): RyokanError {
+/** Describes an I/O error on an image. `end` is the error with which qemu-nbd has exited, if any. */
+export function imageFailure(name: string, error: unknown, end?: unknown): RyokanError {
   const stderrLine = end instanceof ExecError ? end.stderr.trim().split('\n').at(-1) : undefined;
   const reason = stderrLine || messageOf(error);
   if (/No space left on device|ENOSPC/.test(`${reason} ${messageOf(error)}`))

@@ -7,6 +7,8 @@ import type { Socket } from 'node:net';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { connectInChunks } from '../../util/socket-chunks.ts';
+import { errorChunkText, errorText } from './errors.ts';
+import { ThreadReader } from './thread-reader.ts';
 
 const magics = { server: 'NBDMAGIC', option: 'IHAVEOPT' };
 const optionReply = 0x3e889045565a9n;
@@ -49,6 +51,11 @@ export interface NbdOptions {
    * is unchanged.
    */
   readonly bitmap?: string;
+  /**
+   * Makes large reads on further connections, off the main thread. The export must be read-only, and its server must
+   * accept several clients.
+   */
+  readonly readsOnThreads?: boolean;
 }
 
 interface Pending {
@@ -68,6 +75,8 @@ export class NbdClient {
   private lastCookie = 0n;
   private ended: Error | undefined;
   private supportsBlockStatus = false;
+  private hasStructuredReplies = false;
+  private threadReader: ThreadReader | undefined;
 
   private constructor(
     private readonly socket: Socket,
@@ -76,7 +85,22 @@ export class NbdClient {
   ) {}
 
   /** Rejects if the connection fails or the server has no such export. */
-  static async connect(path: string, name = '', { bitmap }: NbdOptions = {}): Promise<NbdClient> {
+  static async connect(
+    path: string,
+    name = '',
+    { bitmap, readsOnThreads }: NbdOptions = {},
+  ): Promise<NbdClient> {
+    const client = await NbdClient.open(path, name, bitmap);
+    if (readsOnThreads && client.hasStructuredReplies)
+      client.threadReader = new ThreadReader(
+        async () => (await NbdClient.open(path, name, undefined)).socket,
+      );
+    void client.receive();
+    return client;
+  }
+
+  /** Negotiates a connection, whose socket stays paused until `receive` is called. */
+  private static async open(path: string, name: string, bitmap: string | undefined): Promise<NbdClient> {
     const { socket, chunks } = await connectInChunks(path);
     const client = new NbdClient(socket, new ByteReader(chunks), bitmap);
     try {
@@ -85,11 +109,11 @@ export class NbdClient {
       socket.destroy();
       throw error;
     }
-    void client.receive();
     return client;
   }
 
   async read(offset: number, target: Buffer): Promise<void> {
+    if (this.threadReader && target.length > readSize) return this.threadReader.read(offset, target);
     const parts: Promise<Pending>[] = [];
     for (let done = 0; done < target.length; done += readSize) {
       const part = target.subarray(done, done + readSize);
@@ -122,6 +146,7 @@ export class NbdClient {
   }
 
   close(): void {
+    this.threadReader?.close();
     if (!this.ended) this.socket.end(encodeRequest(commands.disconnect, 0n, 0, 0));
     this.socket.destroySoon();
   }
@@ -133,8 +158,8 @@ export class NbdClient {
     const noZeroes = greeting.readUInt16BE(16) & 2;
     // Client flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(encodeUint32s(1 | noZeroes));
-    const structured = await this.option(options.structuredReply, Buffer.alloc(0));
-    if (structured) {
+    this.hasStructuredReplies = await this.option(options.structuredReply, Buffer.alloc(0));
+    if (this.hasStructuredReplies) {
       const context = encodeString(
         this.bitmap === undefined ? allocationContext : `qemu:dirty-bitmap:${this.bitmap}`,
       );
@@ -213,7 +238,7 @@ export class NbdClient {
     const head = await this.bytes.readExactly(12, truncatedReply);
     const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
     const pending = this.pendingRequest(cookie);
-    if (error !== 0) pending.problem = problemOf(error);
+    if (error !== 0) pending.problem = errorText(error);
     else if (pending.target) await this.bytes.fillExactly(pending.target, truncatedReply);
     this.settle(cookie);
   }
@@ -240,8 +265,7 @@ export class NbdClient {
             zero: this.isUnset(data.readUInt32BE(place + 4)),
           });
       } else if (type >= chunkTypes.error) {
-        pending.problem =
-          data.toString('utf8', 6, 6 + data.readUInt16BE(4)) || problemOf(data.readUInt32BE(0));
+        pending.problem = errorChunkText(data);
       }
     }
     if (flags & lastChunk) this.settle(cookie);
@@ -282,17 +306,6 @@ function encodeRequest(command: number, cookie: bigint, offset: number, length: 
   head.writeUInt32BE(length, 24);
   return head;
 }
-
-const problems: Readonly<Record<number, string>> = {
-  1: 'Operation not permitted',
-  5: 'Input/output error',
-  22: 'Invalid argument',
-  28: 'No space left on device',
-  95: 'Operation not supported',
-  108: 'the server is shutting down',
-};
-
-const problemOf = (error: number): string => problems[error] ?? `error ${error}`;
 
 function encodeUint32s(...values: readonly number[]): Buffer {
   const data = Buffer.alloc(values.length * 4);

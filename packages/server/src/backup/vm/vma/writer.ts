@@ -1,7 +1,9 @@
-/** Writes a VMA archive as a stream, buffering at most two extents in memory. */
-import { randomBytes } from 'node:crypto';
+/** Writes a VMA archive as a stream. The format accepts the clusters of all disks in any order. */
+import { hash, randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
+import { callOnThreadPool, ownLibrary } from '../../../host/native/ffi.ts';
 import {
   at,
   blockSize,
@@ -26,18 +28,27 @@ export interface VmaContent {
   readonly devices: readonly VmaDevice[];
 }
 
-/** Consumes bytes. The caller may reuse the buffer once the promise resolves. */
+/**
+ * Consumes whole extents. After the header, calls may be concurrent, and their data may be written in any order. The
+ * caller reuses the buffer once the promise resolves.
+ */
 export type Sink = (bytes: Buffer) => Promise<void>;
 
-const zeroBlock = Buffer.alloc(blockSize);
+/** Number of clusters that are sent to the sink together. With their two extent headers, they fit a pooled buffer. */
+const clustersInPart = 64;
+/** Extents without data consist of a header alone, so this many are collected for one call of the sink. */
+const emptyExtentsInPart = 256;
 
+const copyNonzeroBlocks = ownLibrary((library) =>
+  library.func('size_t copy_nonzero_blocks(void *target, void *source, size_t length, void *masks)'),
+);
+
+/** Each cluster of each device must be added exactly once. Calls may be concurrent. */
 export class VmaWriter {
   private readonly uuid = randomBytes(16);
-  private extent = Buffer.allocUnsafe(extentHeader + clustersInExtent * clusterSize);
-  private other = Buffer.allocUnsafe(this.extent.length);
-  private clusters = 0;
-  private end = extentHeader;
-  private sending: Promise<void> = Promise.resolve();
+  /** Extent headers that list clusters of zeros. Only the last one may be incomplete. */
+  private emptyExtents: Buffer[] = [];
+  private clustersInLastExtent = clustersInExtent;
 
   private constructor(private readonly sink: Sink) {}
 
@@ -48,84 +59,75 @@ export class VmaWriter {
     return writer;
   }
 
-  /**
-   * Adds consecutive clusters of a device (numbered from 0). Only the last cluster of a device may be short.
-   * Each cluster must be added exactly once.
-   */
+  /** Adds consecutive clusters of a device (numbered from 0). Only the last cluster of a device may be short. */
   async data(device: number, cluster: number, bytes: Buffer): Promise<void> {
-    for (let offset = 0; offset < bytes.length; offset += clusterSize) {
-      const part = bytes.subarray(offset, offset + clusterSize);
-      const mask = this.addBlocks(part);
-      await this.addCluster(device, cluster + offset / clusterSize, mask);
-    }
+    for (let done = 0; done * clusterSize < bytes.length; done += clustersInPart)
+      await withPooledBuffer(async (memory) => {
+        let end = 0;
+        for (const first of [done, done + clustersInPart / 2]) {
+          const half = bytes.subarray(first * clusterSize, (first + clustersInPart / 2) * clusterSize);
+          if (half.length > 0)
+            end += await this.fillExtent(memory.subarray(end), device, cluster + first, half);
+        }
+        await this.sink(memory.subarray(0, end));
+      });
   }
 
   /** Like `data`, for clusters that contain only zeros. */
   async zeros(device: number, cluster: number, count: number): Promise<void> {
-    for (let index = 0; index < count; index++) await this.addCluster(device, cluster + index, 0);
-  }
-
-  /** Writes the remaining clusters, which completes the archive. */
-  async finish(): Promise<void> {
-    if (this.clusters > 0) await this.flush();
-    await this.sending;
-  }
-
-  /** Appends the non-zero blocks of a cluster and returns their bit mask. */
-  private addBlocks(cluster: Buffer): number {
-    let mask = 0;
-    let runStart = 0;
-    for (let block = 0; block * blockSize < cluster.length; block++) {
-      const begin = block * blockSize;
-      const end = Math.min(begin + blockSize, cluster.length);
-      if (cluster[begin] !== 0 || cluster.compare(zeroBlock, 0, end - begin, begin, end) !== 0)
-        mask |= 1 << block;
-      else {
-        this.addRun(cluster, runStart, begin);
-        runStart = end;
+    for (let index = 0; index < count; index++) {
+      if (this.clustersInLastExtent === clustersInExtent) {
+        this.emptyExtents.push(Buffer.allocUnsafe(extentHeader).fill(0));
+        this.clustersInLastExtent = 0;
       }
+      setEntry(this.emptyExtents.at(-1) as Buffer, this.clustersInLastExtent++, device, cluster + index, 0);
+      if (this.clustersInLastExtent === clustersInExtent && this.emptyExtents.length === emptyExtentsInPart)
+        await this.sendEmptyExtents();
     }
-    this.addRun(cluster, runStart, cluster.length);
-    return mask;
   }
 
-  /** Appends consecutive blocks with one copy. */
-  private addRun(cluster: Buffer, begin: number, end: number): void {
-    if (begin === end) return;
-    const dataEnd = this.end + cluster.copy(this.extent, this.end, begin, end);
-    this.end += Math.ceil((end - begin) / blockSize) * blockSize;
-    // Zero the rest of a short block, so that stale buffer contents do not leak into the archive.
-    this.extent.fill(0, dataEnd, this.end);
+  /** Completes the archive, once all other calls have resolved. */
+  async finish(): Promise<void> {
+    if (this.emptyExtents.length > 0) await this.sendEmptyExtents();
   }
 
-  private async addCluster(device: number, cluster: number, mask: number): Promise<void> {
-    const entry = extentAt.clusters + this.clusters * 8;
-    this.extent.writeUInt16BE(mask, entry);
-    this.extent.writeUInt8(0, entry + 2);
-    this.extent.writeUInt8(device + 1, entry + 3);
-    this.extent.writeUInt32BE(cluster, entry + 4);
-    this.clusters++;
-    if (this.clusters === clustersInExtent) await this.flush();
+  private sendEmptyExtents(): Promise<void> {
+    const headers = this.emptyExtents;
+    this.emptyExtents = [];
+    this.clustersInLastExtent = clustersInExtent;
+    for (const header of headers) this.completeHeader(header, 0);
+    return this.sink(Buffer.concat(headers));
   }
 
-  private async flush(): Promise<void> {
-    const { extent } = this;
-    extent.fill(0, extentAt.clusters + this.clusters * 8, extentHeader);
-    extentMagic.copy(extent, 0);
-    extent.writeUInt16BE(0, 4);
-    extent.writeUInt16BE((this.end - extentHeader) / blockSize, extentAt.blocks);
-    this.uuid.copy(extent, extentAt.uuid);
-    headerChecksum(extent.subarray(0, extentHeader), extentAt.checksum).copy(extent, extentAt.checksum);
-    const bytes = extent.subarray(0, this.end);
-    // Wait for the previous write, which frees the other buffer.
-    await this.sending;
-    this.sending = this.sink(bytes);
-    // The error is handled the next time `sending` is awaited.
-    this.sending.catch(() => {});
-    [this.extent, this.other] = [this.other, this.extent];
-    this.clusters = 0;
-    this.end = extentHeader;
+  /** Writes an extent with the non-zero blocks of `bytes` to `target`, and returns its length. */
+  private async fillExtent(target: Buffer, device: number, cluster: number, bytes: Buffer): Promise<number> {
+    const masks = Buffer.alloc(Math.ceil(bytes.length / clusterSize) * 2);
+    const copy = await copyNonzeroBlocks();
+    const length = Number(
+      await callOnThreadPool(copy, target.subarray(extentHeader), bytes, bytes.length, masks),
+    );
+    const header = target.subarray(0, extentHeader).fill(0);
+    for (let index = 0; index * 2 < masks.length; index++)
+      setEntry(header, index, device, cluster + index, masks.readUInt16LE(index * 2));
+    this.completeHeader(header, length / blockSize);
+    return extentHeader + length;
   }
+
+  private completeHeader(header: Buffer, blocks: number): void {
+    extentMagic.copy(header, 0);
+    header.writeUInt16BE(blocks, extentAt.blocks);
+    this.uuid.copy(header, extentAt.uuid);
+    // The checksum field is still zero.
+    hash('md5', header, 'buffer').copy(header, extentAt.checksum);
+  }
+}
+
+/** `mask` has a bit for each block of the cluster that the extent stores. */
+function setEntry(header: Buffer, index: number, device: number, cluster: number, mask: number): void {
+  const entry = extentAt.clusters + index * 8;
+  header.writeUInt16BE(mask, entry);
+  header.writeUInt8(device + 1, entry + 3);
+  header.writeUInt32BE(cluster, entry + 4);
 }
 
 function headerOf({ files, devices }: VmaContent, created: number, uuid: Buffer): Buffer {

@@ -1,0 +1,61 @@
+/** Reads a disk in chunks of 4 MiB, which archives and datastores then process concurrently. */
+import type { ChunkOrder } from '../../guests/qemu/point-in-time/overwrite-buffer.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { chunkSize } from '../../storage/datastore/index-file.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import type { ReadLimits } from '../../util/rate-limit.ts';
+
+export interface ReadChunksOptions extends ReadLimits {
+  /** Number of chunks that are being read or processed at a time. Defaults to `workers`. */
+  readonly depth?: number;
+  readonly order?: ChunkOrder | undefined;
+  readonly signal: AbortSignal;
+}
+
+export interface Chunk {
+  readonly number: number;
+  readonly length: number;
+  /** Absent if the chunk was not wanted. The buffer is reused once the chunk is processed. */
+  readonly data?: Buffer;
+}
+
+/** Calls `process` once for each chunk of the disk, in any order. Only the wanted chunks are read. */
+export function readChunks(
+  disk: Pick<NbdClient, 'size' | 'read'>,
+  isWanted: (chunk: number) => boolean,
+  { limit, workers, depth = workers, order, signal }: ReadChunksOptions,
+  process: (chunk: Chunk) => Promise<void>,
+): Promise<void> {
+  const reads = new ConcurrencyLimit(workers, Number.POSITIVE_INFINITY);
+  const read = async (position: number, memory: Buffer): Promise<Chunk> => {
+    signal.throwIfAborted();
+    // Choose the chunk as late as possible, so that one that a guest write is waiting for comes next.
+    const number = order?.next() ?? position;
+    const length = Math.min(chunkSize, disk.size - number * chunkSize);
+    const data = isWanted(number) ? memory.subarray(0, length) : undefined;
+    if (data) {
+      await limit.throttle(length, signal);
+      await disk.read(number * chunkSize, data);
+    }
+    order?.release(number);
+    return { number, length, data };
+  };
+  return mapConcurrent(Math.ceil(disk.size / chunkSize), Math.max(depth, workers), (position) =>
+    withPooledBuffer(async (memory) => process(await reads.run(() => read(position, memory)))),
+  );
+}
+
+/** Returns one byte per chunk, which is 1 if the chunk overlaps a non-zero extent. */
+export async function chunksIn(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint8Array> {
+  const chunks = new Uint8Array(Math.ceil(size / chunkSize));
+  for (let offset = 0; offset < size; ) {
+    for (const { length, zero } of await disk.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
+      const end = Math.min(size, offset + length);
+      if (!zero) chunks.fill(1, Math.floor(offset / chunkSize), Math.ceil(end / chunkSize));
+      offset = end;
+    }
+  }
+  return chunks;
+}

@@ -1,0 +1,95 @@
+/**
+ * Fills a new image. Raw files, block devices and qcow2 files are written directly, which saves two copies of each byte
+ * and the serial thread of qemu-nbd. All other images are written through qemu-nbd.
+ */
+import { open } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { withWriteBack } from '../../host/native/write-back.ts';
+import { spaceWaiter } from '../../host/process/pause-when-full.ts';
+import type { ImageSource } from '../driver.ts';
+import type { NbdClient } from '../nbd/client.ts';
+import { imageFailure, type ServeOptions, withImage } from './image-server.ts';
+import { Qcow2Writer } from './writer/qcow2.ts';
+import { VolumeFile } from './writer/volume-file.ts';
+
+/** Calls may be concurrent if their ranges do not overlap. */
+export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes' | 'flush'>;
+
+export interface NewImageOptions extends ServeOptions {
+  /**
+   * Uses direct I/O where possible, which needs a fraction of the CPU time. Set it only for large, concurrent writes
+   * from pooled buffers (host/native/buffer-pool.ts), because each write then waits for the disk.
+   */
+  readonly bypassesCache?: boolean;
+}
+
+/**
+ * Opens a newly created image for writing. `isZeroed` indicates that it reads as zeros, in which case `writeZeroes` may
+ * do nothing. All writes are durable once the promise resolves.
+ */
+export async function withNewImage<T>(
+  image: ImageSource,
+  isZeroed: boolean,
+  options: NewImageOptions,
+  fill: (disk: NewImage) => Promise<T>,
+): Promise<T> {
+  // Calls are nested for a guest with several disks, and the innermost one would report the error as its own.
+  const nameIfFull = (error: unknown): never => {
+    const named = imageFailure(options.name, error);
+    throw named.code === 'no-space' ? named : error;
+  };
+  const work = (disk: NewImage) =>
+    fill({
+      write: (...args) => disk.write(...args).catch(nameIfFull),
+      writeZeroes: (...args) => disk.writeZeroes(...args).catch(nameIfFull),
+      flush: () => disk.flush().catch(nameIfFull),
+    });
+  let file: VolumeFile | undefined;
+  try {
+    if (canWriteDirectly(image, isZeroed))
+      file = await VolumeFile.open(String(image.source.filename), options.bypassesCache === true);
+    const disk = file && image.format === 'qcow2' ? await Qcow2Writer.open(file) : file;
+    if (!disk) return await throughQemu(image, options, work);
+    const waitForSpace = image.mustWait && spaceWaiter(image.mustWait, options.signal);
+    const result = await work({
+      async write(offset, data) {
+        await waitForSpace?.();
+        await disk.write(offset, data);
+      },
+      async writeZeroes(offset, length) {
+        if (isZeroed) return;
+        await waitForSpace?.();
+        await file?.writeZeroes(offset, length);
+      },
+      flush: () => disk.flush(),
+    });
+    await disk.flush();
+    return result;
+  } catch (error) {
+    if (options.signal.aborted || error instanceof RyokanError) throw error;
+    throw imageFailure(options.name, error);
+  } finally {
+    await file?.close();
+  }
+}
+
+const isLocal = ({ source }: ImageSource): boolean =>
+  source.driver === 'file' || source.driver === 'host_device';
+
+function canWriteDirectly(image: ImageSource, isZeroed: boolean): boolean {
+  if (!isLocal(image) || image.key) return false;
+  // On a block device, the space of a new qcow2 cluster may hold old data.
+  return image.format === 'raw' || (image.format === 'qcow2' && image.source.driver === 'file' && isZeroed);
+}
+
+function throughQemu<T>(
+  image: ImageSource,
+  options: ServeOptions,
+  work: (disk: NewImage) => Promise<T>,
+): Promise<T> {
+  return withImage(image, { ...options, writable: true }, async (disk) => {
+    if (!isLocal(image)) return work(disk);
+    const target = await open(String(image.source.filename), 'r');
+    return withWriteBack(target, () => work(disk)).finally(() => target.close());
+  });
+}
