@@ -13,6 +13,7 @@ import { manyFiles } from './backup/many-files.ts';
 import { backupRestart } from './backup/restart.ts';
 import { s3 } from './backup/s3.ts';
 import { s3Prune } from './backup/s3-prune.ts';
+import { backupScale } from './backup/scale.ts';
 import { clone } from './clone.ts';
 import { cluster } from './cluster.ts';
 import { commands } from './commands.ts';
@@ -53,6 +54,7 @@ const benches: Readonly<Record<string, Bench>> = {
   snapshot,
   backup,
   'backup-restart': backupRestart,
+  'backup-scale': backupScale,
   'many-files': manyFiles,
   s3,
   's3-prune': s3Prune,

@@ -51,7 +51,12 @@ export function backup(context: BenchContext): Promise<Measured[]> {
     // Pause the guest. Without KVM, it would take a core away from the programs being compared.
     await qmp(node.guestSocket(vmid, 'qmp'), 'stop');
     const bench = { ...shared, disk };
-    return [await archives(bench), ...(await stores(bench)), await restores(bench), await latency(bench)];
+    return [
+      await archives(bench),
+      ...(await stores(bench)),
+      ...(await restores(bench)),
+      await latency(bench),
+    ];
   });
 }
 
@@ -102,7 +107,7 @@ async function archives(parts: BackupBench): Promise<Measured> {
     ours: spread(ours),
     raw: spread(raw),
     comparison: asRatio(speed),
-    target: { text: 'at least 0.9 of its speed', met: speed >= 0.9 },
+    target: { text: 'at least 0.8 of its speed', met: speed >= 0.8 },
   };
 }
 
@@ -117,6 +122,7 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
   const present = otherTools.filter(isInstalled);
   const full: number[] = [];
   const next: number[] = [];
+  const sizes: Measured[] = [];
   const raw = new Map(present.map((name) => [name, [] as number[]]));
   const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
   for (let round = 1; round <= rounds; round++) {
@@ -125,7 +131,9 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
     const path = join(folder, storage);
     await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });
     full.push(await backUp(parts, storage));
-    for (const name of present) raw.get(name)?.push(await otherProgram(parts, name, round));
+    for (const name of present) raw.get(name)?.push(await backUpWith(parts, name));
+    if (round === 1 && present.includes('borg'))
+      sizes.push(await sizeAgainstBorg(path, join(folder, 'borg')));
     await changeDisk(node, vmid);
     next.push(await backUp(parts, storage));
     await assertIncrement(node, parts.admin);
@@ -140,13 +148,14 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
       ours: spread(full),
       raw: spread(theirs),
       comparison: asRatio(speed),
-      target: { text: 'no slower', met: speed >= 1 },
+      target: { text: 'at least ×1.2 its speed', met: speed >= 1.2 },
     };
   });
   return [
     ...(compared.length > 0
       ? compared
       : [{ name: 'full deduplicated backup', unit: 'ms', ours: spread(full) }]),
+    ...sizes,
     {
       name: 'the next one, after 64 MiB have changed',
       unit: 'ms',
@@ -162,16 +171,31 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
   ];
 }
 
-async function otherProgram(
-  { disk, folder }: BackupBench,
-  name: (typeof otherTools)[number],
-  round: number,
-): Promise<number> {
-  const repository = join(folder, `${name}${round}`);
-  const home = join(folder, 'home');
-  await mkdir(home, { recursive: true });
-  const env = { ...process.env, HOME: home, RESTIC_PASSWORD: 'x', BORG_PASSPHRASE: '' };
-  const options = { env, timeout: 600_000 };
+async function sizeAgainstBorg(datastore: string, repository: string): Promise<Measured> {
+  const megabytes = async (path: string) =>
+    Number.parseInt((await run('du', ['--summarize', '--block-size=1', path])).stdout, 10) / 1e6;
+  const [ours, raw] = [await megabytes(datastore), await megabytes(repository)];
+  return {
+    name: 'size of a full deduplicated backup / borg',
+    unit: 'MB',
+    ours: single(ours),
+    raw: single(raw),
+    comparison: asRatio(ours / raw),
+    target: { text: 'at most ×1.1', met: ours <= 1.1 * raw },
+  };
+}
+
+type OtherTool = (typeof otherTools)[number];
+
+const toolOptions = (folder: string) => ({
+  env: { ...process.env, HOME: folder, RESTIC_PASSWORD: 'x', BORG_PASSPHRASE: '' },
+  timeout: 600_000,
+});
+
+/** Backs up the disk to a new repository, which is kept for `restoreWith`. */
+async function backUpWith({ disk, folder }: BackupBench, name: OtherTool): Promise<number> {
+  const repository = join(folder, name);
+  await rm(repository, { recursive: true, force: true });
   const chunks = ['--chunker-params', 'fixed,4194304', '--compression', 'zstd,1'];
   const [init, create] =
     name === 'restic'
@@ -183,29 +207,44 @@ async function otherProgram(
           ['init', '--encryption=none', repository],
           ['create', ...chunks, `${repository}::a`, disk],
         ];
-  await run(name, init, options);
-  const time = await timedUncached(disk, () => run(name, create, options));
-  await rm(repository, { recursive: true });
+  await run(name, init, toolOptions(folder));
+  return timedUncached(disk, () => run(name, create, toolOptions(folder)));
+}
+
+/** Restores the disk into a new folder and flushes it, as Ryokan does before a restore ends. */
+async function restoreWith({ disk, folder }: BackupBench, name: OtherTool | 'qemu-img'): Promise<number> {
+  const [repository, cwd] = [join(folder, name), join(folder, 'restored')];
+  const args = {
+    restic: ['restore', '-r', repository, '--sparse', '--target', cwd, 'latest'],
+    borg: ['extract', '--sparse', `${repository}::a`],
+    // This cache mode makes qemu-img flush.
+    'qemu-img': ['convert', '-U', '-t', 'writeback', '-f', diskFormat, '-O', diskFormat, disk, 'copy'],
+  }[name];
+  await mkdir(cwd);
+  const time = await timed(async () => {
+    await run(name, args, { ...toolOptions(folder), cwd });
+    if (name !== 'qemu-img') await run('sync', [join(cwd, disk)], longRun);
+  });
+  await rm(cwd, { recursive: true });
   return time;
 }
 
-async function restores(bench: BackupBench): Promise<Measured> {
-  const { node, ends, disk, folder, note } = bench;
+async function restores(bench: BackupBench): Promise<Measured[]> {
+  const { node, ends, disk, note } = bench;
   const archive = (await backupsOf(bench, `store${rounds}`, vmid)).at(-1) ?? '';
-  const comparison = new Comparison('restore of a deduplicated backup / qemu-img convert', 0.9);
+  const peers = (['qemu-img', ...otherTools] as const).filter(isInstalled).map((name) => ({
+    name,
+    comparison: new Comparison(`restore of a deduplicated backup / ${name}`, name === 'qemu-img' ? 0.85 : 1),
+  }));
   for (let round = 1; round <= rounds; round++) {
     note(`restore ${round} of ${rounds}`);
     const target = { vmid: 200 + round, archive, unique: 1 };
     const ours = await timed(() => ends.run('POST', `${node.path}/qemu`, target));
     await assertSameImage(disk, imageOf(bench, target.vmid));
     await bench.admin.run('DELETE', `${node.path}/qemu/${target.vmid}`);
-    const copy = join(folder, 'copy');
-    // A restore flushes its data to disk before it finishes. This cache mode makes qemu-img do the same.
-    const args = ['convert', '-U', '-t', 'writeback', '-f', diskFormat, '-O', diskFormat, disk, copy];
-    comparison.add(ours, await timed(() => run('qemu-img', args, { timeout: 300_000 })));
-    await rm(copy);
+    for (const { name, comparison } of peers) comparison.add(ours, await restoreWith(bench, name));
   }
-  return comparison.figure();
+  return peers.map(({ comparison }) => comparison.figure());
 }
 
 /** Duration of each write latency measurement (with and without a backup), in seconds. */

@@ -44,6 +44,13 @@ export function cpuSeconds(pids: readonly number[]): number {
   return ticks / ticksPerSecond;
 }
 
+/** Reads the kernel's list of children, because a scan of all processes would take CPU time from the measured work. */
+export const childrenNamed = (parent: number, name: string): number[] =>
+  procFile(parent, `task/${parent}/children`)
+    .split(' ')
+    .map(Number)
+    .filter((pid) => procFile(pid, 'comm').trim() === name.slice(0, 15));
+
 /**
  * Polls the memory usage of the child processes of `parent` that are called `name`. `stop` returns the
  * highest peak of any of these processes, in bytes.
@@ -51,12 +58,8 @@ export function cpuSeconds(pids: readonly number[]): number {
 export function trackPeakMemory(parent: number, name: string): { stop(): number } {
   let highest = 0;
   const sample = () => {
-    // A scan of all processes would take CPU time from the work that is measured.
-    for (const pid of procFile(parent, `task/${parent}/children`).split(' ')) {
-      const text = procFile(Number(pid), 'status');
-      if (!text.includes(`Name:\t${name.slice(0, 15)}`)) continue;
-      highest = Math.max(highest, Number(/VmHWM:\s+(\d+)/.exec(text)?.[1] ?? 0) * 1024);
-    }
+    for (const pid of childrenNamed(parent, name))
+      highest = Math.max(highest, kibibytes(procFile(pid, 'status'), 'VmHWM') * 1024);
   };
   const timer = setInterval(sample, 250).unref();
   return {
@@ -69,7 +72,7 @@ export function trackPeakMemory(parent: number, name: string): { stop(): number 
 }
 
 /** Returns the contents of a file in /proc/PID, or an empty string if the process has exited. */
-function procFile(pid: number, name: string): string {
+export function procFile(pid: number, name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, 'utf8');
   } catch {
