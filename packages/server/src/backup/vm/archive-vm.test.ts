@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { run } from '../../host/process/exec.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
@@ -20,7 +20,7 @@ const content = Buffer.concat([randomBytes(5 * mib), Buffer.alloc(7 * mib + 700,
 content.fill(0, 6 * mib + 100, 7 * mib);
 const sizes = { scsi0: content.length, scsi1: 1100 * mib };
 
-async function archive(compression: Compression): Promise<string> {
+async function archive(compression: Compression, limit = new RateLimit(undefined)): Promise<string> {
   const folder = await mkdtemp('/var/tmp/ryokan-archive-');
   onTestFinished(() => rm(folder, { recursive: true }));
   const vm: VmContent = {
@@ -29,7 +29,10 @@ async function archive(compression: Compression): Promise<string> {
       work(
         partial<NbdClient>({
           size: sizes[key as keyof typeof sizes],
-          extents: async (_offset, length) => [{ length, zero: key === 'scsi1' }],
+          extents: async (offset, length) =>
+            key === 'scsi1' && offset === 0
+              ? [{ length: 65_536, zero: false }]
+              : [{ length, zero: key === 'scsi1' }],
           read: async (offset, target) => void content.copy(target, 0, offset),
         }),
       ),
@@ -43,7 +46,7 @@ async function archive(compression: Compression): Promise<string> {
   });
   const files = [{ name: 'qemu-server.conf', data: Buffer.from('memory: 512\n') }];
   const task = partial<TaskContext>({ signal, progress() {}, log() {} });
-  await archiveVm(100, vm, files, output, { limit: new RateLimit(undefined), workers: 6 }, task);
+  await archiveVm(100, vm, files, output, { limit, workers: 6 }, task);
   await output.finish();
   await output.close();
   return path;
@@ -75,4 +78,11 @@ test('detects a changed byte and a missing frame in a zstd archive', async () =>
   bytes.writeUInt8(bytes.readUInt8(place) ^ 1, place);
   await writeFile(path, bytes);
   await expect(restore(path)).rejects.toThrow('damaged');
+});
+
+test('does not count the holes of a chunk toward the bandwidth limit', async () => {
+  const limit = new RateLimit(undefined);
+  const throttle = vi.spyOn(limit, 'throttle');
+  await archive('none', limit);
+  expect(throttle.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0)).toBe(content.length + 65_536);
 });

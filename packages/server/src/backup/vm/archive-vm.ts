@@ -9,7 +9,7 @@ import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../compress.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';
-import { chunksIn, readChunks } from './read-chunks.ts';
+import { dataBytesByChunk, readChunks } from './read-chunks.ts';
 import { clusterSize, type VmaFile } from './vma/layout.ts';
 import { VmaWriter } from './vma/writer.ts';
 
@@ -35,13 +35,13 @@ export async function archiveVm(
   const depth = pace.workers + output.threads;
   await forEachDisk(vm, { ...pace, depth, signal: task.signal }, (disk, device, share) =>
     open(disk, async (client) => {
-      const withData = await chunksIn(client, client.size);
-      const isWanted = (chunk: number) => withData[chunk] === 1;
-      await readChunks(client, isWanted, share, async ({ number, length, data }) => {
+      const withData = await dataBytesByChunk(client, client.size);
+      const dataBytes = (chunk: number) => withData[chunk] ?? 0;
+      await readChunks(client, dataBytes, share, async ({ number, length, data }) => {
         const cluster = (number * chunkSize) / clusterSize;
         if (data) await writer.data(device, cluster, data);
         else await writer.zeros(device, cluster, Math.ceil(length / clusterSize));
-        if (!data) zeros += length;
+        zeros += length - dataBytes(number);
         done += length;
         task.progress(done / total, `VM ${vmid}`);
       });

@@ -17,14 +17,17 @@ export interface ReadChunksOptions extends ReadLimits {
 export interface Chunk {
   readonly number: number;
   readonly length: number;
-  /** Absent if the chunk was not wanted. The buffer is reused once the chunk is processed. */
+  /** Absent if the chunk was not read. The buffer is reused once the chunk is processed. */
   readonly data?: Buffer;
 }
 
-/** Calls `process` once for each chunk of the disk, in any order. Only the wanted chunks are read. */
+/**
+ * Calls `process` once for each chunk of the disk, in any order. `dataBytes` returns what a chunk counts toward the rate
+ * limit, or 0 if it need not be read.
+ */
 export function readChunks(
   disk: Pick<NbdClient, 'size' | 'read'>,
-  isWanted: (chunk: number) => boolean,
+  dataBytes: (chunk: number) => number,
   { limit, workers, depth = workers, order, signal }: ReadChunksOptions,
   process: (chunk: Chunk) => Promise<void>,
 ): Promise<void> {
@@ -34,9 +37,9 @@ export function readChunks(
     // Choose the chunk as late as possible, so that one that a guest write is waiting for comes next.
     const number = order?.next() ?? position;
     const length = Math.min(chunkSize, disk.size - number * chunkSize);
-    const data = isWanted(number) ? memory.subarray(0, length) : undefined;
+    const data = dataBytes(number) > 0 ? memory.subarray(0, length) : undefined;
     if (data) {
-      await limit.throttle(length, signal);
+      await limit.throttle(dataBytes(number), signal);
       await disk.read(number * chunkSize, data);
     }
     order?.release(number);
@@ -47,13 +50,18 @@ export function readChunks(
   );
 }
 
-/** Returns one byte per chunk, which is 1 if the chunk overlaps a non-zero extent. */
-export async function chunksIn(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint8Array> {
-  const chunks = new Uint8Array(Math.ceil(size / chunkSize));
+/** Returns the number of bytes in each chunk that belong to non-zero extents. */
+export async function dataBytesByChunk(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint32Array> {
+  const chunks = new Uint32Array(Math.ceil(size / chunkSize));
   for (let offset = 0; offset < size; ) {
     for (const { length, zero } of await disk.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
       const end = Math.min(size, offset + length);
-      if (!zero) chunks.fill(1, Math.floor(offset / chunkSize), Math.ceil(end / chunkSize));
+      while (!zero && offset < end) {
+        const chunk = Math.floor(offset / chunkSize);
+        const next = Math.min(end, (chunk + 1) * chunkSize);
+        chunks[chunk] = (chunks[chunk] ?? 0) + next - offset;
+        offset = next;
+      }
       offset = end;
     }
   }

@@ -5,7 +5,7 @@ import { dropPageCache } from '../../host/native/page-cache.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
-import { type Chunk, chunksIn, type ReadChunksOptions, readChunks } from './read-chunks.ts';
+import { type Chunk, dataBytesByChunk, type ReadChunksOptions, readChunks } from './read-chunks.ts';
 
 export interface StoreDiskOptions extends ReadChunksOptions {
   /** The disk's chunk index from the last backup, and the ranges that have changed since then. */
@@ -31,17 +31,18 @@ export async function storeDisk(
   const { size } = disk;
   const last = base?.index.size === size ? base : undefined;
   const index = new FixedIndex(size, last && Buffer.from(last.index.digests));
-  const withData = await chunksIn(disk, size);
-  const changed = last ? await chunksIn(last.changes, size) : undefined;
+  const withData = await dataBytesByChunk(disk, size);
+  const changed = last ? await dataBytesByChunk(last.changes, size) : undefined;
   let [read, written] = [0, 0];
   const store = async ({ number, length, data }: Chunk) => {
     const added = await (data ? addChunk(sink, data) : addZeros(sink, length));
     index.set(number, added.digest);
     written += added.stored;
   };
-  const isRead = (chunk: number) => withData[chunk] === 1 && changed?.[chunk] !== 0;
+  const bytesToRead = (chunk: number) =>
+    withData[chunk] && changed?.[chunk] !== 0 ? index.lengthOf(chunk) : 0;
   const pass = (source: Pick<NbdClient, 'read'>) =>
-    readChunks({ size, read: (...args) => source.read(...args) }, isRead, options, async (chunk) => {
+    readChunks({ size, read: (...args) => source.read(...args) }, bytesToRead, options, async (chunk) => {
       if (changed?.[chunk.number] !== 0) await store(chunk);
       if (chunk.data) read += chunk.length;
       onBytes(chunk.length);
@@ -51,9 +52,9 @@ export async function storeDisk(
     await withFile(direct.path, pass);
     const later = await direct.later();
     try {
-      const rewritten = await chunksIn(later, size);
-      const isStale = (chunk: number) => rewritten[chunk] === 1 && isRead(chunk);
-      await readChunks(disk, isStale, options, async (chunk) => {
+      const rewritten = await dataBytesByChunk(later, size);
+      const staleBytes = (chunk: number) => (rewritten[chunk] ? bytesToRead(chunk) : 0);
+      await readChunks(disk, staleBytes, options, async (chunk) => {
         if (chunk.data) await store(chunk);
       });
     } finally {

@@ -2,8 +2,7 @@
 
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
-import { chunksInFlight } from '../../host/native/sha256.ts';
-import type { NewBackup } from '../../storage/datastore/datastore.ts';
+import { chunkConcurrency, type NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
@@ -51,7 +50,7 @@ export async function storeVm(
     await backup.addBlob(name === 'qemu-server.fw' ? 'fw.conf' : name, data);
   const { disks, open } = content;
   let done = 0;
-  const depth = await chunksInFlight();
+  const depth = await chunkConcurrency(backup, pace.workers);
   await forEachDisk(content, { ...pace, depth, signal: task.signal }, async (disk, _number, share) => {
     await open(disk, async (client, changes, direct) => {
       const index = last.get(disk.key)?.index;

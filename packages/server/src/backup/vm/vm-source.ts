@@ -1,8 +1,7 @@
 /** Provides a common interface for reading VM backups from VMA archives and from datastores. */
 
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
-import { chunksInFlight } from '../../host/native/sha256.ts';
-import type { StoredBackup } from '../../storage/datastore/datastore.ts';
+import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../restore/decompress.ts';
@@ -92,6 +91,7 @@ function withArchive<T>(
   });
 }
 
+const maxDownloads = 6;
 /** Granularity of zero detection within a chunk. All-zero parts take up no space in the new image. */
 const partSize = 64 * 1024;
 const zeroPart = Buffer.alloc(partSize);
@@ -121,7 +121,7 @@ async function fillDisk(
   onBytes: (length: number, isData: boolean) => Promise<void>,
 ): Promise<void> {
   const zeros = index.zeroDigests(backup);
-  await mapConcurrent(index.count, await chunksInFlight(), async (chunk) => {
+  await mapConcurrent(index.count, await chunkConcurrency(backup, maxDownloads), async (chunk) => {
     signal.throwIfAborted();
     const [offset, length] = [index.offsetOf(chunk), index.lengthOf(chunk)];
     const digest = index.digest(chunk).toString('hex');

@@ -4,7 +4,7 @@
  * chunks, one index per disk or stream, blobs for small files, and a manifest that lists the indexes and
  * blobs.
  */
-import { sha256OnThread } from '../../host/native/sha256.ts';
+import { chunksInFlight, sha256OnThread } from '../../host/native/sha256.ts';
 import type { DataKey } from './data-key.ts';
 import { type DynamicIndex, type FixedIndex, zerosDigest } from './index-file.ts';
 import type { ManifestEntry, SnapshotType } from './manifest.ts';
@@ -97,7 +97,7 @@ export interface NewIndex extends ChunkSink {
 }
 
 /** A backup in progress. */
-export interface NewBackup {
+export interface NewBackup extends ChunkLocation {
   /** Backup name, such as `vm/100/2026-01-31T23:59:59Z`. */
   readonly name: string;
   readonly vmid: number;
@@ -123,7 +123,7 @@ export interface NewBackup {
 }
 
 /** A backup opened for reading. */
-export interface StoredBackup {
+export interface StoredBackup extends ChunkLocation {
   readonly name: string;
   readonly files: readonly ManifestEntry[];
   /** Encryption key of this backup, if it has one and the key is available. */
@@ -152,6 +152,18 @@ export interface StoredBackup {
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;
 }
+
+interface ChunkLocation {
+  /** Returns true if the chunks are on a disk of this node. */
+  isLocal?(): Promise<boolean>;
+}
+
+/**
+ * Returns how many chunks to process at a time. Over a network, it is `transfers`: more would share a slow link and
+ * finish together after a long time, during which guest writes and aborts wait.
+ */
+export const chunkConcurrency = async (backup: ChunkLocation, transfers: number): Promise<number> =>
+  (await backup.isLocal?.()) ? chunksInFlight() : transfers;
 
 export interface AddedChunk {
   readonly digest: Buffer;

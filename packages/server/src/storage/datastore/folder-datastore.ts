@@ -151,6 +151,10 @@ export class NewFolderBackup implements NewBackup {
     return this.last?.name;
   }
 
+  isLocal(): Promise<boolean> {
+    return this.store.isLocal();
+  }
+
   get folder(): string {
     return join(this.store.root, this.name);
   }
@@ -282,6 +286,10 @@ class FolderBackup implements StoredBackup {
 
   get key(): DataKey | undefined {
     return this.store.key;
+  }
+
+  isLocal(): Promise<boolean> {
+    return this.store.isLocal();
   }
 
   blob(name: string): Promise<Buffer | undefined> {

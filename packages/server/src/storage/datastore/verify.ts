@@ -2,11 +2,13 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
-import { chunksInFlight } from '../../host/native/sha256.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { unlessDamaged } from './damage.ts';
 import type { StoredBackup } from './datastore.ts';
+import { chunkConcurrency } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
+
+const maxDownloads = 4;
 
 export interface VerifyOptions {
   /** UPID of the verification task, recorded with the result. */
@@ -110,7 +112,7 @@ async function findDamagedChunks(
   const digests = [...new Set([...digestsIn(index)].map((digest) => digest.toString('hex')))];
   const damaged: string[] = [];
   let done = 0;
-  await mapConcurrent(digests.length, await chunksInFlight(), async (number) => {
+  await mapConcurrent(digests.length, await chunkConcurrency(backup, maxDownloads), async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
     const isIntact = () => isChunkIntact(backup, digest);

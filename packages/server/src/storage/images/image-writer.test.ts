@@ -3,10 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { run } from '../../host/process/exec.ts';
 import { type NewImage, withNewImage } from './image-writer.ts';
+import { VolumeFile } from './writer/volume-file.ts';
 
 // /dev/shm covers the case with no backing disk, where early writeback is not possible.
 test.each(['/var/tmp', '/dev/shm'])(
@@ -114,4 +115,22 @@ test('writes nothing while the storage is almost full', async () => {
     ),
   ).rejects.toThrow(/aborted/);
   expect(await readFile(filename, 'utf8')).toBe('old');
+});
+
+test('stops zeroing a large volume soon after an abort', async () => {
+  const folder = await newFolder();
+  const filename = join(folder, 'disk.raw');
+  await writeFile(filename, '');
+  const abort = new AbortController();
+  const zeroing = vi.spyOn(VolumeFile.prototype, 'writeZeroes').mockImplementation(async () => abort.abort());
+  onTestFinished(() => zeroing.mockRestore());
+  const image = { source: { driver: 'file', filename }, format: 'raw' } as const;
+  await expect(
+    withNewImage(image, false, { ...optionsIn(folder), signal: abort.signal }, (disk) =>
+      Promise.all([0, 1, 2, 3].map((gib) => disk.writeZeroes(gib * 1024 ** 3, 1024 ** 3))),
+    ),
+  ).rejects.toThrow(/abort/);
+  expect(zeroing.mock.calls.reduce((sum, [, length]) => sum + length, 0)).toBeLessThanOrEqual(
+    128 * 1024 ** 2,
+  );
 });

@@ -6,11 +6,16 @@ import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { withWriteBack } from '../../host/native/write-back.ts';
 import { spaceWaiter } from '../../host/process/pause-when-full.ts';
+import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import type { ImageSource } from '../driver.ts';
 import type { NbdClient } from '../nbd/client.ts';
 import { imageFailure, type ServeOptions, withImage } from './image-server.ts';
 import { Qcow2Writer } from './writer/qcow2.ts';
 import { VolumeFile } from './writer/volume-file.ts';
+
+/** The kernel cannot interrupt the zeroing of a range, so an abort waits for the steps in progress. */
+const zeroingStepBytes = 64 * 1024 ** 2;
+const maxZeroingSteps = 2;
 
 /** Calls may be concurrent if their ranges do not overlap. */
 export type NewImage = Pick<NbdClient, 'write' | 'writeZeroes' | 'flush'>;
@@ -51,15 +56,19 @@ export async function withNewImage<T>(
     const disk = file && image.format === 'qcow2' ? await Qcow2Writer.open(file) : file;
     if (!disk) return await throughQemu(image, options, work);
     const waitForSpace = image.mustWait && spaceWaiter(image.mustWait, options.signal);
+    const zeroing = new ConcurrencyLimit(maxZeroingSteps, Number.POSITIVE_INFINITY);
     const result = await work({
       async write(offset, data) {
         await waitForSpace?.();
         await disk.write(offset, data);
       },
       async writeZeroes(offset, length) {
-        if (isZeroed) return;
-        await waitForSpace?.();
-        await file?.writeZeroes(offset, length);
+        for (let done = 0; !isZeroed && done < length; done += zeroingStepBytes)
+          await zeroing.run(async () => {
+            options.signal.throwIfAborted();
+            await waitForSpace?.();
+            await file?.writeZeroes(offset + done, Math.min(zeroingStepBytes, length - done));
+          });
       },
       flush: () => disk.flush(),
     });

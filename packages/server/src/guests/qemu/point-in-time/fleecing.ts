@@ -146,7 +146,11 @@ export async function withFleecing<T>(
       else if (!(await whileFrozen(services, vmid, qmp, task, begin))) await begin();
       await disableDirtyBitmaps(qmp, changes.values());
       await rm(socket, { force: true });
-      await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: socket } } });
+      // Each disk takes several connections, and QEMU's default limit is 100.
+      await qmp.execute('nbd-server-start', {
+        addr: { type: 'unix', data: { path: socket } },
+        'max-connections': 0,
+      });
       for (const { key } of disks) {
         const file = `before-${key}`;
         await qmp.execute('blockdev-add', { driver: 'snapshot-access', 'node-name': `moment-${key}`, file });
