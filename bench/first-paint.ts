@@ -17,8 +17,11 @@ import {
   spread,
 } from './lib/figure.ts';
 import { nodeWithGuests } from './lib/guests.ts';
+import { compared, forBoth, type Side, type SideBySide, takeTurns, withNodes } from './lib/side-by-side.ts';
 
 const rounds = 5;
+/** Single loads vary by more than the 10 % that two builds may differ. */
+const sideBySideRounds = 12;
 const guests = 1000;
 /** Maximum gzip-compressed size of the Web UI files in an initial load, in bytes. */
 const maxGzipBytes = 400_000;
@@ -51,13 +54,18 @@ interface View {
   readonly session?: BrowserContextOptions['storageState'];
 }
 
-export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
+function launchBrowser(): Promise<Browser> {
   if (!existsSync(browserPath)) throw new CannotMeasure(`there is no ${browserPath}`);
   // Load Playwright at run time, because a bundled copy cannot find its own files.
   const { chromium } = createRequire(import.meta.url)('playwright-core') as { chromium: typeof Chromium };
-  const node = await nodeWithGuests(guests);
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserFlags });
+  return chromium.launch({ executablePath: browserPath, args: browserFlags });
+}
+
+export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
+  const browser = await launchBrowser();
+  let node: TestNode | undefined;
   try {
+    node = await nodeWithGuests(guests);
     const session = await logIn(browser, node);
     const views = {
       plain: { path: '/theme.js' },
@@ -75,9 +83,29 @@ export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
     return figures(loads, gzip);
   } finally {
     await browser.close();
-    await node.stop();
+    await node?.stop();
   }
 }
+
+export const firstPaintSideBySide: SideBySide = async (context, checkouts) => {
+  const browser = await launchBrowser();
+  const start = (checkout: string) => nodeWithGuests(guests, undefined, checkout);
+  return withNodes(checkouts, start, async (nodes) => {
+    const sessions = await forBoth((side) => logIn(browser, nodes[side]));
+    const loadsOf = (view: (side: Side) => View) =>
+      takeTurns(context, sideBySideRounds, (side) => load(browser, nodes[side], view(side)));
+    const login = await loadsOf(() => ({ path: '/login' }));
+    const frame = await loadsOf((side) => ({ path: '/', shows: 'web-', session: sessions[side] }));
+    const name = `first paint logged in, ${guests.toLocaleString('en')} guests`;
+    const gzip = await forBoth(async (side) => single((await gzipSize(nodes[side], frame[side])) / 1000));
+    return [
+      compared({ name: 'first paint of the login', unit: 'ms' }, login, ({ painted }) => painted),
+      compared({ name, unit: 'ms' }, frame, ({ painted }) => painted),
+      compared({ name: '  until the tree shows guests', unit: 'ms' }, frame, ({ shown }) => shown),
+      { name: '  its files, with gzip', unit: 'kB', ours: gzip.present, raw: gzip.earlier },
+    ];
+  }).finally(() => browser.close());
+};
 
 /**
  * Returns the total size in bytes of all files used by these loads, as served to a client that supports only

@@ -4,6 +4,7 @@ import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { type BenchContext, type Measured, single } from './lib/figure.ts';
 import { nodeWithGuests } from './lib/guests.ts';
 import { cpuSeconds, memoryOf, nodeProcesses } from './lib/processes.ts';
+import { compared, forBoth, type Pair, type SideBySide, withNodes } from './lib/side-by-side.ts';
 
 /** Idle time before memory is measured, in seconds. */
 const idleSeconds = 15;
@@ -31,6 +32,29 @@ export async function idle(context: BenchContext): Promise<Measured[]> {
   } finally {
     for (const node of nodes) await node.stop();
   }
+}
+
+/** All four nodes run at the same time, so that each shares the pages of Node.js with as many processes. */
+export const idleSideBySide: SideBySide = ({ note }, checkouts) => {
+  const start = (guests: number) => (checkout: string) => nodeWithGuests(guests, undefined, checkout);
+  return withNodes(checkouts, start(0), (empty) =>
+    withNodes(checkouts, start(1000), async (full) => {
+      for (const nodes of [empty, full]) await forBoth((side) => simulateUiVisit(nodes[side]));
+      note(`memory: ${idleSeconds} s of quiet`);
+      await sleep(idleSeconds * 1000);
+      return [...(await compareMemory('0', empty)), ...(await compareMemory('1,000', full))];
+    }),
+  );
+};
+
+async function compareMemory(guests: string, nodes: Pair<TestNode>): Promise<Measured[]> {
+  const samples = await forBoth(async (side) => [memoryOf(nodeProcesses(await nodes[side].daemonPid()))]);
+  return [
+    compared({ name: `memory with ${guests} guests, resident`, unit: 'MB' }, samples, ({ resident }) =>
+      megabytes(resident),
+    ),
+    compared({ name: '  proportional', unit: 'MB' }, samples, ({ proportional }) => megabytes(proportional)),
+  ];
 }
 
 async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext): Promise<Measured[]> {

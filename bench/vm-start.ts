@@ -12,6 +12,7 @@ import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { waitForQmpReady } from './lib/qmp-ready.ts';
 import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
+import { compared, forBoth, type Side, type SideBySide, takeTurns, withNodes } from './lib/side-by-side.ts';
 
 const rounds = 15;
 const vmid = 100;
@@ -67,6 +68,25 @@ export async function vmStart({ note }: BenchContext): Promise<Measured[]> {
     await node.stop();
   }
 }
+
+export const vmStartSideBySide: SideBySide = (context, checkouts) =>
+  withNodes(
+    checkouts,
+    (checkout) => startNode({ name: 'bench', checkout }),
+    async (nodes) => {
+      const admins = await forBoth((side) => nodes[side].admin());
+      const startAndStop = async (side: Side) => {
+        const started = await timedStart(nodes[side], admins[side]);
+        await stop(nodes[side], admins[side]);
+        return started;
+      };
+      await forBoth((side) => admins[side].run('POST', `${nodes[side].path}/qemu`, guest));
+      // The first start of a node probes QEMU, and is not measured in `vmStart` either.
+      await forBoth(startAndStop);
+      const samples = await takeTurns(context, rounds, startAndStop);
+      return [compared({ name: 'call to QMP ready', unit: 'ms' }, samples, ({ ready }) => ready)];
+    },
+  );
 
 function figures(ours: readonly Started[], rawTimes: readonly number[]): Measured[] {
   const ready = ours.map((sample) => sample.ready);

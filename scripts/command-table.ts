@@ -118,7 +118,10 @@ export const developmentCommands: CommandTable = [
     },
     {
       name: 'bench',
-      help: [{ usage: 'bench [NAME...]', description: 'Runs the benchmarks' }],
+      help: [
+        { usage: 'bench [NAME...]', description: 'Runs the benchmarks' },
+        { usage: 'bench --against COMMIT [NAME...]', description: 'Compares with an earlier commit' },
+      ],
       run: runBench,
     },
   ],

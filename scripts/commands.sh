@@ -74,7 +74,8 @@ screenshots
 build [--packages]
 package [--key FILE] [--output DIR]
 iso [--output DIR] [--packages DIR] [--cache DIR]
-bench [NAME...]'
+bench [NAME...]
+bench --against COMMIT [NAME...]'
 
 print_command_help() {
   case $1 in
@@ -266,6 +267,8 @@ END
     bench) cat <<'END' ;;
 USAGE:
   ./ryokan bench [NAME...]   Runs the benchmarks
+  ./ryokan bench --against COMMIT [NAME...]
+                             Compares with an earlier commit
 END
   esac
 }
@@ -398,6 +401,8 @@ Ryokan, a virtualization platform for Debian.
                              packages from a folder instead of building them. Debian is cached for a week; default: in
                              /var/cache/ryokan-iso
   ./ryokan bench [NAME...]   Runs the benchmarks
+  ./ryokan bench --against COMMIT [NAME...]
+                             Compares with an earlier commit
 
 Add --help to a command to see only its help.
 

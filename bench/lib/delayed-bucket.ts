@@ -1,7 +1,7 @@
 /** Serves an S3 bucket on the loopback interface, behind a TCP proxy that adds latency. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { Bucket, ObjectStore } from '@ryokan/server/storage/datastore/s3/client.ts';
+import type { Bucket } from '@ryokan/server/storage/datastore/s3/client.ts';
 import type { TestNode } from '../../test/support/node/node.ts';
 import { MemoryBucket } from './memory-bucket.ts';
 
@@ -11,7 +11,7 @@ const windowBytes = 2 * 1024 ** 2;
 
 /** `direct` is the same bucket without the latency, for preparing data. */
 export async function withDelayedBucket<T>(
-  work: (delayed: Bucket, direct: ObjectStore) => Promise<T>,
+  work: (delayed: Bucket, direct: MemoryBucket) => Promise<T>,
 ): Promise<T> {
   const direct = new MemoryBucket();
   const service = direct.createServer();

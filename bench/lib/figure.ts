@@ -24,7 +24,7 @@ export interface Figure {
   /** Unit, such as `ms`, `MB` or `1/s`. */
   readonly unit: string;
   readonly ours: Spread;
-  /** Baseline measured with the raw tool in the same run. */
+  /** Baseline measured in the same run, with the raw tool or with the commit of `--against`. */
   readonly raw?: Spread;
   /** Comparison with the baseline, such as `×1.20` or `+31 ms`. */
   readonly comparison?: string;

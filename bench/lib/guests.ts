@@ -61,8 +61,12 @@ export async function defineGuests(
 }
 
 /** Starts a node with `count` defined guests. The caller must stop the node. */
-export async function nodeWithGuests(count: number, text?: (vmid: number) => string): Promise<TestNode> {
-  const node = await startNode({ name: 'bench' });
+export async function nodeWithGuests(
+  count: number,
+  text?: (vmid: number) => string,
+  checkout?: string,
+): Promise<TestNode> {
+  const node = await startNode({ name: 'bench', checkout });
   if (count === 0) return node;
   try {
     await node.down();

@@ -2,21 +2,27 @@
  * An S3 bucket in memory, with just the requests that Ryokan and rclone send. It checks no signatures. A real service on
  * the same machine needs several times as much CPU time as the clients, so a benchmark would measure the service.
  */
+import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { ObjectStore } from '@ryokan/server/storage/datastore/s3/client.ts';
 import type { StoredObject } from '@ryokan/server/storage/datastore/s3/responses.ts';
 
 const keysPerPage = 1000;
+/** Larger objects have no MD5 as their ETag, because hashing them would take CPU time from the client. */
+const maxHashedBytes = 16 * 1024;
 
 type Metadata = Record<string, string>;
 
 interface MemoryObject extends Required<StoredObject> {
+  readonly etag: string;
   readonly pieces: readonly Buffer[];
   readonly metadata: Metadata;
 }
 
 /** The methods of `ObjectStore` give direct access, for preparing and checking data. */
 export class MemoryBucket implements ObjectStore {
+  /** Number of HTTP requests so far. */
+  requests = 0;
   /** Sorted by key. */
   private readonly objects: MemoryObject[] = [];
   private readonly uploads = new Map<string, { readonly metadata: Metadata; readonly parts: Buffer[][] }>();
@@ -48,6 +54,7 @@ export class MemoryBucket implements ObjectStore {
 
   createServer(): Server {
     return createServer({ keepAliveTimeout: 600_000 }, (request, response) => {
+      this.requests++;
       const body: Buffer[] = [];
       request.on('data', (piece: Buffer) => body.push(piece));
       request.on('end', async () => response.end(await this.respond(request, body, response)));
@@ -82,11 +89,12 @@ export class MemoryBucket implements ObjectStore {
     const next = found[keysPerPage]?.key;
     const contents = found
       .slice(0, keysPerPage)
-      .map(({ key, size, modifiedMs }) =>
+      .map(({ key, size, modifiedMs, etag }) =>
         element(
           'Contents',
           element('Key', key),
           element('Size', size),
+          element('ETag', `&quot;${etag}&quot;`),
           element('LastModified', new Date(modifiedMs).toISOString()),
         ),
       );
@@ -96,7 +104,9 @@ export class MemoryBucket implements ObjectStore {
 
   private store(key: string, pieces: readonly Buffer[], metadata: Metadata): void {
     const size = pieces.reduce((sum, { length }) => sum + length, 0);
-    const object = { key, size, modifiedMs: Date.now(), pieces, metadata };
+    const etag =
+      size > maxHashedBytes ? 'none' : createHash('md5').update(Buffer.concat(pieces)).digest('hex');
+    const object = { key, size, etag, modifiedMs: Date.now(), pieces, metadata };
     this.objects.splice(this.indexOf(key), this.find(key) ? 1 : 0, object);
   }
 

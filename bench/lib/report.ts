@@ -9,10 +9,9 @@ export interface MissingResult {
   readonly failed: boolean;
 }
 
-const titles = ['', 'Ryokan', 'raw tool', 'compared', 'target', ''] as const;
-
 /** Returns the lines of the result table, with a heading per benchmark and a row per figure. */
-export function tableOf(figures: readonly Figure[]): string[] {
+export function tableOf(figures: readonly Figure[], baseline = 'raw tool'): string[] {
+  const titles = ['', 'Ryokan', baseline, 'compared', 'target', ''];
   const rows = figures.map(rowOf);
   const widths = titles.map((title, i) =>
     Math.max(title.length, ...rows.map((row) => [...(row[i] ?? '')].length)),
