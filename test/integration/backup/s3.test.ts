@@ -1,10 +1,17 @@
 /** Tests deduplicated backups in a bucket of a real S3-compatible service. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { DataKey } from '../../../packages/server/src/storage/datastore/data-key.ts';
 import { addChunk } from '../../../packages/server/src/storage/datastore/datastore.ts';
 import { chunkSize, FixedIndex } from '../../../packages/server/src/storage/datastore/index-file.ts';
 import { BucketDatastore } from '../../../packages/server/src/storage/datastore/s3/bucket-datastore.ts';
 import { S3Client } from '../../../packages/server/src/storage/datastore/s3/client.ts';
+import {
+  listingQuirks,
+  runCacheModel,
+} from '../../../packages/server/src/storage/datastore/s3/index-cache/model-testbed.ts';
 import { verifyBackup } from '../../../packages/server/src/storage/datastore/verify.ts';
 import { findWeed, type ObjectStore, startObjectStore } from '../../support/storage/object-store.ts';
 
@@ -75,4 +82,21 @@ test.skipIf(!program)(
     await expect(client({ secretKey: 'other' }).list('')).rejects.toThrow(/backups.*403/);
     await expect(client({ bucket: 'none' }).list('')).rejects.toThrow(/none.*404/);
   },
+);
+
+test.skipIf(!program).each([
+  ['MD5 ETags', 'unchanged'],
+  ['header', 'constant ETags and times'],
+] as const)(
+  'garbage collection confirms cached indexes by their %s and removes exactly the unused chunks',
+  async (_proof, quirk) => {
+    const folder = await mkdtemp(join(tmpdir(), 'ryokan-index-cache-'));
+    onTestFinished(() => rm(folder, { recursive: true }));
+    const client = new S3Client(service.bucket);
+    const model = { client, prefix: `${quirk}/`, folder, quirk: listingQuirks[quirk], seed: 1, steps: 80 };
+    const { downloads, headerReads } = await runCacheModel(model);
+    expect(downloads).toBe(0);
+    expect(headerReads > 0).toBe(quirk !== 'unchanged');
+  },
+  300_000,
 );

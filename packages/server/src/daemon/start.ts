@@ -62,6 +62,7 @@ import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
 import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { unmountUnusedCephFs } from '../storage/activation/unused-mounts.ts';
+import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cleanup.ts';
 import { watchMultipath } from '../storage/san/apply.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
 import { assembleDaemon, type Daemon } from './assemble.ts';
@@ -185,6 +186,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // reachable.
     fromStarter('HA rearming', () => keepHaArmed(services, log)),
     fromStarter('CephFS mounts', () => unmountUnusedCephFs({ store, paths, log, node: settings.node })),
+    fromStarter('index cache cleanup', () => removeUnusedIndexCaches({ store, paths })),
     fromStarter('device access', () => watchDeviceAccess(services)),
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),

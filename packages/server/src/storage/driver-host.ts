@@ -51,6 +51,8 @@ export interface HostContext {
   readonly node: string;
 }
 
+export const storageStateFolder = (paths: HostContext['paths']): string => join(paths.root, 'storage-state');
+
 /** Creates the `DriverHost` for a storage. `fresh` holds secrets that have not been saved yet. */
 export function driverHost(
   { store, paths, node }: HostContext,
@@ -59,7 +61,7 @@ export function driverHost(
 ): DriverHost {
   return {
     runFolder: join(paths.root, 'run', 'storage', storage),
-    stateFolder: join(paths.root, 'storage-state', storage),
+    stateFolder: join(storageStateFolder(paths), storage),
     exclusive: (name, work) => withClusterLock(store, `storage-${name}`, work, { node }),
     secret: (name) =>
       parseSecret(name, fresh[name] === undefined ? readSecret(store, storage, name)?.text : fresh[name]),

@@ -3,6 +3,7 @@
  *
  * @module-tag safety
  */
+import { setImmediate } from 'node:timers/promises';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
@@ -109,3 +110,36 @@ test('keeps the last good backup while the server reuses the chunks of a damaged
   expect(await marks(true)).toEqual(['keep', 'keep', 'keep']);
   expect((await marks(false))[0]).toBe('remove');
 });
+
+test.each([
+  [undefined, 1],
+  [3, 3],
+])(
+  'with the limit %s, removes %i backups at a time and continues after a failure',
+  async (limit, expected) => {
+    const storages = storageWith(Array.from({ length: 6 }, () => first));
+    const { datastore } = await storages.driver('store');
+    const removals = { started: [] as string[], running: 0, most: 0 };
+    const warnings: string[] = [];
+    await pruneBackups(
+      partial<StorageManager>({
+        list: storages.list,
+        driver: async () => ({ datastore: { ...datastore, maxConcurrentBackups: limit } }),
+        async remove(volid: string) {
+          removals.started.push(volid);
+          removals.most = Math.max(removals.most, ++removals.running);
+          await setImmediate();
+          removals.running--;
+          if (volid.endsWith(nameOf(1))) throw new Error('EIO');
+        },
+      }),
+      'store',
+      { 'keep-last': 1 },
+      {},
+      testTask({ warn: (line) => void warnings.push(String(line)) }),
+    );
+    expect(removals.started).toEqual([0, 1, 2, 3, 4].map((index) => `store:backup/${nameOf(index)}`));
+    expect(removals.most).toBe(expected);
+    expect(warnings).toEqual([expect.stringContaining('EIO')]);
+  },
+);

@@ -12,21 +12,19 @@ import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/sche
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
-import { unlessDamaged } from '../../storage/datastore/damage.ts';
-import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { discardedText } from '../../storage/datastore/free-space.ts';
 import { isPermissionFailure } from '../../storage/datastore/pbs/api.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { withOperationCache } from '../../util/operation-cache.ts';
 import type { Adoption } from '../guest-state.ts';
-import { guestTypeOf, withBackup } from '../restore/source.ts';
-import { identityIn, ownerKey } from './backup-identity.ts';
+import { guestTypeOf } from '../restore/source.ts';
+import { ownerKey } from './backup-identity.ts';
+import { type DamageCheck, type Inspection, inspectBackups, maxConcurrentBackups } from './inspection.ts';
 
 /** The operations that retention needs. The folder of `vzdump --dumpdir` provides them too. */
 export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver'>;
-
-type DamageCheck = (backup: StoredBackup) => Promise<boolean>;
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
@@ -60,22 +58,26 @@ export interface MarkedBackup extends RetentionCandidate {
 }
 
 /**
- * Number of backups whose config is read at the same time. An archive needs a decompressor process, while a
- * deduplicated backup only needs a few round trips.
- */
-const maxConcurrentReads = { archives: 4, deduplicated: 16 };
-
-/**
  * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
  * its backups, because the unreadable one might take the place of the last good one. The same holds while newer
  * backups might share the chunks of a damaged one.
  */
-export async function markedBackups(
+export function markedBackups(
   storages: BackupStorages,
   storage: string,
   retention: Retention,
   filter: PruneFilter = {},
   signal = new AbortController().signal,
+): Promise<MarkedBackup[]> {
+  return withOperationCache(() => listAndMark(storages, storage, retention, filter, signal));
+}
+
+async function listAndMark(
+  storages: BackupStorages,
+  storage: string,
+  retention: Retention,
+  filter: PruneFilter,
+  signal: AbortSignal,
 ): Promise<MarkedBackup[]> {
   const { type, vmid } = filter;
   const listed = await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) });
@@ -100,10 +102,13 @@ export async function markedBackups(
   // Reading a config takes time, so backups are only attributed to guests where something would be removed.
   const expiring = new Set(marked.filter(({ mark }) => mark === 'remove').map((backup) => backup.vmid));
   const isDamaged = expiring.size > 0 ? await filter.knownDamage?.(storage, listed, signal) : undefined;
+  const candidates = marked.filter((backup) => expiring.has(backup.vmid) && backup.mark !== 'renamed');
+  const toRead = candidates.filter(({ volid, mark }) => mark !== 'protected' || volid === filter.sameGuestAs);
+  const inspection = await inspectBackups(storages, storage, toRead, isDamaged, signal);
   const revised = new Map<string, MarkedBackup>();
   for (const id of expiring) {
-    const group = marked.filter((backup) => backup.vmid === id && backup.mark !== 'renamed');
-    for (const backup of await markPerGuest(storages, group, retention, filter, isDamaged, signal))
+    const group = candidates.filter((backup) => backup.vmid === id);
+    for (const backup of markPerGuest(group, retention, filter, inspection))
       revised.set(backup.volid, backup);
   }
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
@@ -117,36 +122,15 @@ export async function markedBackups(
 }
 
 /** Applies the retention separately to each guest that has used the VMID of these backups. */
-async function markPerGuest(
-  storages: BackupStorages,
+function markPerGuest(
   backups: readonly MarkedBackup[],
   retention: Retention,
   { sameGuestAs, guest, adoptionOf }: PruneFilter,
-  isDamaged: DamageCheck | undefined,
-  signal: AbortSignal,
-): Promise<MarkedBackup[]> {
-  const identities = new Map<string, GuestIdentity | undefined>();
-  const problems = new Map<string, AnyText>();
-  const incomplete = new Set<string>();
-  const toRead = backups.filter(({ volid, mark }) => mark !== 'protected' || volid === sameGuestAs);
-  const kind = toRead.every(({ volid }) => isDeduplicated(volid)) ? 'deduplicated' : 'archives';
-  await mapConcurrent(toRead.length, maxConcurrentReads[kind], async (index) => {
-    const volid = toRead[index]?.volid ?? '';
-    try {
-      await withBackup(storages, volid, async (source) => {
-        // The verification of one backup also proves the damage of all that share its chunks.
-        if (typeof source !== 'string' && source.hasLostChunk)
-          if ((await source.hasLostChunk().catch(unlessDamaged)) !== false) incomplete.add(volid);
-        if (typeof source !== 'string' && !toRead[index]?.damaged && (await isDamaged?.(source)))
-          incomplete.add(volid);
-        identities.set(volid, await identityIn(source, signal));
-      });
-    } catch (error) {
-      signal.throwIfAborted();
-      problems.set(volid, textOf(error));
-    }
-  });
-  const target = sameGuestAs === undefined ? guest : identities.get(sameGuestAs);
+  { identities, problems, incomplete }: Inspection,
+): MarkedBackup[] {
+  // The backup of `sameGuestAs` says nothing about the guests of another VMID.
+  const model = backups.find(({ volid }) => volid === sameGuestAs);
+  const target = sameGuestAs === undefined ? guest : model && identities.get(model.volid);
   const known = [target, ...backups.map(({ volid }) => identities.get(volid))].flatMap(
     (identity) => identity ?? [],
   );
@@ -232,23 +216,39 @@ export async function pruneBackups(
         'backup.pruneSpreadsDamage',
       )`No backup of this guest is pruned, because '${volid}' is damaged and newer backups may share the damage. Verify the backups on the server`,
     );
-  for (const { volid } of marked.filter(({ mark }) => mark === 'remove').reverse()) {
+  const expired = marked.filter(({ mark }) => mark === 'remove').reverse();
+  if (!(await removeBackups(storages, storage, expired, task)))
+    return task.warn(
+      msg(
+        'backup.pruneNotAllowed',
+      )`The retention was not applied, because the user of storage '${storage}' may not delete backups on the server. Remove the retention here and let the server prune, or give the user the role DatastorePowerUser`,
+    );
+  if (!keepsAll(retention) && marked.some(({ volid }) => isDeduplicated(volid)))
+    await pruneUnfinished(storages, storage, filter, task);
+}
+
+/** Starts the removals in the given order. Stops and returns false if the server does not permit them. */
+async function removeBackups(
+  storages: BackupStorages,
+  storage: string,
+  backups: readonly MarkedBackup[],
+  task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
+): Promise<boolean> {
+  let isPermitted = true;
+  const concurrency = (await maxConcurrentBackups(storages, storage, backups)) ?? 1;
+  await mapConcurrent(backups.length, concurrency, async (index) => {
+    if (!isPermitted) return;
     task.signal.throwIfAborted();
+    const { volid } = backups[index] as MarkedBackup;
     try {
       await storages.remove(volid, 'retention');
       task.log(msg('backup.removed')`removed backup '${volid}'`);
     } catch (error) {
-      if (isPermissionFailure(error))
-        return task.warn(
-          msg(
-            'backup.pruneNotAllowed',
-          )`The retention was not applied, because the user of storage '${storage}' may not delete backups on the server. Remove the retention here and let the server prune, or give the user the role DatastorePowerUser`,
-        );
-      task.warn(msg('backup.notRemoved')`backup '${volid}' could not be removed: ${textOf(error)}`);
+      if (isPermissionFailure(error)) isPermitted = false;
+      else task.warn(msg('backup.notRemoved')`backup '${volid}' could not be removed: ${textOf(error)}`);
     }
-  }
-  if (!keepsAll(retention) && marked.some(({ volid }) => isDeduplicated(volid)))
-    await pruneUnfinished(storages, storage, filter, task);
+  });
+  return isPermitted;
 }
 
 async function pruneUnfinished(

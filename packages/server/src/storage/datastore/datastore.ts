@@ -17,6 +17,8 @@ export interface Datastore {
   readonly isTarget: boolean;
   /** Location to show in messages, either a directory or a server and datastore name. */
   readonly place: string;
+  /** How many backups retention may open or remove at the same time, if the datastore is limited by latency. */
+  readonly maxConcurrentBackups?: number;
   /**
    * Starts a backup. Other unfinished backups with this VMID are left alone, because another node or cluster
    * may be writing them. `onName` is called with the backup name before anything is created, so that the caller

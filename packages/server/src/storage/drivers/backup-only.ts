@@ -13,6 +13,7 @@ import { BackupServerApi } from '../datastore/pbs/api.ts';
 import { ServerDatastore } from '../datastore/pbs/server-datastore.ts';
 import { BucketDatastore } from '../datastore/s3/bucket-datastore.ts';
 import { S3Client } from '../datastore/s3/client.ts';
+import { indexCacheFolder } from '../datastore/s3/index-cache/cleanup.ts';
 import type { SnapshotInfo } from '../datastore/snapshots.ts';
 import type {
   ContentType,
@@ -75,6 +76,7 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
     prefix: keyPrefix,
     ...keysOf(host),
     queryClient: new S3Client(target, queryRetries),
+    indexCache: host.stateFolder === undefined ? undefined : { folder: indexCacheFolder(host.stateFolder) },
     immutableDays: Number(properties['immutable-days'] ?? 0),
     // Nodes with an earlier version take only the lock of the storage.
     exclusive: (work) =>

@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withClusterLock } from '../../../cluster/cluster-lock.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { withOperationCache } from '../../../util/operation-cache.ts';
 import { createS3Driver } from '../../drivers/backup-only.ts';
 import { addChunk } from '../datastore.ts';
 import { DynamicIndex } from '../index-file.ts';
@@ -25,6 +26,9 @@ let fault: { match: string; status: number; body: string } | undefined;
 /** Number of DELETE requests that succeed before the others are refused. */
 let allowedDeletions = 0;
 let beforeChunkList: (() => Promise<void>) | undefined;
+/** The chunks are listed with several requests, which all wait for one call of `beforeChunkList`. */
+let chunkListHook: Promise<void> | undefined;
+let requestUrls: string[] = [];
 let beforeIndexRead: ((key: string) => unknown) | undefined;
 
 beforeEach(async () => {
@@ -32,10 +36,12 @@ beforeEach(async () => {
   allowedDeletions = Number.POSITIVE_INFINITY;
   fault = undefined;
   beforeChunkList = undefined;
+  chunkListHook = undefined;
   beforeIndexRead = undefined;
   server = createServer(async (request, response) => {
     const parts: Buffer[] = [];
     for await (const part of request) parts.push(part as Buffer);
+    requestUrls.push(request.url ?? '');
     const failure = failures.shift();
     if (failure !== undefined) return response.writeHead(failure).end('<Code>Busy</Code>');
     if (fault && request.method === 'GET' && request.url?.includes(fault.match))
@@ -43,7 +49,10 @@ beforeEach(async () => {
     if (request.method === 'DELETE' && allowedDeletions-- <= 0) return response.writeHead(403).end();
     const url = new URL(request.url ?? '', 'http://server');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
-    if (url.searchParams.get('prefix')?.endsWith('.chunks/')) await beforeChunkList?.();
+    if (url.searchParams.get('prefix')?.includes('.chunks/')) {
+      chunkListHook ??= beforeChunkList?.();
+      await chunkListHook;
+    }
     if (url.searchParams.get('list-type') === '2') return response.end(listResponse(url.searchParams));
     if (request.method === 'GET' && key.endsWith('.didx')) await beforeIndexRead?.(key);
     if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
@@ -366,3 +375,28 @@ test.each(['host/web', 'ns/office/ct/100', '.cnt/ct/100', 'ct/named'])(
     expect(chunks()).toBe(1);
   },
 );
+
+test('one operation reads each manifest and the quarantine once, and the next one reads them again', async () => {
+  const store = datastore();
+  for (const content of ['one', 'two']) await (await backUp(store, [content])).finish();
+  for (let operation = 0; operation < 2; operation++) {
+    requestUrls = [];
+    await withOperationCache(async () => {
+      for (const { name } of await store.list()) await (await store.open(name)).hasLostChunk?.();
+    });
+    const count = (pattern: RegExp) => requestUrls.filter((url) => pattern.test(url)).length;
+    expect([count(/\/index\.json\.blob$/), count(/\.damaged/)]).toEqual([2, 1]);
+  }
+});
+
+test('garbage collection retries its concurrent requests when the service throttles them', async () => {
+  const store = datastore();
+  const removed = await backUp(store, ['one', 'two']);
+  await removed.finish();
+  await store.remove(removed.name);
+  beforeChunkList = async () => {
+    failures = [503, 429];
+  };
+  expect(await store.collect()).toMatchObject({ chunks: 2 });
+  expect(failures).toEqual([]);
+});

@@ -7,7 +7,10 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { Coalescer } from '../../../util/coalesce.ts';
+import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
+import { cachedInOperation } from '../../../util/operation-cache.ts';
 import { encodeBlob, minBlobBytes } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { damagedFolder, missingChunk } from '../damage.ts';
@@ -40,9 +43,17 @@ import {
   withFreeName,
   withoutManifest,
 } from '../snapshots.ts';
-import type { ObjectStore } from './client.ts';
+import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
-import { type BackupFiles, chunkKey, isUnfinished, startedMarkerFile } from './layout.ts';
+import type { IndexCacheOptions } from './index-cache/files.ts';
+import {
+  type BackupFiles,
+  backupFolders,
+  chunkKey,
+  isUnfinished,
+  splitByBackup,
+  startedMarkerFile,
+} from './layout.ts';
 import { NewBucketBackup } from './new-backup.ts';
 import type { StoredObject } from './responses.ts';
 
@@ -52,6 +63,8 @@ export interface BucketOptions extends DatastoreKeys {
   readonly immutableDays?: number | undefined;
   /** Client with fewer retries, so that neither an outage nor one failing manifest stalls a listing for minutes. */
   readonly queryClient?: ObjectStore;
+  /** Without it, garbage collection downloads all indexes. */
+  readonly indexCache?: IndexCacheOptions | undefined;
   /** Runs `work` under an exclusive lock. See `DriverHost`. */
   exclusive<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T>;
 }
@@ -59,10 +72,16 @@ export interface BucketOptions extends DatastoreKeys {
 /** Marker file indicating that backups were removed since the last garbage collection. */
 const gcNeededMarkerFile = '.collect';
 
-const listConcurrency = 32;
+/** Is not valid Base64. */
+const absent = '-';
 
 export class BucketDatastore implements Datastore {
   readonly isTarget = true;
+  readonly maxConcurrentBackups = maxConcurrentRequests;
+  /** Some services throttle writes to one key, so concurrent removals share the write of the marker. */
+  private readonly markerWrites = new Coalescer<void>();
+  /** Each check can hold all indexes of a backup in memory. */
+  private readonly lostChunkChecks = new ConcurrencyLimit(16, Number.POSITIVE_INFINITY);
 
   constructor(
     private readonly client: ObjectStore,
@@ -129,7 +148,7 @@ export class BucketDatastore implements Datastore {
   }
 
   async open(name: string): Promise<StoredBackup> {
-    const { manifest, key } = await this.manifest(name);
+    const { manifest, key } = await this.parseManifest(name, await this.readManifest(name, this.client));
     const { files } = manifest;
     const path = (file: string) => `${name}/${file}`;
     const index = async (file: string) => requireValidIndex(files, file, await this.get(path(file)));
@@ -154,7 +173,7 @@ export class BucketDatastore implements Datastore {
           await this.put(copy, blob ?? Buffer.alloc(0));
         if (blob) await this.client.remove(this.options.prefix + chunkKey(digest));
       },
-      hasLostChunk: () => hasLostChunk(this, { files, index }),
+      hasLostChunk: () => this.lostChunkChecks.run(() => hasLostChunk(this, { files, index })),
       noteVerification: (state, upid) => this.updateManifest(name, verificationRecord(state, upid)),
       close: () => {},
     };
@@ -164,13 +183,16 @@ export class BucketDatastore implements Datastore {
     const files = (await this.listBackupFiles(`${name}/`)).get(name);
     if (!files || !isUnfinished(files)) return;
     // Request garbage collection first, because a repeated undo finds no files. A full bucket may refuse the write.
-    const request = () => this.put(gcNeededMarkerFile, Buffer.from('1'));
-    const isRequested = await request().then(
+    const isRequested = await this.requestCollection().then(
       () => true,
       () => false,
     );
     await this.removeAll(name, files.keys());
-    if (!isRequested) await request();
+    if (!isRequested) await this.requestCollection();
+  }
+
+  private requestCollection(): Promise<void> {
+    return this.markerWrites.run('', () => this.put(gcNeededMarkerFile, Buffer.from('1')));
   }
 
   async writeLog(name: string, text: string): Promise<void> {
@@ -190,11 +212,12 @@ export class BucketDatastore implements Datastore {
       if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
       const {
         client,
-        options: { prefix },
+        options: { prefix, indexCache },
       } = this;
-      const backups = await this.listBackupFiles('');
+      const { backups, otherObjects } = splitByBackup(prefix, await this.listObjects(backupFolders));
       const discard = (name: string) => this.removeAll(name, backups.get(name)?.keys() ?? []);
-      const result = await collectBucketGarbage({ client, prefix, backups, discard, assertHeld }, signal);
+      const bucket = { client, prefix, backups, otherObjects, indexCache, discard, assertHeld };
+      const result = await collectBucketGarbage(bucket, signal);
       if (result.waitsFor.length === 0) await client.remove(prefix + gcNeededMarkerFile);
       return result;
     });
@@ -203,11 +226,9 @@ export class BucketDatastore implements Datastore {
   /** Returns the backups, oldest first, including unreadable ones. */
   async list(vmid?: number): Promise<SnapshotInfo[]> {
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
-    const backups = (await Promise.all(places.map((place) => this.listBackupFiles(place)))).flatMap(
-      (group) => [...group],
-    );
+    const backups = [...splitByBackup(this.options.prefix, await this.listObjects(places)).backups];
     const found: (SnapshotInfo | undefined)[] = [];
-    await mapConcurrent(backups.length, listConcurrency, async (number) => {
+    await mapConcurrent(backups.length, maxConcurrentRequests, async (number) => {
       const [name, files] = backups[number] as (typeof backups)[number];
       found[number] = await this.readInfo(name, files, this.queryClient).catch((error: unknown) =>
         unreadableSnapshot(name, error),
@@ -230,9 +251,7 @@ export class BucketDatastore implements Datastore {
     client: ObjectStore,
   ): Promise<SnapshotInfo | undefined> {
     const parts = parseSnapshotName(name);
-    const blob = files.has(manifestFile)
-      ? await client.get(`${this.options.prefix}${name}/${manifestFile}`)
-      : undefined;
+    const blob = files.has(manifestFile) ? await this.readManifest(name, client) : undefined;
     if (!parts) return undefined;
     if (!blob) {
       const modifiedMs = Math.max(...[...files.values()].map((file) => file.modifiedMs ?? parts.time * 1000));
@@ -252,7 +271,7 @@ export class BucketDatastore implements Datastore {
     // Remove the manifest first, so that the remaining files do not count as a backup if the removal is
     // interrupted.
     await this.client.remove(`${this.options.prefix}${name}/${manifestFile}`);
-    await this.put(gcNeededMarkerFile, Buffer.from('1'));
+    await this.requestCollection();
     await this.removeAll(name, (await this.listBackupFiles(`${name}/`)).get(name)?.keys() ?? []);
   }
 
@@ -281,7 +300,18 @@ export class BucketDatastore implements Datastore {
   }
 
   async manifest(name: string): Promise<OpenedManifest> {
-    const blob = await this.get(`${name}/${manifestFile}`);
+    return this.parseManifest(name, await this.get(`${name}/${manifestFile}`));
+  }
+
+  /** Retention lists the backups and then opens them, in one operation that reads each manifest once. */
+  private async readManifest(name: string, client: ObjectStore): Promise<Buffer | undefined> {
+    const key = `${this.options.prefix}${name}/${manifestFile}`;
+    const read = async () => (await client.get(key))?.toString('base64') ?? absent;
+    const text = await cachedInOperation(`${this.place} ${key}`, read);
+    return text === absent ? undefined : Buffer.from(text, 'base64');
+  }
+
+  private async parseManifest(name: string, blob: Buffer | undefined): Promise<OpenedManifest> {
     if (blob) return openManifest(blob, this.options);
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }
@@ -301,7 +331,9 @@ export class BucketDatastore implements Datastore {
 
   async quarantined(): Promise<string[]> {
     const folder = `${this.options.prefix}${damagedFolder}/`;
-    return (await this.client.list(folder)).map(({ key }) => key.slice(folder.length));
+    const read = async () =>
+      JSON.stringify((await this.client.list(folder)).map(({ key }) => key.slice(folder.length)));
+    return JSON.parse(await cachedInOperation(`${this.place} ${folder}`, read)) as string[];
   }
 
   put(path: string, data: Buffer): Promise<void> {
@@ -322,16 +354,10 @@ export class BucketDatastore implements Datastore {
 
   /** Lists the backups under `place`. */
   private async listBackupFiles(place: string): Promise<BackupFiles> {
-    const { prefix } = this.options;
-    const places = place === '' ? ['vm/', 'ct/'] : [place];
-    const found: BackupFiles = new Map();
-    for (const directory of places)
-      for (const object of await this.client.list(prefix + directory)) {
-        const path = object.key.slice(prefix.length);
-        const name = path.slice(0, path.lastIndexOf('/'));
-        const files = found.get(name) ?? new Map<string, StoredObject>();
-        if (parseSnapshotName(name)) found.set(name, files.set(path.slice(name.length + 1), object));
-      }
-    return found;
+    return splitByBackup(this.options.prefix, await this.listObjects([place])).backups;
+  }
+
+  private async listObjects(places: readonly string[]): Promise<StoredObject[]> {
+    return (await Promise.all(places.map((place) => this.client.list(this.options.prefix + place)))).flat();
   }
 }

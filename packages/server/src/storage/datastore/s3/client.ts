@@ -31,8 +31,8 @@ export interface Bucket {
 
 /** Backend of an object-based datastore, either a bucket or a directory on another node. */
 export interface ObjectStore {
-  /** Returns undefined if the object does not exist. */
-  get(key: string): Promise<Buffer | undefined>;
+  /** Returns undefined if the object does not exist. With `firstBytes`, the rest of the object may be left out. */
+  get(key: string, firstBytes?: number): Promise<Buffer | undefined>;
   /** Returns false if the object does not exist or is shorter than `minBytes`. */
   has(key: string, minBytes?: number): Promise<boolean>;
   put(key: string, data: Buffer): Promise<void>;
@@ -41,6 +41,15 @@ export interface ObjectStore {
   list(prefix: string): Promise<StoredObject[]>;
   /** Like `list`, for more objects than fit in memory. */
   listPages(prefix: string): AsyncIterable<StoredObject[]>;
+}
+
+interface S3Request {
+  readonly method: string;
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  /** These headers are not signed. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
 }
 
 interface S3Response {
@@ -52,7 +61,11 @@ interface S3Response {
 const responseTimeoutMs = 60_000;
 /** Transient errors that S3 reports with status 400 or 409. */
 const transientCodes = ['RequestTimeout', 'SlowDown', 'OperationAborted'];
-const maxConcurrentRequests = 32;
+/**
+ * At 30 ms per request, this is about 2,000 requests per second, where Amazon S3 allows 3,500 writes and 5,500 reads.
+ * Callers wait for the backoff of a throttled request before they send another, so the rate drops with throttling.
+ */
+export const maxConcurrentRequests = 64;
 
 const sha256 = (data: Buffer | string): string => createHash('sha256').update(data).digest('hex');
 const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
@@ -66,6 +79,8 @@ const uriEncode = (text: string): string =>
 export class S3Client implements ObjectStore {
   private readonly url: URL;
   private readonly agent: HttpAgent;
+  /** Deriving the key costs more than signing a request, and the scope changes only once a day. */
+  private signingKey: { readonly scope: string; readonly key: Buffer | string } | undefined;
 
   constructor(
     private readonly target: Bucket,
@@ -88,25 +103,27 @@ export class S3Client implements ObjectStore {
   }
 
   /** Returns undefined if the object does not exist. */
-  async get(key: string): Promise<Buffer | undefined> {
-    const result = await this.send('GET', key, {}, undefined, [200, 404]);
-    if (result.status === 200) return result.body;
+  async get(key: string, firstBytes?: number): Promise<Buffer | undefined> {
+    const result = await (firstBytes === undefined
+      ? this.send({ method: 'GET', key }, [200, 404])
+      : this.send({ method: 'GET', key, headers: { Range: `bytes=0-${firstBytes - 1}` } }, [200, 206, 404]));
+    if (result.status !== 404) return result.body;
     // A missing bucket is an error. It does not prove that the object is missing.
     if (parseError(result.body).code === 'NoSuchBucket') throw this.failure(reasonOf(result));
     return undefined;
   }
 
   async has(key: string, minBytes = 0): Promise<boolean> {
-    const { status, headers } = await this.send('HEAD', key, {}, undefined, [200, 404]);
+    const { status, headers } = await this.send({ method: 'HEAD', key }, [200, 404]);
     return status === 200 && Number(headers['content-length'] ?? minBytes) >= minBytes;
   }
 
   async put(key: string, data: Buffer): Promise<void> {
-    await this.send('PUT', key, {}, data, [200, 201, 204]);
+    await this.send({ method: 'PUT', key, body: data }, [200, 201, 204]);
   }
 
   async remove(key: string): Promise<void> {
-    await this.send('DELETE', key, {}, undefined, [200, 204, 404]);
+    await this.send({ method: 'DELETE', key }, [200, 204, 404]);
   }
 
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
@@ -120,7 +137,7 @@ export class S3Client implements ObjectStore {
     for (let token: string | undefined = ''; token !== undefined; ) {
       const next: Record<string, string> = token === '' ? {} : { 'continuation-token': token };
       const query = { 'list-type': '2', 'encoding-type': 'url', prefix, ...next };
-      const page = parseListPage((await this.send('GET', '', query, undefined, [200])).body);
+      const page = parseListPage((await this.send({ method: 'GET', key: '', query }, [200])).body);
       // Reject an incomplete listing. Garbage collection would treat the omitted objects as deleted.
       if (!page || page.next === token)
         throw this.failure(msg('storage.bucketListIncomplete')`the list of objects is incomplete`);
@@ -132,15 +149,9 @@ export class S3Client implements ObjectStore {
   /**
    * Sends a request and retries if the connection fails or the service is busy. All requests are idempotent.
    */
-  private async send(
-    method: string,
-    key: string,
-    query: Readonly<Record<string, string>>,
-    body: Buffer | undefined,
-    expected: readonly number[],
-  ): Promise<S3Response> {
+  private async send(request: S3Request, expected: readonly number[]): Promise<S3Response> {
     for (const backoff = new Backoff(this.retries); ; ) {
-      const result = await this.sendOnce(method, key, query, body).catch(async (error: unknown) => {
+      const result = await this.sendOnce(request).catch(async (error: unknown) => {
         if (!(error instanceof CertificateError) && (await backoff.wait())) return undefined;
         throw this.failure(messageOf(error), error);
       });
@@ -162,12 +173,13 @@ export class S3Client implements ObjectStore {
     );
   }
 
-  private sendOnce(
-    method: string,
-    key: string,
-    query: Readonly<Record<string, string>>,
-    body: Buffer = Buffer.alloc(0),
-  ): Promise<S3Response> {
+  private sendOnce({
+    method,
+    key,
+    query = {},
+    headers,
+    body = Buffer.alloc(0),
+  }: S3Request): Promise<S3Response> {
     const { bucket, isVirtualHosted, proxy } = this.target;
     const path = `${isVirtualHosted ? '' : `/${uriEncode(bucket)}`}/${key.split('/').map(uriEncode).join('/')}`;
     const search = Object.entries(query)
@@ -187,7 +199,11 @@ export class S3Client implements ObjectStore {
         method,
         agent: this.agent,
         path: search === '' ? location : `${location}?${search}`,
-        headers: { ...this.signedHeaders(method, path, search, body), 'Content-Length': String(body.length) },
+        headers: {
+          ...headers,
+          ...this.signedHeaders(method, path, search, body),
+          'Content-Length': String(body.length),
+        },
         timeout: responseTimeoutMs,
       });
       sent.on('timeout', () => sent.destroy(new Error(`no answer within ${responseTimeoutMs / 1000} s`)));
@@ -217,8 +233,9 @@ export class S3Client implements ObjectStore {
     const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}\n`);
     const canonical = [method, path, search, lines.join(''), names, digest].join('\n');
     const text = ['AWS4-HMAC-SHA256', time, scope, sha256(canonical)].join('\n');
-    const key = scope.split('/').reduce<Buffer | string>(hmac, `AWS4${secretKey}`);
-    const signature = hmac(key, text).toString('hex');
+    if (this.signingKey?.scope !== scope)
+      this.signingKey = { scope, key: scope.split('/').reduce<Buffer | string>(hmac, `AWS4${secretKey}`) };
+    const signature = hmac(this.signingKey.key, text).toString('hex');
     const credential = `Credential=${accessKey}/${scope}, SignedHeaders=${names}, Signature=${signature}`;
     return { ...headers, Authorization: `AWS4-HMAC-SHA256 ${credential}` };
   }

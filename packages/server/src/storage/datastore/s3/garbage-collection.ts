@@ -1,25 +1,28 @@
 /** Removes the chunks of a bucket that no backup references. The caller must hold the lock of the bucket. */
 import { posix } from 'node:path';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
-import { unusableIndex } from '../damage.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
-import { DigestSet } from '../digest-set.ts';
+import type { DigestSet } from '../digest-set.ts';
 import { activityOf, heartbeatFile } from '../heartbeat.ts';
 import { manifestFile } from '../manifest.ts';
 import { parseSnapshotName } from '../snapshots.ts';
-import type { ObjectStore } from './client.ts';
+import { maxConcurrentRequests, type ObjectStore } from './client.ts';
+import type { IndexCacheOptions } from './index-cache/files.ts';
 import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
+import { referencedChunks } from './references.ts';
 import type { StoredObject } from './responses.ts';
 
-const maxConcurrentRequests = 16;
-/** Folders in which other programs store backups that Ryokan does not list. They can reference any chunk. */
-const backupFolders = ['vm/', 'ct/', 'host/', 'ns/', '.cnt/'];
+/** The pages of a listing can only be requested one by one, so the chunks are listed by their first hex digit. */
+const chunkListings = 16;
 
 export interface CollectedBucket {
   readonly client: ObjectStore;
   readonly prefix: string;
   /** All backups, including unfinished ones. */
   readonly backups: BackupFiles;
+  /** The objects of `backupFolders` that belong to none of `backups`. */
+  readonly otherObjects: readonly StoredObject[];
+  readonly indexCache?: IndexCacheOptions | undefined;
   /** Removes the files of an unfinished backup and prevents it from finishing. */
   discard(name: string): Promise<void>;
   /** Throws if the lock may have been lost. Other nodes can then start backups that are not in `backups`. */
@@ -31,7 +34,7 @@ export async function collectBucketGarbage(
   bucket: CollectedBucket,
   signal: AbortSignal | undefined,
 ): Promise<GarbageCollectionResult> {
-  const { client, prefix } = bucket;
+  const { client, indexCache } = bucket;
   const kept: StoredObject[] = [];
   const waitsFor: string[] = [];
   const discarded: string[] = [];
@@ -46,30 +49,39 @@ export async function collectBucketGarbage(
   }
   const result = { chunks: 0, bytes: 0, waitsFor, ...(discarded.length > 0 ? { discarded } : {}) };
   if (waitsFor.length > 0) return result;
-  for (const folder of backupFolders)
-    for (const object of await client.list(prefix + folder))
-      if (!parseSnapshotName(posix.dirname(object.key.slice(prefix.length)))) kept.push(object);
-  const used = new DigestSet();
-  const indexes = kept.filter(({ key }) => /\.[fd]idx$/.test(key));
-  await mapConcurrent(indexes.length, maxConcurrentRequests, async (number) => {
-    signal?.throwIfAborted();
-    const { key } = indexes[number] as StoredObject;
-    const index = await client.get(key);
-    if (index) used.addIndex(key, index);
-    else if (!(await isBackupRemoved(bucket, key))) throw unusableIndex(key);
-  });
-  for await (const page of client.listPages(prefix + chunksFolder))
-    await mapConcurrent(page.length, maxConcurrentRequests, async (number) => {
-      signal?.throwIfAborted();
-      const { key, size } = page[number] as StoredObject;
-      const digest = /\/([0-9a-f]{64})$/.exec(key)?.[1];
-      if (digest === undefined || used.has(digest)) return;
-      bucket.assertHeld?.();
-      await client.remove(key);
-      result.chunks++;
-      result.bytes += size;
-    });
-  return result;
+  const indexes = [...kept, ...bucket.otherObjects].filter(({ key }) => /\.[fd]idx$/.test(key));
+  const isRemoved = (key: string) => isBackupRemoved(bucket, key);
+  const used = await referencedChunks({ client, indexCache, isRemoved }, indexes, signal);
+  return { ...result, ...(await removeUnusedChunks(bucket, used, signal)) };
+}
+
+async function removeUnusedChunks(
+  { client, prefix, assertHeld }: CollectedBucket,
+  used: DigestSet,
+  signal: AbortSignal | undefined,
+): Promise<Pick<GarbageCollectionResult, 'chunks' | 'bytes'>> {
+  const removed = { chunks: 0, bytes: 0 };
+  const failure = new AbortController();
+  const sweep = async (digit: number) => {
+    for await (const page of client.listPages(prefix + chunksFolder + digit.toString(16)))
+      await mapConcurrent(page.length, maxConcurrentRequests / chunkListings, async (number) => {
+        signal?.throwIfAborted();
+        failure.signal.throwIfAborted();
+        const { key, size } = page[number] as StoredObject;
+        const digest = /\/([0-9a-f]{64})$/.exec(key)?.[1];
+        if (digest === undefined || used.has(digest)) return;
+        assertHeld?.();
+        await client.remove(key);
+        removed.chunks++;
+        removed.bytes += size;
+      });
+  };
+  // No deletion may outlast the lock, so a failure stops the other listings and waits for them.
+  await mapConcurrent(chunkListings, chunkListings, (digit) =>
+    sweep(digit).catch((error: unknown) => failure.abort(error)),
+  );
+  failure.signal.throwIfAborted();
+  return removed;
 }
 
 /**

@@ -6,6 +6,8 @@ export interface StoredObject {
   readonly size: number;
   /** Milliseconds since the epoch, if the service reports it. */
   readonly modifiedMs?: number;
+  /** Without the quotes. It may be the MD5 of the content, but it may also be the same for different contents. */
+  readonly etag?: string;
 }
 
 export interface ListPage {
@@ -63,8 +65,13 @@ export function parseListPage(body: Buffer): ListPage | undefined {
   if (!isWellFormed || next === '' || rows.some((entry) => !entry.get('Key'))) return undefined;
   const objects = rows.map((entry) => {
     const modifiedMs = Date.parse(entry.get('LastModified') ?? '');
-    const object = { key: decodeKey(entry.get('Key') ?? ''), size: Number(entry.get('Size')) };
-    return Number.isNaN(modifiedMs) ? object : { ...object, modifiedMs };
+    const etag = entry.get('ETag')?.replaceAll('"', '').toLowerCase();
+    return {
+      key: decodeKey(entry.get('Key') ?? ''),
+      size: Number(entry.get('Size')),
+      ...(Number.isNaN(modifiedMs) ? {} : { modifiedMs }),
+      ...(etag === undefined ? {} : { etag }),
+    };
   });
   return { objects, next };
 }

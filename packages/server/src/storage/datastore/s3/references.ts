@@ -1,0 +1,165 @@
+/**
+ * Determines the chunks that the indexes of a bucket reference, and downloads only the indexes that this node has
+ * not seen. A name, a size, a time or an opaque ETag does not prove that an index is still the same, because a
+ * backup can be deleted and recreated by any program. A cached index is used only if the bucket confirms a hash of
+ * its content, so a stale or foreign cache causes downloads and never a deletion.
+ */
+import { createHash } from 'node:crypto';
+import { mapConcurrent } from '../../../util/map-concurrent.ts';
+import { DamageError, unusableIndex } from '../damage.ts';
+import { DigestSet } from '../digest-set.ts';
+import { digestSize, digestsIn } from '../index-file.ts';
+import { maxConcurrentRequests, type ObjectStore } from './client.ts';
+import { IndexCacheFiles, type IndexCacheOptions } from './index-cache/files.ts';
+import { type CachedIndex, IndexSeries, prefixBytes } from './index-cache/series.ts';
+import type { StoredObject } from './responses.ts';
+
+/** Both index formats begin with their magic number, UUID, time and the SHA-256 checksum of the chunk list. */
+const headerBytes = 64;
+/** The index of a 1 TiB disk has 8 MiB. */
+const maxReadAheadBytes = 64 * 1024 ** 2;
+
+export interface IndexSource {
+  readonly client: ObjectStore;
+  readonly indexCache?: IndexCacheOptions | undefined;
+  /** Decides about a listed index that no longer exists. If it returns false, the index counts as damaged. */
+  isRemoved(key: string): Promise<boolean>;
+}
+
+/** Rejects if an index that has to be downloaded is damaged or cannot be read. */
+export async function referencedChunks(
+  source: IndexSource,
+  indexes: readonly StoredObject[],
+  signal: AbortSignal | undefined,
+): Promise<DigestSet> {
+  const { client, indexCache } = source;
+  const allSeries = groupBySeries(indexes);
+  const cache = indexCache && (await IndexCacheFiles.open(indexCache, allSeries.keys()));
+  const confirmed = cache ? await confirmCached(client, cache, allSeries, signal) : new Map<string, string>();
+  const unknown = [...allSeries.values()].flat().filter(({ key }) => !confirmed.has(key));
+  const downloads = readAhead(client, unknown);
+  const used = new DigestSet();
+  try {
+    for (const [name, objects] of allSeries) {
+      const stored = (await cache?.load(name)) ?? IndexSeries.empty;
+      const keys = new Set(objects.map(({ key }) => key));
+      let series = stored.filter(({ key, header }) => keys.has(key) && confirmed.get(key) === header);
+      addPrefixes(used, series.prefixes);
+      const covered = new Set(series.indexes.map(({ key }) => key));
+      for (const object of objects) {
+        signal?.throwIfAborted();
+        const { key } = object;
+        if (covered.has(key)) continue;
+        // A confirmed index gets here if the file of its series has been lost since the confirmation.
+        const file = confirmed.has(key) ? await client.get(key) : (await downloads.next()).value;
+        if (!file) {
+          if (await source.isRemoved(key)) continue;
+          throw unusableIndex(key);
+        }
+        const prefixes = prefixesIn(key, file);
+        addPrefixes(used, prefixes);
+        if (cache) series = series.append(cachedIndexOf(object, file), prefixes);
+      }
+      await cache?.update(name, series === stored ? undefined : series);
+    }
+  } finally {
+    await downloads.return(undefined);
+  }
+  return used;
+}
+
+/** The keys of a series differ only in the time of the backup. */
+function groupBySeries(indexes: readonly StoredObject[]): Map<string, StoredObject[]> {
+  const allSeries = new Map<string, StoredObject[]>();
+  for (const object of indexes) {
+    const name = object.key.replace(/[^/]*\/([^/]*)$/, '$1');
+    const objects = allSeries.get(name) ?? [];
+    objects.push(object);
+    allSeries.set(name, objects);
+  }
+  return allSeries;
+}
+
+/**
+ * Returns the headers of the cached indexes whose content the bucket confirms, by key. Most services list the MD5 of
+ * an object as its ETag. For any other object, the header is read.
+ */
+async function confirmCached(
+  client: ObjectStore,
+  cache: IndexCacheFiles,
+  allSeries: ReadonlyMap<string, readonly StoredObject[]>,
+  signal: AbortSignal | undefined,
+): Promise<Map<string, string>> {
+  const confirmed = new Map<string, string>();
+  const doubtful: CachedIndex[] = [];
+  for (const [name, objects] of allSeries) {
+    signal?.throwIfAborted();
+    const cached = new Map((await cache.load(name)).indexes.map((index) => [index.key, index]));
+    for (const { key, size, etag, modifiedMs } of objects) {
+      const index = cached.get(key);
+      if (index?.size !== size) continue;
+      // A gateway to a file system can keep the ETag of a file that was replaced without it.
+      const isUntouched = modifiedMs !== undefined && modifiedMs === index.modifiedMs;
+      if (isUntouched && etag === index.md5) confirmed.set(key, index.header);
+      else doubtful.push(index);
+    }
+  }
+  await mapConcurrent(doubtful.length, maxConcurrentRequests, async (number) => {
+    signal?.throwIfAborted();
+    const { key, header } = doubtful[number] as CachedIndex;
+    if ((await client.get(key, headerBytes))?.toString('hex', 0, headerBytes) === header)
+      confirmed.set(key, header);
+  });
+  return confirmed;
+}
+
+/** Yields the content of each object in order, or undefined if it does not exist. */
+async function* readAhead(
+  client: ObjectStore,
+  objects: readonly StoredObject[],
+): AsyncGenerator<Buffer | undefined, undefined> {
+  const pending: { readonly size: number; readonly content: Promise<Buffer | undefined> }[] = [];
+  const isFull = (nextSize: number) =>
+    pending.length >= maxConcurrentRequests ||
+    (pending.length > 0 && pending.reduce((sum, { size }) => sum + size, nextSize) > maxReadAheadBytes);
+  try {
+    for (const { key, size } of objects) {
+      while (isFull(size)) yield await pending.shift()?.content;
+      const content = client.get(key);
+      // The error is thrown when it is this object's turn.
+      content.catch(() => {});
+      pending.push({ size, content });
+    }
+    while (pending.length > 0) yield await pending.shift()?.content;
+  } finally {
+    await Promise.allSettled(pending.map(({ content }) => content));
+  }
+  throw new Error('more indexes were read than requested');
+}
+
+function prefixesIn(key: string, file: Buffer): Float64Array {
+  const prefixes = new Float64Array(Math.floor(file.length / digestSize));
+  let count = 0;
+  try {
+    for (const digest of digestsIn(file)) prefixes[count++] = digest.readUIntBE(0, prefixBytes);
+  } catch (error) {
+    throw error instanceof DamageError ? unusableIndex(key) : error;
+  }
+  return prefixes.subarray(0, count);
+}
+
+function addPrefixes(used: DigestSet, prefixes: Float64Array): void {
+  const digestStart = Buffer.alloc(prefixBytes);
+  for (const prefix of prefixes) {
+    digestStart.writeUIntBE(prefix, 0, prefixBytes);
+    used.add(digestStart);
+  }
+}
+
+const cachedIndexOf = ({ key, modifiedMs }: StoredObject, file: Buffer): CachedIndex => ({
+  key,
+  size: file.length,
+  modifiedMs,
+  md5: createHash('md5').update(file).digest('hex'),
+  header: file.toString('hex', 0, headerBytes),
+});
