@@ -3,6 +3,7 @@
  * Exceptions are listed here with a reason.
  */
 import { expect, test } from 'vitest';
+import { administrationHandlers } from '../daemon/administration.ts';
 import { sharedHandlers } from '../daemon/composition.ts';
 import { type Entry, HandlerTable } from './handler-table.ts';
 import { daemonHandlers } from './handlers/index.ts';
@@ -53,6 +54,7 @@ test('every mutating method supports dry runs, apart from the listed exceptions'
   const table = new HandlerTable();
   const services = anything as Parameters<typeof daemonHandlers>[1];
   sharedHandlers(table, services);
+  administrationHandlers(table, services);
   daemonHandlers(table, services);
   const mutating = table
     .all()

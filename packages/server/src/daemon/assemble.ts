@@ -32,6 +32,7 @@ import { Peers } from '../status/peers.ts';
 import { maySeeTask } from '../status/task-access.ts';
 import { migrateToRelativePaths } from '../storage/relative-paths.ts';
 import { TaskManager } from '../tasks/task-manager.ts';
+import { registerAdministration } from './administration.ts';
 import { type Core, createCore, type TaskParts } from './composition.ts';
 import { healthChecksOf } from './health-checks.ts';
 import { createHealthMonitor } from './health-monitor.ts';
@@ -167,6 +168,7 @@ async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core
     },
   });
   if (!tasks) throw new Error('no task manager');
+  registerAdministration(core);
   return { core, tasks };
 }
 

@@ -45,7 +45,18 @@ class TaskWorker {
   private abort = new AbortController();
   private socket: Socket | undefined;
 
-  constructor(private readonly core: Core) {}
+  private administration: Promise<void> | undefined;
+
+  constructor(private readonly core: Core) {
+    core.undos.defineOnDemand(() => this.loadAdministration());
+  }
+
+  private loadAdministration(): Promise<void> {
+    this.administration ??= import('./administration.ts').then(({ registerAdministration }) =>
+      registerAdministration(this.core),
+    );
+    return this.administration;
+  }
 
   async start(): Promise<void> {
     process.on('SIGTERM', () => {
@@ -104,10 +115,11 @@ class TaskWorker {
 
   private async work(current: Job): Promise<void> {
     const { table, undos, db } = this.core;
-    const entry = table.get(current.method);
     const succeeded = await runTask(
       current,
       async (task) => {
+        if (!table.get(current.method)) await this.loadAdministration();
+        const entry = table.get(current.method);
         if (entry?.kind !== 'task') throw new Error(`'${current.method}' is not a task`);
         this.running = task;
         await entry.handler.run(current.params as never, task);

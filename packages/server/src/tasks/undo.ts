@@ -67,6 +67,7 @@ export const retriedWhileLocked =
 
 export class UndoTable {
   private readonly undos = new Map<string, Undo>();
+  private defineMore: (() => Promise<void>) | undefined;
 
   constructor(
     readonly cluster: UndoCluster = { isClustered: false, catchUp: async () => {} },
@@ -99,6 +100,11 @@ export class UndoTable {
   onLocal(name: string, undo: Undo): void {
     if (this.undos.has(name)) throw new Error(`undo '${name}' is defined twice`);
     this.undos.set(name, undo);
+  }
+
+  /** `define` is called before each undo that is not yet defined. */
+  defineOnDemand(define: () => Promise<void>): void {
+    this.defineMore = define;
   }
 
   has(name: string): boolean {
@@ -173,6 +179,7 @@ export class UndoTable {
     undo: UndoRecord,
     context: UndoContext = { interrupted: false, catchUp: () => this.cluster.catchUp(), remember: () => {} },
   ): Promise<void> {
+    if (!this.has(undo.name)) await this.defineMore?.();
     const act = this.undos.get(undo.name);
     if (!act) throw new Error(`no undo named '${undo.name}'`);
     await act(undo.args, context);
