@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { DamageError, unusableIndex } from '../damage.ts';
 import { DigestSet } from '../digest-set.ts';
-import { digestSize, digestsIn } from '../index-file.ts';
+import { digestSize, digestsIn, FixedIndex } from '../index-file.ts';
 import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import { IndexCacheFiles, type IndexCacheOptions } from './index-cache/files.ts';
 import { type CachedIndex, IndexSeries, prefixBytes } from './index-cache/series.ts';
@@ -44,7 +44,6 @@ export async function referencedChunks(
       const stored = (await cache?.load(name)) ?? IndexSeries.empty;
       const keys = new Set(objects.map(({ key }) => key));
       let series = stored.filter(({ key, header }) => keys.has(key) && confirmed.get(key) === header);
-      addPrefixes(used, series.prefixes);
       const covered = new Set(series.indexes.map(({ key }) => key));
       for (const object of objects) {
         signal?.throwIfAborted();
@@ -57,9 +56,11 @@ export async function referencedChunks(
           throw unusableIndex(key);
         }
         const prefixes = prefixesIn(key, file);
-        addPrefixes(used, prefixes);
-        if (cache) series = series.append(cachedIndexOf(object, file), prefixes);
+        const longer = cache && series.append(cachedIndexOf(object, file), prefixes);
+        if (longer) series = longer;
+        else addPrefixes(used, prefixes);
       }
+      addPrefixes(used, series.prefixes);
       await cache?.update(name, series === stored ? undefined : series);
     }
   } finally {
@@ -138,14 +139,18 @@ async function* readAhead(
 }
 
 function prefixesIn(key: string, file: Buffer): Float64Array {
-  const prefixes = new Float64Array(Math.floor(file.length / digestSize));
-  let count = 0;
   try {
-    for (const digest of digestsIn(file)) prefixes[count++] = digest.readUIntBE(0, prefixBytes);
+    // The digests of a disk are adjacent, which saves an object for each of them.
+    const digests = key.endsWith('.fidx')
+      ? FixedIndex.decode(file).digests
+      : Buffer.concat([...digestsIn(file)]);
+    const prefixes = new Float64Array(digests.length / digestSize);
+    for (let chunk = 0; chunk < prefixes.length; chunk++)
+      prefixes[chunk] = digests.readUIntBE(chunk * digestSize, prefixBytes);
+    return prefixes;
   } catch (error) {
     throw error instanceof DamageError ? unusableIndex(key) : error;
   }
-  return prefixes.subarray(0, count);
 }
 
 function addPrefixes(used: DigestSet, prefixes: Float64Array): void {

@@ -20,6 +20,7 @@ import type { StoredObject } from '../responses.ts';
 import { indexCacheFolder, removeUnusedIndexCaches } from './cleanup.ts';
 import type { IndexCacheOptions } from './files.ts';
 import { indexOf, listingQuirks, runCacheModel } from './model-testbed.ts';
+import { IndexSeries } from './series.ts';
 
 class MemoryObjects implements ObjectStore {
   private readonly objects = new Map<string, StoredObject & { readonly data: Buffer }>();
@@ -107,6 +108,15 @@ test('stays within its size limit, drops removed guests, and frees its space on 
   const used = await scan({ minFreeBytes: Number.MAX_VALUE });
   expect(used.has(digestOf('102').toString('hex'))).toBe(true);
   expect(await cacheSizes()).toEqual([]);
+});
+
+test('keeps the chunks of an index that its series has no space for', async () => {
+  await putIndex(keyOf(100, 0), [digestOf('cached')]);
+  await scan();
+  await putIndex(keyOf(100, 1), [digestOf('new')]);
+  const append = vi.spyOn(IndexSeries.prototype, 'append').mockReturnValue(undefined);
+  const used = await scan().finally(() => append.mockRestore());
+  expect(['cached', 'new'].map((text) => used.has(digestOf(text).toString('hex')))).toEqual([true, true]);
 });
 
 test('downloads an index whose cache file disappears after its confirmation', async () => {

@@ -58,7 +58,7 @@ class Runs {
   }
 }
 
-/** Immutable. A method that changes nothing returns the same object. */
+/** Immutable. `filter` returns the same object if it changes nothing. */
 export class IndexSeries {
   static readonly empty = new IndexSeries([], new Runs(0));
 
@@ -91,10 +91,10 @@ export class IndexSeries {
     return new IndexSeries(kept, runs);
   }
 
-  /** Returns the series with one more index, unless it would become too large. Sorts `added` in place. */
-  append(index: CachedIndex, added: Float64Array): IndexSeries {
+  /** Returns the series with one more index, or undefined if it would become too large. Sorts `added` in place. */
+  append(index: CachedIndex, added: Float64Array): IndexSeries | undefined {
     const position = this.indexes.length;
-    if (position >= maxIndexes || added.length > maxRuns) return this;
+    if (position >= maxIndexes || added.length > maxRuns) return undefined;
     const { prefixes, firsts, lasts, count } = this.runs;
     const runs = new Runs(count + added.length);
     let run = 0;
@@ -107,7 +107,7 @@ export class IndexSeries {
       runs.push(prefix, position, position);
     }
     copyUpTo(Number.POSITIVE_INFINITY);
-    return runs.count > maxRuns ? this : new IndexSeries([...this.indexes, index], runs);
+    return runs.count > maxRuns ? undefined : new IndexSeries([...this.indexes, index], runs);
   }
 
   /** The file has the format line, a line of JSON, the columns of the runs, and a SHA-256 checksum of all that. */
