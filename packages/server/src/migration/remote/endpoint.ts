@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
-import WebSocket, { createWebSocketStream } from 'ws';
+import type { WebSocket } from 'ws';
 import { fetchTrustedFingerprint } from '../../cluster/join-client.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
 import { type EgressPolicy, egressConnectOptions, isEgressAllowed } from '../../host/net/egress-policy.ts';
@@ -110,7 +110,9 @@ export class RemoteCluster {
     const { address, port } = this.node;
     const host = urlHost(address);
     const url = `wss://${host}:${port}/api2/json${path}?${new URLSearchParams(params)}`;
-    const socket = new WebSocket(url, 'binary', {
+    // Loaded on first use, because it would take memory in the daemon and in each worker.
+    const ws = await import('ws');
+    const socket = new ws.WebSocket(url, 'binary', {
       agent: new PeerHttpsAgent(this.node, { connectTimeout: connectTimeoutMs }),
       headers: this.headers,
       perMessageDeflate: false,
@@ -124,7 +126,7 @@ export class RemoteCluster {
         ),
       );
     });
-    const stream = createWebSocketStream(socket);
+    const stream = ws.createWebSocketStream(socket);
     // Readers and writers handle the error when they notice that the stream has closed.
     stream.on('error', () => {});
     return stream;
