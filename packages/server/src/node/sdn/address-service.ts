@@ -5,11 +5,15 @@ import { every } from '../../host/every.ts';
 import type { HealthCheck } from '../../host/health-check.ts';
 import { readRunningConfig } from '../../network/sdn/config/documents.ts';
 import type { Services } from '../services.ts';
+import { onceSdnIsUsed } from './service.ts';
 
 const retryIntervalMs = 60_000;
 const usesSdn = (store: Services['store']) => store.get(catalog.sdnRunning.path()) !== undefined;
 
-export function watchAddresses({ store, settings, log }: Services): () => Promise<void> {
+export const watchAddresses = (services: Services): (() => Promise<void>) =>
+  onceSdnIsUsed(services, () => startSync(services));
+
+function startSync({ store, settings, log }: Services): () => Promise<void> {
   let hasExternalIpam = false;
   const sync = async (signal: AbortSignal) => {
     if (readRunningConfig(store).version === 0) return;

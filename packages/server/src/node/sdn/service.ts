@@ -25,6 +25,20 @@ const runningRevision = ({ store }: Services) => store.get(catalog.sdnRunning.pa
 const hasApplied = ({ paths }: Services) => existsSync(appliedFile.path(paths.root));
 const usesSdn = (services: Services) => runningRevision(services) !== undefined || hasApplied(services);
 
+type Stop = () => Promise<void>;
+
+/** Calls `start` as soon as the node uses SDN, so that other nodes run no timer for it. `isNew` is false at startup. */
+export function onceSdnIsUsed(services: Services, start: (isNew: boolean) => Stop): Stop {
+  let stop = usesSdn(services) ? start(false) : undefined;
+  const unwatch = services.store.watch(catalog.sdnRunning.prefix, () => {
+    if (usesSdn(services)) stop ??= start(true);
+  });
+  return async () => {
+    unwatch();
+    await stop?.();
+  };
+}
+
 export async function nodeZones(services: Services) {
   const { store, settings, paths } = services;
   const { zoneStatuses } = await import('../../network/sdn/runtime/zone-status.ts');
@@ -32,8 +46,15 @@ export async function nodeZones(services: Services) {
 }
 
 /** Resolves once the applied state is restored, so that guests start with their rules and DHCP servers in place. */
-export async function watchSdn(services: Services, resources: ResourceTable): Promise<() => Promise<void>> {
-  const restore = async () => hasApplied(services) && (await sdnAgent(services)).restore();
+export async function watchSdn(services: Services, resources: ResourceTable): Promise<Stop> {
+  await restoreState(services);
+  return onceSdnIsUsed(services, (isNew) => startRounds(services, resources, isNew));
+}
+
+const restoreState = async (services: Services) =>
+  hasApplied(services) && (await sdnAgent(services)).restore();
+
+function startRounds(services: Services, resources: ResourceTable, isNew: boolean): Stop {
   const catchUp = async (signal: AbortSignal) =>
     usesSdn(services) && (await sdnAgent(services)).catchUp(signal);
   const { store, log } = services;
@@ -43,15 +64,14 @@ export async function watchSdn(services: Services, resources: ResourceTable): Pr
   const recordConflicts = async () =>
     usesSdn(services) &&
     (await import('../../network/sdn/runtime/name-conflicts.ts')).recordNameConflicts(services);
-  await restore();
   const rounds = [
     every('the check for bridges named like VNets', checkIntervalMs, recordConflicts, {
       log,
       immediately: true,
     }),
-    every('the restoring of the SDN state', checkIntervalMs, restore),
-    every('the catch-up with the SDN configuration', checkIntervalMs, catchUp),
-    every('the sharing of the host addresses', checkIntervalMs, shareAddresses, { log }),
+    every('the restoring of the SDN state', checkIntervalMs, () => restoreState(services)),
+    every('the catch-up with the SDN configuration', checkIntervalMs, catchUp, { immediately: isNew }),
+    every('the sharing of the host addresses', checkIntervalMs, shareAddresses, { log, immediately: isNew }),
     every('the status of the SDN zones', checkIntervalMs, publish, { log, immediately: true }),
   ];
   const unwatch = store.watch('sdn/', () => {
