@@ -10,9 +10,10 @@ guest() { nsenter "--net=/run/netns/g$1" "${@:2}"; }
 
 create_network() {
   hostname lab
+  # A bridge without its own MAC address takes that of a port, so the gateway would change when a node is switched off.
   ip -batch - <<END
 link set lo up
-link add switch up mtu 1600 type bridge
+link add switch address 02:00:00:00:00:fe up mtu 1600 type bridge
 address add 192.0.2.254/24 dev switch
 address add 2001:db8::fe/64 dev switch nodad
 address add 198.51.100.1/32 dev lo
