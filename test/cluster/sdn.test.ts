@@ -1,5 +1,5 @@
 /** Tests software-defined networks with packets on three nodes. The tests build on each other. */
-import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
+import { appendFile, copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../support/images/asset-cache.ts';
@@ -110,6 +110,44 @@ describe('traffic', slow, () => {
     expect(await lab.admin.get('/nodes/pve1/network/pending-change')).toMatchObject({ problems: [] });
     await lab.admin.run('PUT', '/nodes/pve1/network', {}, 120);
     expect(await first.pings('10.0.0.3')).toBe(true);
+  });
+
+  test("does not load a manual edit of the node's interfaces", async () => {
+    const file = join(lab.cluster.folder, 'pve1.etc/network/interfaces');
+    const text = await readFile(file, 'utf8');
+    await writeFile(
+      file,
+      text.replace(
+        'bridge-ports eth0',
+        'bridge-ports eth0\n\tmtu 1300\n\tpost-up ip link add edited type bridge',
+      ),
+    );
+    // An SDN file that differs from the applied plan is what Proxmox VE leaves behind.
+    await appendFile(join(lab.cluster.folder, 'pve1.etc/network/interfaces.d/sdn'), '\tmtu 1400\n');
+    await put('sdn/vnets/red', { alias: 'changed' });
+    await apply().finally(() => writeFile(file, text));
+    expect(await hasLink('pve1', 'edited')).toBe(false);
+    expect(await first.pings('10.0.0.3', 1450)).toBe(true);
+  });
+
+  test('tunnels over IPv6, and follows a change of the peers', async () => {
+    const peers = nodes.map((_node, index) => `fd99::${index + 1}`);
+    for (const [index, node] of nodes.entries())
+      await lab.host(node).shell(`ip address add ${peers[index]}/64 dev vmbr0 nodad`);
+    await lab.create('zones', { zone: 'six', type: 'vxlan', peers: [...peers, 'fd99::9'].join(',') });
+    await lab.create('vnets', { vnet: 'six', zone: 'six', tag: 600 });
+    await apply();
+    const guest = await lab.plug('pve1', 'six', '10.6.0.1/24');
+    await lab.plug('pve3', 'six', '10.6.0.3/24');
+    await put('sdn/zones/six', { peers: peers.join(',') });
+    await apply();
+    await lab.node('pve1').ownNetwork.run('ifup', ['--with-depends', 'six'], 60_000);
+    expect(await guest.pings('10.6.0.3', 1430)).toBe(true);
+    expect(await lab.host('pve1').shell('bridge fdb show dev vxlan_six')).not.toContain('fd99::9');
+    // The nodes would lose these addresses when they restart.
+    await put('sdn/zones/six', { peers: lab.peers });
+    await apply();
+    expect(await guest.pings('10.6.0.3', 1430)).toBe(true);
   });
 
   test('refuses a name that another node uses, before anything changes', async () => {

@@ -94,7 +94,13 @@ scenario(
   switched,
   `for n in 1 2; do add_guest 10$n $n vmbr0 10; product $n connect veth10$n'i0' 10; done
   reaches 101 10.10.0.102
-  for n in 1 2; do lossless 101 10.10.0.102 product $n apply; done`,
+  # These edits are never loaded, not even for the interfaces that the zones are stacked on.
+  sed -i -e 's,192.0.2.[12]/,192.0.2.9/,' -e 's/bridge-ports eno1/bridge-ports none/' /lab/n[12]/network/interfaces
+  for n in 1 2; do lossless 101 10.10.0.102 product $n apply; done
+  for n in 1 2; do
+    on $n ip -brief address show vmbr0 | grep -q " 192.0.2.$n/" || echo "n$n has loaded the edit"
+    sed -i -e "s,192.0.2.9/,192.0.2.$n/," -e 's/bridge-ports none/bridge-ports eno1/' /lab/n$n/network/interfaces
+  done`,
 );
 
 scenario(

@@ -9,7 +9,7 @@ import type { SdnConfig } from '@ryokan/server/network/sdn/model.ts';
 import { activatePlan } from '@ryokan/server/network/sdn/runtime/activate.ts';
 import { appliedFile, readApplied } from '@ryokan/server/network/sdn/runtime/applied.ts';
 import { readHostFacts } from '@ryokan/server/network/sdn/runtime/host-facts.ts';
-import { type IfupdownCommand, withoutHarmlessErrors } from '@ryokan/server/network/sdn/runtime/reload.ts';
+import { withoutHarmlessErrors } from '@ryokan/server/network/sdn/runtime/reload.ts';
 import { SdnTrial } from '@ryokan/server/network/sdn/runtime/trial.ts';
 import { connectPort } from '@ryokan/server/network/tap.ts';
 
@@ -34,7 +34,7 @@ async function apply(): Promise<void> {
     console.log(String(text));
   await appliedFile.write(folder, { ...old, nodeAddresses: ['192.0.2.1', '192.0.2.2', '192.0.2.3'], plan });
   const trial = new SdnTrial(folder);
-  const reload = async ([program, ...args]: IfupdownCommand) => {
+  const reload = async (program: string, args: readonly string[]) => {
     const { code, stderr } = await run(program, args, { okCodes: [0, 1], timeout: 300_000 });
     process.stdout.write(withoutHarmlessErrors(stderr));
     return code === 0 ? '' : stderr;

@@ -128,6 +128,12 @@ export class InterfacesFile {
       .map((option) => option.value);
   }
 
+  /** Returns the lines of a stanza as they are in the file. */
+  textOf(stanza: IfaceStanza): string {
+    const { head, body } = this.entryOf(stanza);
+    return [head, ...body].map((line) => line.text).join('\n');
+  }
+
   /** Returns the comments inside a stanza, one per line and without `#`, or '' if there are none. */
   comments(stanza: IfaceStanza): string {
     return this.entryOf(stanza)

@@ -30,13 +30,16 @@ export function sourcePatterns({ keyword, words }: ListStanza, base = '/etc/netw
   });
 }
 
-/** Returns the files that `file` includes, directly or through other files, keyed by path. */
-export function includedFiles(file: InterfacesFile): Map<string, InterfacesFile> {
+/** Returns the files that `file` includes, directly or through other files, keyed by path. It omits those in `except`. */
+export function includedFiles(
+  file: InterfacesFile,
+  except: readonly string[] = [],
+): Map<string, InterfacesFile> {
   const found = new Map<string, InterfacesFile>();
   const visit = (including: InterfacesFile, base?: string) => {
     const patterns = sourceStanzas(including).flatMap((stanza) => sourcePatterns(stanza, base));
     for (const path of patterns.flatMap(expandGlob)) {
-      if (found.has(onHost(path))) continue;
+      if (found.has(onHost(path)) || except.includes(onHost(path))) continue;
       const included = InterfacesFile.parse(readTextIfPresent(onHost(path)) ?? '');
       found.set(onHost(path), included);
       visit(included, dirname(path));

@@ -182,8 +182,9 @@ class ClusterApply {
       return trial.state === 'loading' ? false : trial.state;
     };
     const state = await waitUntil(isReady, {
+      // The node holds each request until it is ready, so only a failed request needs a pause.
       intervalMs: 20,
-      maxIntervalMs: 500,
+      maxIntervalMs: 100,
       timeoutMs: deadline - performance.now(),
       signal,
     });

@@ -25,10 +25,15 @@ import type { RunningConfig } from '../../network/sdn/model.ts';
 import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
-import { foreignInterfaces, readHostFacts, storedStanzas } from '../../network/sdn/runtime/host-facts.ts';
-import { manuallyEditedInterfaces } from '../../network/sdn/runtime/manual-edits.ts';
-import { partialReload } from '../../network/sdn/runtime/reload.ts';
+import {
+  foreignInterfaces,
+  hostInterfaceNames,
+  readHostFacts,
+  storedStanzas,
+} from '../../network/sdn/runtime/host-facts.ts';
+import { changesHostLinks } from '../../network/sdn/runtime/host-links.ts';
 import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
+import { plannedSide, stepsBetween, storedSide } from '../../network/sdn/runtime/trial.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
 import { readHostAddresses } from './host-addresses.ts';
@@ -46,13 +51,19 @@ const nodeAddresses = ({ membership }: Services): string[] =>
     .flatMap(addressesOf)
     .sort();
 
-const clusterPeers = ({ membership }: Services): Record<string, string> =>
-  Object.fromEntries(
-    Object.entries(membership.members?.nodes ?? {}).flatMap(([node, member]) => {
-      const address = addressesOf(member).find((candidate) => !isIpv6(candidate));
+/** Prefers IPv4, because its tunnels leave a larger MTU. */
+function clusterPeers({ membership }: Services): Record<string, string> {
+  const members = Object.entries(membership.members?.nodes ?? {});
+  const hasAll = (ipv6: boolean) =>
+    members.every(([, member]) => addressesOf(member).some((address) => isIpv6(address) === ipv6));
+  const overIpv6 = !hasAll(false) && hasAll(true);
+  return Object.fromEntries(
+    members.flatMap(([node, member]) => {
+      const address = addressesOf(member).find((candidate) => isIpv6(candidate) === overIpv6);
       return address ? [[node, address] as const] : [];
     }),
   );
+}
 
 export const configDigest = (services: Services, config: RunningConfig): string =>
   createHash('sha256')
@@ -74,10 +85,6 @@ export async function planNodeChange(services: Services, config: RunningConfig):
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
   const needsTrial = effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0;
   const foreign = needsTrial ? foreignInterfaces(old.plan, plan) : [];
-  const edited =
-    needsTrial && needsFullReload(old.plan, plan)
-      ? await manuallyEditedInterfaces([...old.plan.interfaces, ...plan.interfaces])
-      : [];
   return {
     old,
     next: {
@@ -92,24 +99,23 @@ export async function planNodeChange(services: Services, config: RunningConfig):
       ...(needsTrial ? await shadowedAddresses(config, facts.node, nodeAddresses(services)) : []),
       ...removalsInUse(old.plan, plan),
       ...(foreign.length > 0 ? [wouldOverwrite(foreign)] : []),
-      ...(edited.length > 0 ? [wouldLoadEdits(edited)] : []),
       ...(routingFailure === undefined ? [] : [routingFailure]),
     ],
     needsTrial,
   };
 }
 
-const needsFullReload = (old: NodePlan, next: NodePlan): boolean =>
-  storedStanzas() !== formatStanzas(old.interfaces) || !partialReload(old, next, brokenDevices(next));
-
-/** Returns false if the change touches neither the node's own interfaces nor its routing services. */
-export const mayDisconnectNode = ({ old, next }: NodeChange): boolean =>
-  needsFullReload(old.plan, next.plan) || JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files);
-
-const wouldLoadEdits = (names: string[]): AnyText =>
-  msg(
-    'sdnNode.manualEdits',
-  )`These interfaces have unapplied edits in /etc/network/interfaces or a file that it includes: ${listOf(names)}. This change would load the edits and could not revert them. Undo them, or load them with 'ifreload -a' first.`;
+/** Returns false if the change touches neither the interfaces that the node itself uses nor its routing services. */
+export function mayDisconnectNode({ old, next }: NodeChange): boolean {
+  const used = hostInterfaceNames();
+  return (
+    changesHostLinks(old.plan, next.plan) ||
+    JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files) ||
+    stepsBetween(storedSide(old), plannedSide(next)).some(({ devices }) =>
+      devices.some((name) => used.includes(name)),
+    )
+  );
+}
 
 const wouldOverwrite = (names: string[]): AnyText =>
   msg(
@@ -150,7 +156,7 @@ export async function startSdnTrial(
 ): Promise<void> {
   assertChangeApplicable(services, change);
   const { next } = change;
-  // The trial mounts its own file over this one.
+  // The trial adds a `source` line for this file to /etc/network/interfaces.
   if (!existsSync(sdnInterfacesPath())) await writeSystemFile(sdnInterfacesPath(), '#version:0\n');
   if (next.plan.interfaces.some((stanza) => optionValues(stanza, 'bridge-vlan-aware').length > 0))
     await allowVlanAwareBridges();

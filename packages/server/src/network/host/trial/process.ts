@@ -4,7 +4,7 @@
  * when the trial is confirmed. After a power failure, crash or reboot during the trial, the host therefore
  * comes back with the old config.
  */
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
@@ -15,7 +15,6 @@ import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { uptime } from '../../../host/process/procfs.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
-import { fullReload, type IfupdownCommand } from '../../sdn/runtime/reload.ts';
 import { SdnTrial } from '../../sdn/runtime/trial.ts';
 import { definitionsIn } from '../definition.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
@@ -38,9 +37,10 @@ import {
   trialFiles,
   writeTrial,
 } from './state.ts';
+import { waitForChange } from './wait.ts';
 
 /** Polling interval for the user's decision, and delay between attempts to restore the old config. */
-const pollIntervalMs = 50;
+const pollIntervalMs = 250;
 const retryDelayMs = 1500;
 /** Delay before ifupdown2 is called again while another instance is running. */
 const busyDelayMs = 200;
@@ -103,11 +103,13 @@ class Trial {
   private async attempt(): Promise<void> {
     const ports = await readGuestPorts();
     const before = await probeConnectivity(this.state.targets);
-    await this.store({ ports, deadline: uptime() + this.state.seconds });
-    await this.appendLog(msg('network.trialLoads')`loading the new configuration`);
-    const load = (command = fullReload) =>
-      this.load(this.files.next, command, () => (this.state.deadline - uptime()) * 1000);
-    await (this.sdn ? this.sdn.load(load) : this.switchManagers('ifupdown2', load));
+    await this.appendLog(msg('network.trialLoads')`loading the new configuration`, {
+      ports,
+      deadline: uptime() + this.state.seconds,
+    });
+    const remainingMs = () => (this.state.deadline - uptime()) * 1000;
+    if (this.sdn) await this.sdn.load((program, args) => this.ifupdown(program, args, remainingMs));
+    else await this.switchManagers('ifupdown2', () => this.reload(this.files.next, remainingMs));
     for (const line of await restoreGuestPorts(ports)) await this.appendLog(line);
     await this.store({ phase: 'waiting', loadedAt: uptime() });
     if (!this.sdn)
@@ -134,7 +136,10 @@ class Trial {
         if (decision === 'keep')
           await this.appendLog(msg('network.trialRefused')`not kept: ${missing.join(', ')} does not respond`);
       }
-      await sleep(pollIntervalMs);
+      await waitForChange(this.folder, () => existsSync(this.files.answer), {
+        intervalMs: pollIntervalMs,
+        timeoutMs: pollIntervalMs,
+      });
     }
     await this.revert(msg('network.notConfirmed')`it was not confirmed in time`);
   }
@@ -163,11 +168,11 @@ class Trial {
     await this.store({ phase: 'reverting', reason });
     await this.appendLog(msg('network.trialReverts')`reverting: ${reason}`);
     let failure = '';
-    // The duration of an SDN trial grows with the number of interfaces.
-    const load = (command = fullReload) =>
-      this.load(this.files.old, command, () => (this.sdn ? this.state.seconds * 1000 : revertTimeoutMs));
     for (let attempt = 1; attempt <= revertAttempts; attempt++) {
-      failure = await (this.sdn ? this.sdn.revert(load) : this.switchManagers('manager', load));
+      // The duration of an SDN trial grows with the number of interfaces.
+      failure = await (this.sdn
+        ? this.sdn.revert((program, args) => this.ifupdown(program, args, () => this.state.seconds * 1000))
+        : this.switchManagers('manager', () => this.reload(this.files.old, () => revertTimeoutMs)));
       for (const line of await restoreGuestPorts(this.state.ports)) await this.appendLog(line);
       if (failure === '') break;
       await sleep(retryDelayMs);
@@ -211,26 +216,34 @@ class Trial {
     return failure;
   }
 
-  /**
-   * Loads a file with ifupdown2 and resolves with ifupdown2's error message, or '' on success. An error is
-   * not necessarily fatal. ifupdown2 applies as much of the config as it can, and it reports an error even if
-   * an interface merely has no hardware.
-   */
-  private async load(file: string, command: IfupdownCommand, remainingMs: () => number): Promise<string> {
-    for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);
-    const failure = await this.reload(file, command, remainingMs);
-    await solicitRouters(this.routed).catch(() => {});
-    return failure;
-  }
-
-  private async reload(
-    file: string,
-    [program, ...args]: IfupdownCommand,
-    remainingMs: () => number,
-  ): Promise<string> {
+  private async reload(file: string, remainingMs: () => number): Promise<string> {
     await this.unmountConfig();
     await run('mount', ['--bind', file, interfacesPath()]);
     this.mounted = true;
+    return this.ifupdown('ifreload', ['-a'], remainingMs);
+  }
+
+  /**
+   * Runs ifupdown2 and resolves with its error message, or '' on success. An error is not necessarily fatal.
+   * ifupdown2 applies as much of the config as it can, and it reports an error even if an interface merely has no
+   * hardware.
+   */
+  private async ifupdown(
+    program: string,
+    args: readonly string[],
+    remainingMs: () => number,
+  ): Promise<string> {
+    for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);
+    const failure = await this.runWhenFree(program, args, remainingMs);
+    if (this.routed.size > 0) await solicitRouters(this.routed).catch(() => {});
+    return failure;
+  }
+
+  private async runWhenFree(
+    program: string,
+    args: readonly string[],
+    remainingMs: () => number,
+  ): Promise<string> {
     // ifreload fails without this directory, which Debian 13 no longer ships. It also reports a failure to create it.
     await mkdir(systemFile('iproute2/rt_tables.d'), { recursive: true }).catch(() => {});
     while (remainingMs() > 0) {
@@ -256,13 +269,12 @@ class Trial {
   }
 
   private async finish(phase: 'kept' | 'reverted' | 'failed', line: AnyText): Promise<void> {
-    await this.appendLog(line);
-    await this.store({ phase });
+    await this.appendLog(line, { phase });
     for (const file of [this.files.next, this.files.old, this.files.answer]) rmSync(file, { force: true });
   }
 
-  private appendLog(line: AnyText): Promise<void> {
-    return this.store({ log: [...this.state.log, line] });
+  private appendLog(line: AnyText, change: Partial<TrialState> = {}): Promise<void> {
+    return this.store({ ...change, log: [...this.state.log, line] });
   }
 
   private async store(change: Partial<TrialState>): Promise<void> {

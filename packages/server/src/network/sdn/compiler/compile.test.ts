@@ -60,6 +60,18 @@ test('takes the peers from the cluster only if the zone asks for it', () => {
   expect(peers({ ...vxlan, 'cluster-peers': true })).toEqual(['192.0.2.2', '192.0.2.3']);
 });
 
+test('tunnels over IPv6 with a smaller MTU, however the peers are spelled', () => {
+  const link = { ...vmbr0, addresses: ['2001:db8::1/64'] };
+  const { plan } = compile({ ...vxlan, peers: '2001:DB8:0::1,2001:db8::2' }, [link]);
+  expect(plan).toMatchObject({ vnets: [{ mtu: 1430 }], peerTraffic: [{ peers: ['2001:db8::2'] }] });
+  expect(formatStanzas(plan.interfaces)).toContain('type vxlan id 10 local 2001:db8::1 dstport 4789');
+});
+
+test('skips a zone whose peers mix IP versions', () => {
+  const { plan } = compile({ ...vxlan, peers: '192.0.2.1,2001:db8::2' });
+  expect(plan).toMatchObject({ interfaces: [], problems: [{ zone: 'zone' }] });
+});
+
 test('skips a zone whose bridge is missing', () => {
   expect(compile(vlan, []).plan).toMatchObject({ interfaces: [], problems: [{ zone: 'zone' }] });
 });

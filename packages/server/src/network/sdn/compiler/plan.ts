@@ -20,7 +20,7 @@ export interface HostFacts {
   readonly links: readonly HostLink[];
   /** The kernel's route to each peer of a zone or controller. A peer without a route is missing. */
   readonly routes: Readonly<Record<string, { readonly device: string; readonly source: string }>>;
-  /** The IPv4 cluster address of each node. */
+  /** A cluster address of each node. All have the same IP version. */
   readonly clusterPeers?: Readonly<Record<string, string>>;
   /** The text of /etc/frr/frr.conf.local. */
   readonly localFrrConfig?: string | undefined;

@@ -1,10 +1,11 @@
 /** Derives the zone, VNet and subnet of a private network from its name. */
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import { formatIp, overlaps, parseNetwork, parseRange } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { sdnPrivateCreate } from '@ryokan/api/methods/sdn/overview.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { tunnelOverheadBytes } from '../compiler/vxlan.ts';
 import type { PendingConfig, SdnConfig } from '../model.ts';
 import { withNewObject } from './objects.ts';
 
@@ -23,7 +24,6 @@ export interface Site {
 }
 
 export const standardMtu = 1500;
-const tunnelOverheadBytes = 50;
 const firstVni = 10000;
 /** The later ranges are for sites that route all of 10.0.0.0/8. */
 const subnetPrefixes = ['10.78', '172.29', '192.168'];
@@ -60,19 +60,13 @@ function freeVni(config: SdnConfig, { running }: Site): number {
 }
 
 export function proposeNetwork(config: SdnConfig, site: Site, request: Omit<Request, 'vnet'>): Proposal {
-  if (site.members.length > 1 && site.members.some(({ address }) => isIpv6(address)))
-    throw new RyokanError(
-      'state',
-      msg(
-        'sdnConfig.privateIpv6',
-      )`The cluster uses IPv6, but tunnels need IPv4. Add a VXLAN zone with IPv4 peers instead`,
-    );
+  const overheadBytes = tunnelOverheadBytes(site.members.some(({ address }) => isIpv6(address)));
   return {
     // A single node gets a tunnel too, so that the network extends to the nodes that join it.
     type: 'vxlan',
     subnet: request.subnet ?? freeSubnet(config, site),
     tag: request.tag ?? freeVni(config, site),
-    mtu: request.mtu ?? Math.min(site.mtu, standardMtu) - tunnelOverheadBytes,
+    mtu: request.mtu ?? Math.min(site.mtu, standardMtu) - overheadBytes,
     dhcp: 1,
   };
 }

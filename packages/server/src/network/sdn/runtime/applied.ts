@@ -36,8 +36,11 @@ export const appliedFile = defineStateFile<AppliedSdn, string>({
   mode: 0o600,
 });
 
-export const readApplied = (folder: string): AppliedSdn =>
-  reviveTexts(appliedFile.read(folder) ?? nothingApplied) as AppliedSdn;
+export function readApplied(folder: string): AppliedSdn {
+  const applied = appliedFile.read(folder) ?? nothingApplied;
+  const problems = reviveTexts(applied.plan.problems) as NodePlan['problems'];
+  return { ...applied, plan: { ...applied.plan, problems } };
+}
 
 /** A damaged state reads as empty, but the rules and services of the VNets must stay. */
 export const isAppliedDamaged = (folder: string): boolean =>

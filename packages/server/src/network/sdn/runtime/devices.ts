@@ -12,14 +12,15 @@ import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
 
 const isUp = (device: string) => (Number(deviceAttribute(device, 'flags')) & 1) === 1;
 
-/** Returns the devices that are missing or down, and the bridges that lack one of their ports. */
+/** Returns the devices and ports that are missing or down, and the bridges that lack one of their ports. */
 export const brokenDevices = (plan: NodePlan): string[] =>
-  ownInterfaces(plan)
-    .filter((stanza) => {
-      const isAttached = (port: string) => isUp(port) && bridgePorts(stanza.name).includes(port);
-      return !isUp(stanza.name) || !portsOf(stanza).every(isAttached);
-    })
-    .map(({ name }) => name);
+  ownInterfaces(plan).flatMap((stanza) => {
+    const down = portsOf(stanza).filter((port) => !isUp(port));
+    const isAttached = (port: string) => bridgePorts(stanza.name).includes(port);
+    return down.length === 0 && isUp(stanza.name) && portsOf(stanza).every(isAttached)
+      ? []
+      : [...down, stanza.name];
+  });
 
 /** Returns the VNets that lack a gateway address. A bridge comes up even if that fails, as with IPv6 disabled. */
 export const vnetsWithoutGateway = (
@@ -43,30 +44,57 @@ const fixedOptions = [
   'vxlan-local-tunnelip',
 ];
 
-const fixedSettings = (stanzas: readonly PlannedInterface[], device: string): string => {
-  const own = stanzas.filter(({ name }) => name === device);
-  return fixedOptions.map((key) => own.flatMap((stanza) => optionValues(stanza, key))).join(';');
-};
+const fixedSettings = (stanzas: readonly PlannedInterface[]): string =>
+  [
+    ...fixedOptions.map((key) => stanzas.flatMap((stanza) => optionValues(stanza, key))),
+    ...stanzas.flatMap(creation),
+  ].join(';');
 
-/** Runs before the reload. Removes the devices that must be recreated, and the routes and peers that ifupdown2 would keep. */
+/** Returns the command of a device that ifupdown2 cannot create by itself. */
+const creation = ({ options }: PlannedInterface): string[] =>
+  options.filter((line) => line.startsWith('pre-up ') && line.includes(' ip link add '));
+
+/** ifupdown2 knows nothing about peers that a command has added, and keeps the others if no peer is left. */
+function keepsOldPeer(stanza: PlannedInterface, successor: PlannedInterface): boolean {
+  const hasPeers = (of: PlannedInterface) => optionValues(of, 'vxlan-remoteip').length > 0;
+  return (
+    (hasPeers(stanza) && !hasPeers(successor)) ||
+    stanza.options.some(
+      (line) => line.startsWith('up bridge fdb append ') && !successor.options.includes(line),
+    )
+  );
+}
+
+/**
+ * Runs before the reload. Removes the devices that must be recreated, the routes that ifupdown2 would keep, and the
+ * ports that move to another bridge.
+ */
 export async function removeOutdated(from: NodePlan, to: NodePlan): Promise<void> {
   const [old, next] = [ownInterfaces(from), ownInterfaces(to)];
-  const hasPeers = (stanza: PlannedInterface) => optionValues(stanza, 'vxlan-remoteip').length > 0;
   const lines = old.flatMap((stanza) => {
     const { name, options } = stanza;
-    const successor = next.find((other) => other.name === name);
+    const successors = next.filter((other) => other.name === name);
+    const [successor] = successors;
     if (!successor || !interfaceExists(name)) return [];
-    if (fixedSettings(old, name) !== fixedSettings(next, name) || (hasPeers(stanza) && !hasPeers(successor)))
-      return [`link delete dev ${name}`];
-    return options
-      .filter((line) => line.startsWith('up ip route replace ') && !successor.options.includes(line))
-      .map((line) => line.replace('up ip route replace', 'route delete'));
+    const isRecreated =
+      fixedSettings(old.filter((other) => other.name === name)) !== fixedSettings(successors);
+    if (isRecreated || keepsOldPeer(stanza, successor)) return [`link delete dev ${name}`];
+    const routes = options.filter(
+      (line) => line.startsWith('up ip route replace ') && !successor.options.includes(line),
+    );
+    const ports = portsOf(stanza).filter(
+      (port) => !stanza.sharedVlan && !successors.flatMap(portsOf).includes(port),
+    );
+    return [
+      ...routes.map((line) => line.replace('up ip route replace', 'route delete')),
+      ...ports.map((port) => `link set dev ${port} nomaster`),
+    ];
   });
   await runEach(lines);
 }
 
 /**
- * Runs after the reload. ifupdown2 does not remember the devices of a reload that was interrupted.
+ * Runs after the reload. Removes the devices that ifupdown2 has left, such as those that a command created.
  * `configured` may exceed the plan after a revert to a file that Proxmox VE wrote.
  */
 export async function removeLeftovers(
@@ -139,7 +167,7 @@ export function limitArpReplies(plan: NodePlan): void {
 }
 
 /** Continues after a failure, because a device can vanish at any time together with its guest or its veth peer. */
-async function runEach(lines: readonly string[]): Promise<void> {
+export async function runEach(lines: readonly string[]): Promise<void> {
   if (lines.length > 0)
     await run('ip', ['-force', '-batch', '-'], { input: `${lines.join('\n')}\n`, okCodes: [0, 1] });
 }

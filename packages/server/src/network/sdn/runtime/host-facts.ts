@@ -3,7 +3,6 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { interfaces, type NetworkInterface } from '../../bridge.ts';
-import { definitionsIn } from '../../host/definition.ts';
 import { interfacesPath } from '../../host/draft.ts';
 import { includedFiles } from '../../host/included-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
@@ -48,15 +47,18 @@ function kindOf({ name, kind }: NetworkInterface): HostLink['kind'] {
 }
 
 const parseFile = (path: string) => InterfacesFile.parse(readTextIfPresent(path) ?? '');
-const namesIn = (file: InterfacesFile) => definitionsIn(file).map(({ iface }) => iface);
+const namesIn = (file: InterfacesFile) =>
+  [...new Set(file.ifaces().map(({ name }) => name))].filter((name) => name !== 'lo');
+
+/** Returns the interfaces files other than that of SDN. */
+export function hostFiles(): InterfacesFile[] {
+  const main = parseFile(interfacesPath());
+  const included = includedFiles(main, [sdnInterfacesPath()]);
+  return [main, ...included.values()];
+}
 
 /** Returns the interfaces that the administrator has configured outside SDN. */
-export function hostInterfaceNames(): string[] {
-  const main = parseFile(interfacesPath());
-  const included = includedFiles(main);
-  included.delete(sdnInterfacesPath());
-  return [main, ...included.values()].flatMap(namesIn);
-}
+export const hostInterfaceNames = (): string[] => hostFiles().flatMap(namesIn);
 
 /** Returns the SDN interfaces file without its version line. */
 export const storedStanzas = (): string =>

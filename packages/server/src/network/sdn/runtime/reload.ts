@@ -1,55 +1,135 @@
-/** Chooses the ifupdown2 commands that lead from one plan to another, and evaluates their errors. */
-import { isDeepStrictEqual } from 'node:util';
+/**
+ * Plans the ifupdown2 calls that lead from one SDN interfaces file to another. ifupdown2 is given the devices that
+ * differ by name, and a file that does not describe the host's interfaces. It can therefore neither load an edit of
+ * those interfaces nor disturb an unchanged network.
+ */
+import { InterfacesFile } from '../../interfaces-file.ts';
 import type { NodePlan } from '../compiler/plan.ts';
-import { ownInterfaces } from '../compiler/stanzas.ts';
+import { ownInterfaces, portsOf } from '../compiler/stanzas.ts';
 
-export type IfupdownCommand = readonly [program: string, ...args: string[]];
-
-export const fullReload: IfupdownCommand = ['ifreload', '-a'];
-
-export interface PartialReload {
-  readonly down: readonly string[];
-  readonly up: readonly string[];
+export interface ReloadStep {
+  readonly program: 'ifup' | 'ifdown';
+  /** In the order in which they must be processed. */
+  readonly devices: readonly string[];
+  /** The interfaces file for this call. */
+  readonly text: string;
 }
 
-/** Returns the devices of each VNet that is stacked on no other interface, with the port before its bridge. */
-const standaloneDevices = ({ vnets }: NodePlan): string[][] =>
-  vnets
-    .filter(({ transport, vrf }) => transport !== 'vlan' && !vrf)
-    .map(({ name, transport }) => (transport === 'vxlan' ? [`vxlan_${name}`, name] : [name]));
+export interface ReloadInput {
+  /** The texts of the SDN interfaces file. Either may have been written by Proxmox VE. */
+  readonly from: string;
+  readonly to: string;
+  /** The plans before and after the change, which determine the devices that belong to SDN. */
+  readonly plans: readonly NodePlan[];
+  /** Devices that must be brought up even if their stanzas are unchanged. */
+  readonly broken: readonly string[];
+  /** The node's own interfaces files. A stanza there can give the node an address in a VNet. */
+  readonly hostFiles: readonly InterfacesFile[];
+  /** Returns the interfaces that the kernel has in a VRF. */
+  readonly membersOf: (vrf: string) => readonly string[];
+}
+
+interface Device {
+  readonly text: string;
+  /** The devices that must exist before this one. */
+  readonly lowers: readonly string[];
+  readonly isVrf: boolean;
+}
+
+type Devices = ReadonlyMap<string, Device>;
+
+const lowerKeys = ['bridge-ports', 'bridge_ports', 'vlan-raw-device', 'ovs-bridge', 'ovs_bridge', 'vrf'];
+
+/** ifupdown2 derives the parent of a VLAN device from its name. */
+const parentsByName = (name: string): string[] => /^(.+)\.\d+$/.exec(name)?.slice(1) ?? [];
+
+function devicesIn(files: readonly InterfacesFile[], names: ReadonlySet<string>): Map<string, Device> {
+  const devices = new Map<string, Device>();
+  for (const file of files)
+    for (const stanza of file.ifaces().filter(({ name }) => names.has(name))) {
+      const {
+        text = '',
+        lowers = parentsByName(stanza.name),
+        isVrf = false,
+      } = devices.get(stanza.name) ?? {};
+      const options = file.options(stanza);
+      const named = options.flatMap(({ key, value }) => (lowerKeys.includes(key) ? value.split(/\s+/) : []));
+      devices.set(stanza.name, {
+        text: `${text}${file.textOf(stanza).trimEnd()}\n`,
+        lowers: [...lowers, ...named.filter((name) => name !== 'none')],
+        isVrf: isVrf || options.some(({ key }) => key === 'vrf-table'),
+      });
+    }
+  return devices;
+}
+
+/** Returns the devices of an SDN file, including the VLAN ports that have no stanza. */
+function sdnDevices(text: string, own: ReadonlySet<string>): Devices {
+  const devices = devicesIn([InterfacesFile.parse(text)], own);
+  for (const name of [...devices.values()].flatMap(({ lowers }) => lowers))
+    if (own.has(name) && !devices.has(name))
+      devices.set(name, { text: `iface ${name}\n`, lowers: parentsByName(name), isVrf: false });
+  return devices;
+}
+
+/** Returns the names with each device after those that it is stacked on. */
+function bottomUp(devices: Devices): string[] {
+  const seen = new Set<string>();
+  const visit = (name: string): string[] => {
+    const device = seen.has(name) ? undefined : devices.get(name);
+    seen.add(name);
+    return device ? [...device.lowers.flatMap(visit), name] : [];
+  };
+  return [...devices.keys()].flatMap(visit);
+}
 
 /**
- * Returns the devices to reload if only simple and VXLAN zones differ. A full reload would take longer, and would
- * also load edits of /etc/network/interfaces that the administrator has not applied yet.
+ * Each host interface that the devices refer to gets an empty stanza. Without one, ifupdown2 would treat it as part
+ * of the device above it, and remove its addresses. It would also remove it from a VRF that its stanza does not name.
  */
-export function partialReload(
-  from: NodePlan,
-  to: NodePlan,
-  broken: readonly string[],
-): PartialReload | undefined {
-  const stanzasOf = (plan: NodePlan, device: string) => plan.interfaces.filter(({ name }) => name === device);
-  const differs = (device: string) =>
-    broken.includes(device) || !isDeepStrictEqual(stanzasOf(from, device), stanzasOf(to, device));
-  for (const plan of [from, to]) {
-    const standalone = standaloneDevices(plan).flat();
-    if (plan.interfaces.some(({ name }) => !standalone.includes(name) && differs(name))) return undefined;
-  }
-  return {
-    down: standaloneDevices(from)
-      .flat()
-      .filter((device) => stanzasOf(to, device).length === 0)
-      .reverse(),
-    up: standaloneDevices(to)
-      .filter((devices) => devices.some(differs))
-      .flat(),
-  };
+function fileFor(devices: Devices, additions: Devices, membersOf: ReloadInput['membersOf']): string {
+  const all = [...devices].flatMap(([name, device]) => [additions.get(name) ?? [], device].flat());
+  const foreign = new Map(all.flatMap(({ lowers }) => lowers).map((name) => [name, '']));
+  for (const [vrf, { isVrf }] of devices)
+    for (const member of isVrf ? membersOf(vrf) : []) foreign.set(member, `\tvrf ${vrf}\n`);
+  return [
+    ...[...foreign].flatMap(([name, options]) => (devices.has(name) ? [] : `iface ${name}\n${options}`)),
+    ...all.map(({ text }) => text),
+  ].join('\n');
 }
+
+export function reloadSteps({ from, to, plans, broken, hostFiles, membersOf }: ReloadInput): ReloadStep[] {
+  const stanzas = plans.flatMap(ownInterfaces);
+  const created = new Set(stanzas.map(({ name }) => name));
+  const own = new Set([...created, ...stanzas.flatMap(portsOf)]);
+  const [old, next] = [sdnDevices(from, own), sdnDevices(to, own)];
+  const additions = devicesIn(hostFiles, own);
+  // A VLAN port stays if the node's own configuration has it too.
+  const down = bottomUp(old).filter((name) => !next.has(name) && (created.has(name) || !additions.has(name)));
+  // A device inherits settings from those below it, such as the MTU.
+  const up = new Set<string>();
+  for (const name of bottomUp(next)) {
+    const { text, lowers = [] } = next.get(name) ?? {};
+    if (text !== old.get(name)?.text || broken.includes(name) || lowers.some((lower) => up.has(lower)))
+      up.add(name);
+  }
+  const step = (program: ReloadStep['program'], devices: string[], of: Devices) =>
+    devices.length > 0 ? [{ program, devices, text: fileFor(of, additions, membersOf) }] : [];
+  // ifdown processes its arguments from last to first.
+  return [...step('ifdown', down, old), ...step('ifup', [...up], next)];
+}
+
+export const reloadArguments = ({ program, devices }: ReloadStep, file: string): string[] => [
+  `--interfaces=${file}`,
+  program === 'ifup' ? '--skip-upperifaces' : '--use-current-config',
+  ...devices,
+];
 
 /** The kernel supports such ports, and compiler/vlan.ts sets up what ifupdown2 skips. */
 export const withoutHarmlessErrors = (output: string): string =>
   output.replace(/^error: .* vlan sub-interface is not supported in a vlan-aware bridge\n?/gm, '');
 
-/** Returns the devices of the plan for which ifupdown2 has reported an error. It also reports those of the host. */
+/** Returns the devices of the plan for which ifupdown2 has reported an error. */
 export function failedDevices(plan: NodePlan, output: string): string[] {
   const named = [...withoutHarmlessErrors(output).matchAll(/^error: (?:netlink: )?([\w.-]{1,15}):/gm)].map(
     ([, name]) => name,

@@ -1,11 +1,11 @@
-/** The part of a network trial that loads an SDN plan. It runs in the mount namespace of the trial process. */
+/** The part of a network trial that loads an SDN plan. The SDN interfaces file changes only if the plan is kept. */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readDirOrEmpty } from '../../../host/files.ts';
 import { listOf } from '../../../host/health-check.ts';
 import { type DataPaths, dataPaths } from '../../../host/paths.ts';
-import { run } from '../../../host/process/exec.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
 import { interfaces } from '../../bridge.ts';
 import type { NodePlan } from '../compiler/plan.ts';
@@ -13,42 +13,62 @@ import { formatStanzas } from '../compiler/stanzas.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
-import { namesInSdnFile, storedStanzas } from './host-facts.ts';
-import { manuallyEditedInterfaces } from './manual-edits.ts';
-import { failedDevices, fullReload, type IfupdownCommand, partialReload } from './reload.ts';
+import { hostFiles, namesInSdnFile, storedStanzas } from './host-facts.ts';
+import { extendHostLinks, releaseHostLinks } from './host-links.ts';
+import { failedDevices, type ReloadStep, reloadArguments, reloadSteps } from './reload.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
   `#version:${version}\n${formatStanzas(plan.interfaces)}`;
 
 /** Runs ifupdown2 and resolves with its error messages, or with '' on success. */
-type Reload = (command: IfupdownCommand) => Promise<string>;
+export type Ifupdown = (program: string, args: readonly string[]) => Promise<string>;
+
+interface Side {
+  readonly plan: NodePlan;
+  /** The stanzas of the interfaces file. They can differ from the plan, as when Proxmox VE has written them. */
+  readonly stanzas: string;
+}
+
+const vrfMembers = (vrf: string): string[] =>
+  readDirOrEmpty(`/sys/class/net/${vrf}`).flatMap((entry) => /^lower_(.+)/.exec(entry)?.slice(1) ?? []);
+
+export const stepsBetween = (from: Side, to: Side): ReloadStep[] =>
+  reloadSteps({
+    from: from.stanzas,
+    to: to.stanzas,
+    plans: [from.plan, to.plan],
+    broken: brokenDevices(to.plan),
+    hostFiles: hostFiles(),
+    membersOf: vrfMembers,
+  });
+
+export const storedSide = ({ plan }: AppliedSdn): Side => ({ plan, stanzas: storedStanzas() });
+export const plannedSide = ({ plan }: AppliedSdn): Side => ({
+  plan,
+  stanzas: formatStanzas(plan.interfaces),
+});
 
 export class SdnTrial {
   private readonly paths: DataPaths;
   private readonly old: AppliedSdn;
   private readonly next: AppliedSdn;
-  private isMounted = false;
-  /** False if the state of the devices may differ from both plans. */
-  private isStateKnown: boolean;
+  /** Read once, because a failed `keep` may have replaced the file before the revert. */
+  private readonly stored: Side;
 
   constructor(private readonly folder: string) {
     this.paths = dataPaths(dirname(folder));
     this.old = readApplied(this.paths.root);
     this.next = readApplied(folder);
-    this.isStateKnown = storedStanzas() === formatStanzas(this.old.plan.interfaces);
+    this.stored = storedSide(this.old);
   }
 
   /** Rejects if a device of the plan did not come up. */
-  async load(reload: Reload): Promise<void> {
+  async load(ifupdown: Ifupdown): Promise<void> {
     const { old, next, paths } = this;
-    const file = join(this.folder, 'sdn');
-    await writeFile(file, sdnFileText(next));
-    await run('mount', ['--bind', file, sdnInterfacesPath()]);
-    this.isMounted = true;
     // The rules come first, so that a new gateway is never open to guests.
     await loadRuleset(paths, next);
     await removeOutdated(old.plan, next.plan);
-    const failure = await this.switchDevices(old.plan, next.plan, reload);
+    const failure = await this.switchDevices(this.stored, plannedSide(next), ifupdown);
     await removeLeftovers(old.plan, next.plan);
     await activatePlan(paths, next);
     const broken = [
@@ -66,40 +86,33 @@ export class SdnTrial {
   }
 
   /** Runs every step even if an earlier one fails, and resolves with the first error message or ''. */
-  async revert(reload: Reload): Promise<string> {
+  async revert(ifupdown: Ifupdown): Promise<string> {
     const { old, next, paths } = this;
     const failures = [
-      await this.unmount().catch(messageOf),
       await removeOutdated(next.plan, old.plan).catch(messageOf),
-      await this.switchDevices(next.plan, old.plan, reload),
+      await this.switchDevices(plannedSide(next), this.stored, ifupdown).catch(messageOf),
       await removeLeftovers(next.plan, old.plan, namesInSdnFile()).catch(messageOf),
       isAppliedDamaged(paths.root) ? '' : await activatePlan(paths, old).catch(messageOf),
     ];
-    if (failures.some(Boolean)) {
-      // The next attempt reloads everything, unless that could load manual edits.
-      const devices = [...old.plan.interfaces, ...next.plan.interfaces];
-      const edited = await manuallyEditedInterfaces(devices).catch(() => undefined);
-      if (edited?.length === 0) this.isStateKnown = false;
-    }
     return failures.filter(Boolean).slice(0, 1).join('');
   }
 
   async keep(): Promise<void> {
-    await this.unmount();
     await writeSystemFile(sdnInterfacesPath(), sdnFileText(this.next));
     await appliedFile.write(this.paths.root, this.next);
   }
 
-  private async switchDevices(from: NodePlan, to: NodePlan, reload: Reload): Promise<string> {
-    const partial = this.isStateKnown && partialReload(from, to, brokenDevices(to));
-    if (!partial) return reload(fullReload);
-    // ifdown uses the saved state. `removeLeftovers` deletes the devices that are missing from it.
-    if (partial.down.length > 0) await reload(['ifdown', ...partial.down]);
-    return partial.up.length > 0 ? reload(['ifup', ...partial.up]) : '';
-  }
-
-  private async unmount(): Promise<void> {
-    if (this.isMounted) await run('umount', [sdnInterfacesPath()]);
-    this.isMounted = false;
+  /** Resolves with the errors of ifup. `removeLeftovers` makes up for those of ifdown. */
+  private async switchDevices(from: Side, to: Side, ifupdown: Ifupdown): Promise<string> {
+    const file = join(this.folder, 'sdn');
+    let failure = '';
+    await releaseHostLinks(from.plan, to.plan);
+    for (const step of stepsBetween(from, to)) {
+      await writeFile(file, step.text);
+      const errors = await ifupdown(step.program, reloadArguments(step, file));
+      if (step.program === 'ifup') failure = errors;
+    }
+    await extendHostLinks(to.plan);
+    return failure;
   }
 }

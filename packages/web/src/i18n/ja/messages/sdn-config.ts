@@ -45,8 +45,6 @@ export const sdnConfig = {
     '/etc/pve/sdn/.running-config が破損しています。「ryokan sdn apply」を実行して作成し直してください',
   'sdnConfig.oneGateway':
     '「anycast-gateway」を設定したゾーンに置けるゲートウェイは、IPv4 と IPv6 で 1 つずつです。ゾーンを追加するか、サブネット間をルーティングする場合は EVPN を使用してください',
-  'sdnConfig.privateIpv6':
-    'クラスタは IPv6 を使用していますが、トンネルには IPv4 が必要です。IPv4 のピアで VXLAN ゾーンを追加してください',
   'sdnConfig.exists': 'SDN の {0}「{1}」はすでに存在します',
   'sdnConfig.cannotDelete':
     '「{0}」を削除できません。不明なオプションであるか、同じリクエストで値が指定されています',
