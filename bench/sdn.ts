@@ -1,11 +1,18 @@
 /** Benchmarks a VXLAN VNet against the same network built by hand, and an SDN apply against `ifreload` alone. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
 import { SdnLab } from '../test/support/network/sdn-lab.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { startTraffic } from './network.ts';
 
 const trafficRounds = 120;
-const applyRounds = 3;
+/** The number of VNets, and the rounds with them. Short rounds vary more. */
+const applyRounds = [
+  [20, 7],
+  [200, 2],
+] as const;
+/** Lets the work that follows an apply end, so that it does not slow down the next measurement. */
+const settleMs = 700;
 const minThroughputRatio = 0.95;
 const maxApplyRatio = 1.5;
 
@@ -14,14 +21,18 @@ export async function sdn({ note }: BenchContext): Promise<Measured[]> {
   try {
     const lab = await SdnLab.start(2);
     labs.push(lab);
+    // An installed ifupdown2 is compiled. The lab's copy would otherwise be slower, which favors the apply.
+    await lab
+      .node('pve1')
+      .ownNetwork.run('env', ['--unset=PYTHONDONTWRITEBYTECODE', 'ifreload', '-a'], 60_000);
     await lab.create('zones', { zone: 'bench', type: 'vxlan', peers: lab.peers });
     const figures: Measured[] = [];
     let created = 0;
-    for (const count of [20, 200]) {
+    for (const [count, rounds] of applyRounds) {
       note(`applying ${count} VNets`);
       for (; created < count; created++)
         await lab.create('vnets', { vnet: `net${created}`, zone: 'bench', tag: 100 + created });
-      figures.push(...(await measureApply(lab, count)));
+      figures.push(...(await measureApply(lab, count, rounds)));
     }
     note('measuring the throughput');
     // The baseline needs nodes of its own, where the packets do not pass the rules of SDN.
@@ -35,23 +46,24 @@ export async function sdn({ note }: BenchContext): Promise<Measured[]> {
 }
 
 async function durationMs(work: () => Promise<unknown>): Promise<number> {
+  await sleep(settleMs);
   const begin = performance.now();
   await work();
   return performance.now() - begin;
 }
 
-async function measureApply(lab: SdnLab, count: number): Promise<Measured[]> {
+async function measureApply(lab: SdnLab, count: number, rounds: number): Promise<Measured[]> {
   const apply = () => lab.admin.run('PUT', '/cluster/sdn', {}, 400);
   const reload = () =>
     Promise.all(lab.cluster.nodes.map((node) => node.ownNetwork.run('ifreload', ['-a'], 400_000)));
   await apply();
   const changes = { one: [] as number[], all: [] as number[] };
   const raw: number[] = [];
-  for (let round = 0; round < applyRounds; round++) {
+  for (let round = 0; round < rounds; round++) {
     // An apply reloads only the VNets that have changed.
-    await lab.admin.call('PUT', '/cluster/sdn/vnets/net0', { alias: `round ${round}` });
+    await lab.admin.call('PUT', '/cluster/sdn/vnets/net0', { alias: `round ${round} of ${rounds}` });
     changes.one.push(await durationMs(apply));
-    await lab.admin.call('PUT', '/cluster/sdn/zones/bench', { mtu: 1451 - applyRounds + round });
+    await lab.admin.call('PUT', '/cluster/sdn/zones/bench', { mtu: 1451 - rounds + round });
     changes.all.push(await durationMs(apply));
     raw.push(await durationMs(reload));
   }

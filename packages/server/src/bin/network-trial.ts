@@ -4,8 +4,6 @@
  * (network/firewall/trial.ts).
  */
 import { parseArgs } from 'node:util';
-import { guardFirewallTrial } from '../network/firewall/trial.ts';
-import { runTrial } from '../network/host/trial/process.ts';
 
 const { values, positionals } = parseArgs({
   options: { firewall: { type: 'boolean' } },
@@ -13,4 +11,6 @@ const { values, positionals } = parseArgs({
 });
 const [folder] = positionals;
 if (folder === undefined) throw new Error('the folder of the trial is missing');
-await (values.firewall ? guardFirewallTrial(folder) : runTrial(folder));
+// A network change waits for this process to start, so it loads only what it needs.
+if (values.firewall) await (await import('../network/firewall/trial.ts')).guardFirewallTrial(folder);
+else await (await import('../network/host/trial/process.ts')).runTrial(folder);

@@ -68,10 +68,12 @@ export function otherManager(): NetworkManager | undefined {
  * interface index. Guest and loopback interfaces are ignored.
  */
 const manages = (folder: string, pattern: RegExp): boolean => {
+  const files = readDirOrEmpty(folder);
+  if (files.length === 0) return false;
   const physical = readDirOrEmpty('/sys/class/net')
     .filter((name) => existsSync(`/sys/class/net/${name}/device`) || isNodeVeth(name))
     .map((name) => deviceAttribute(name, 'ifindex'));
-  return readDirOrEmpty(folder).some(
+  return files.some(
     (name) => physical.includes(name) && pattern.test(readTextIfPresent(join(folder, name)) ?? ''),
   );
 };

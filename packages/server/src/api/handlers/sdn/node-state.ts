@@ -12,9 +12,10 @@ import {
 } from '@ryokan/api/methods/sdn/status.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { trialFolder } from '../../../network/host/trial/state.ts';
+import { waitForChange } from '../../../network/host/trial/wait.ts';
 import { nodeZones, sdnAgent } from '../../../node/sdn/service.ts';
 import type { Services } from '../../../node/services.ts';
-import { waitUntil } from '../../../util/wait-until.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 const loadStatus = () => import('../../../node/sdn/status.ts');
@@ -59,10 +60,8 @@ function stepHandlers(table: HandlerTable, services: Services): void {
   );
   table.on(nodeSdnTrial, async ({ run }) => {
     const { sdnTrialProgress } = await import('../../../node/sdn/node-change.ts');
-    await waitUntil(() => sdnTrialProgress(services, run).state !== 'loading', {
-      intervalMs: 25,
-      timeoutMs: 3000,
-    });
+    const hasLoaded = () => sdnTrialProgress(services, run).state !== 'loading';
+    await waitForChange(trialFolder(services), hasLoaded, { intervalMs: 250, timeoutMs: 3000 });
     const { state, reason } = sdnTrialProgress(services, run);
     return { state, ...(reason ? withTexts({ reason }) : {}) };
   });

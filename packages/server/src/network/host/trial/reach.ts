@@ -9,6 +9,7 @@ import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import { errorCode, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
+import { waitUntil } from '../../../util/wait-until.ts';
 
 /**
  * A remote service to check. Gateways are not listed as targets because they are looked up for each check.
@@ -108,17 +109,20 @@ async function isNeighborReachable(address: string, dev: string): Promise<boolea
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4');
   socket.on('error', () => {});
   const scoped = isIpv6(address) && scopeOf(address) === 'link-local' ? `${address}%${dev}` : address;
+  const isResolved = async () => {
+    // Sending any packet triggers neighbor resolution. Port 9 is the discard service.
+    socket.send(Buffer.alloc(1), 9, scoped, () => {});
+    await sleep(1);
+    const { stdout } = await run('ip', ['-json', 'neighbour', 'show', 'to', address, 'dev', dev], {
+      okCodes: [0, 1, 2, 255],
+    });
+    return /"(REACHABLE|DELAY|STALE|PROBE|PERMANENT)"/.test(stdout);
+  };
   try {
-    for (let waited = 0; waited < probeTimeoutMs; waited += 250) {
-      // Sending any packet triggers neighbor resolution. Port 9 is the discard service.
-      socket.send(Buffer.alloc(1), 9, scoped, () => {});
-      await sleep(250);
-      const { stdout } = await run('ip', ['-json', 'neighbour', 'show', 'to', address, 'dev', dev], {
-        okCodes: [0, 1, 2, 255],
-      });
-      if (/"(REACHABLE|DELAY|STALE|PROBE|PERMANENT)"/.test(stdout)) return true;
-    }
-    return false;
+    return (
+      (await waitUntil(isResolved, { intervalMs: 20, maxIntervalMs: 250, timeoutMs: probeTimeoutMs })) ??
+      false
+    );
   } finally {
     socket.close();
   }

@@ -35,6 +35,7 @@ import {
   writeTrial,
   writeTrialDecision,
 } from './state.ts';
+import { waitForChange } from './wait.ts';
 
 interface TrialHost {
   readonly paths: { readonly root: string };
@@ -125,7 +126,9 @@ async function completeDraft(host: TrialHost, draft: string): Promise<string> {
 /** Spawns the trial process in its own session, so that it survives when the daemon or a worker is killed. */
 function launchTrial(folder: string): void {
   const command = ['--mount', '--propagation', 'slave', '--', process.execPath, script, folder];
-  launch('unshare', command, { log: trialFiles(folder).log, env: process.env });
+  // The process uses no TLS, and parsing extra certificates can take Node.js longer than the rest of its start.
+  const { NODE_EXTRA_CA_CERTS: _certificates, ...env } = process.env;
+  launch('unshare', command, { log: trialFiles(folder).log, env });
 }
 
 /**
@@ -206,8 +209,7 @@ export async function decideNetworkTrial(host: TrialHost, decision: TrialDecisio
     }
     return false;
   };
-  if (await waitUntil(isCarriedOut, { intervalMs: 20, maxIntervalMs: 100, timeoutMs: decisionTimeoutMs }))
-    return;
+  if (await waitForChange(folder, isCarriedOut, { intervalMs: 100, timeoutMs: decisionTimeoutMs })) return;
   throw new RyokanError('failed', msg('network.noAnswer')`The trial of the network change did not respond.`);
 }
 
