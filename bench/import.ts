@@ -26,8 +26,8 @@ import { trackPeakMemory } from './lib/processes.ts';
 
 const mib = 1024 ** 2;
 const minSpeed = 0.85;
-/** The second disk has the same data, followed by a hole. */
-const sparseFactor = 4;
+/** The large disk has this many copies of the data, followed by a hole of the size of one. */
+const largeFactor = 3;
 const vmid = 500;
 
 interface Source {
@@ -40,11 +40,11 @@ interface Source {
 
 export const guestImport = (context: BenchContext): Promise<Measured[]> =>
   withDataBench(context, async (bench) => {
-    const dataMib = numberFromEnv('RYOKAN_BENCH_IMPORT_MIB', 2048);
+    const dataMib = numberFromEnv('RYOKAN_BENCH_IMPORT_MIB', 512);
     const full = await writeSampleData(bench, dataMib);
     const sparse = join(bench.folder, 'sparse');
-    await run('cp', [full, sparse], longRun);
-    await truncate(sparse, sparseFactor * dataMib * mib);
+    await run('sh', ['-c', 'cat "$@" >"$0"', sparse, ...Array<string>(largeFactor).fill(full)], longRun);
+    await truncate(sparse, (largeFactor + 1) * dataMib * mib);
     await bench.admin.call('PUT', '/storage/local', { format: diskFormat });
     const figures: Measured[] = [];
     for (const start of [startEsxi, startPve]) {
@@ -158,11 +158,11 @@ async function measure(bench: DataBench, source: Source, full: string, sparse: s
     bounded(
       `space of a sparse disk from ${source.name} / its data`,
       large.allocatedMib,
-      (await stat(full)).size / mib,
+      (largeFactor * (await stat(full)).size) / mib,
       1.05,
     ),
     bounded(
-      `worker memory for a disk of ${sparseFactor} times the size from ${source.name}`,
+      `worker memory for ${largeFactor} times the data from ${source.name}`,
       large.peakMib,
       peakMib,
       1.25,

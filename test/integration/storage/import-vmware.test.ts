@@ -1,4 +1,5 @@
 /** Tests the `esxi` storage and import source against govmomi's vSphere simulator. */
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -47,7 +48,7 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
     const disk = await (await source.openView(id, { name: 'view', live: false })).openDisk('scsi0');
     const chunks: Buffer[] = [];
     for await (const chunk of disk.read({ offset, length: disk.size - offset }))
-      chunks.push(typeof chunk === 'number' ? Buffer.alloc(chunk) : chunk);
+      chunks.push(typeof chunk === 'number' ? Buffer.alloc(chunk) : Buffer.from(chunk));
     return Buffer.concat(chunks);
   }
 
@@ -95,15 +96,21 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
     expect(await source.probe(id, 'scsi1')).toEqual({});
   });
 
-  test('continues after an expired session, an overload and a broken connection', async () => {
-    const { id, folder } = await vcsim.addVm({ name: 'faults', disks: [small] });
-    await vcsim.client.call('Logout', await vcsim.client.service('sessionManager'));
-    expect(await source.powerState(id)).toBe('off');
-    for (const fault of ['busy', 'expired', 'cut'] as const)
-      await vcsim.fail(join(folder, 'faults-flat.vmdk'), fault);
-    await expect(read(id)).rejects.toMatchObject({ code: 'unavailable' });
-    expect((await read(id, 1001)).equals(content.subarray(1001))).toBe(true);
-  });
+  // A large disk takes the path in bulk-download.ts.
+  test.each([1, 40])(
+    'continues after an expired session, an overload and a broken connection (%i MiB)',
+    async (mib) => {
+      const [name, data] = [`faults${mib}`, randomBytes(mib * 1024 ** 2)];
+      await writeFile(join(work, name), data);
+      const { id, folder } = await vcsim.addVm({ name, disks: [join(work, name)] });
+      await vcsim.client.call('Logout', await vcsim.client.service('sessionManager'));
+      expect(await source.powerState(id)).toBe('off');
+      for (const fault of ['busy', 'expired', 'cut'] as const)
+        await vcsim.fail(join(folder, `${name}-flat.vmdk`), fault);
+      await expect(read(id)).rejects.toMatchObject({ code: 'unavailable' });
+      expect((await read(id, 1001)).equals(data.subarray(1001))).toBe(true);
+    },
+  );
 
   test('shuts a VM down, and restores its autostart and power', async () => {
     const { id, folder, powerState } = await vcsim.addVm({ name: 'running', disks: [small], running: true });

@@ -1,9 +1,10 @@
 /** Copies a disk in constant memory, keeps its holes, and verifies the copy. */
-import { createHash } from 'node:crypto';
+import { createCipheriv, createHash } from 'node:crypto';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import type { NewImage } from '../../storage/images/image-writer.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import { splitZeroRanges } from '../../storage/streams/image-stream.ts';
@@ -65,9 +66,13 @@ async function* contentOf(reader: DiskReader, start: number): AsyncGenerator<Buf
   yield reader.size - position;
 }
 
-async function* partsOf(content: AsyncIterable<Buffer | number>, start: number): AsyncGenerator<Part> {
-  const buffers: Buffer[] = [];
-  let buffer: Buffer = Buffer.allocUnsafeSlow(partSize);
+/** `buffers` are used in turn. */
+async function* partsOf(
+  content: AsyncIterable<Buffer | number>,
+  start: number,
+  [first, ...buffers]: Buffers,
+): AsyncGenerator<Part> {
+  let buffer = first;
   let offset = start;
   let filled = 0;
   for await (const item of content) {
@@ -90,7 +95,7 @@ async function* partsOf(content: AsyncIterable<Buffer | number>, start: number):
       offset += partSize;
       filled = 0;
       buffers.push(buffer);
-      buffer = (buffers.length > maxPartsInFlight && buffers.shift()) || Buffer.allocUnsafeSlow(partSize);
+      buffer = buffers.shift() ?? buffer;
     }
   }
   if (filled > 0) yield { offset, length: filled, data: buffer.subarray(0, filled) };
@@ -106,8 +111,16 @@ function splitHoles(part: Part): Part[] {
   }));
 }
 
-const addToCrc = (crc: number, { offset, data }: Part): number =>
-  data ? crc32(data, crc32(String(offset), crc)) : crc;
+/** The key is no secret, because the checksum only has to detect accidental damage. */
+const gmacKey = Buffer.from('ryokan disk copy');
+
+/** Reduces the data with GMAC first, which OpenSSL computes twice as fast as Node.js computes a CRC. */
+function addToCrc(crc: number, { offset, data }: Part): number {
+  if (!data) return crc;
+  const gmac = createCipheriv('aes-128-gcm', gmacKey, Buffer.alloc(12)).setAAD(data);
+  gmac.final();
+  return crc32(gmac.getAuthTag(), crc32(String(offset), crc));
+}
 
 export interface StreamOptions {
   readonly signal: AbortSignal;
@@ -122,7 +135,24 @@ export interface CopyOptions extends StreamOptions {
   save(checkpoint: Checkpoint): Promise<void>;
 }
 
-export async function copyContent(reader: DiskReader, image: NewImage, options: CopyOptions): Promise<void> {
+type Buffers = readonly [Buffer, ...Buffer[]];
+
+/** Pooled buffers are aligned for direct I/O. */
+const withBuffers = (count: number, work: (buffers: Buffers) => Promise<void>): Promise<void> =>
+  withPooledBuffer((memory) => {
+    const buffer = memory.subarray(0, partSize);
+    return count === 1 ? work([buffer]) : withBuffers(count - 1, (others) => work([buffer, ...others]));
+  });
+
+export const copyContent = (reader: DiskReader, image: NewImage, options: CopyOptions): Promise<void> =>
+  withBuffers(maxPartsInFlight + 1, (buffers) => copyParts(reader, image, buffers, options));
+
+async function copyParts(
+  reader: DiskReader,
+  image: NewImage,
+  buffers: Buffers,
+  options: CopyOptions,
+): Promise<void> {
   const { from, isZeroed, signal } = options;
   const write = ({ offset, length, data }: Part) =>
     data ? image.write(offset, data) : isZeroed || image.writeZeroes(offset, length);
@@ -140,7 +170,7 @@ export async function copyContent(reader: DiskReader, image: NewImage, options: 
     dueMs = performance.now() + checkpointIntervalMs;
   };
   try {
-    for await (const part of partsOf(contentOf(reader, from.offset), from.offset)) {
+    for await (const part of partsOf(contentOf(reader, from.offset), from.offset, buffers)) {
       signal.throwIfAborted();
       const ranges = splitHoles(part);
       const written = Promise.all(ranges.map(write));

@@ -1,7 +1,7 @@
 /** Opens TLS connections to a backup server, an S3 service or ESXi, directly or through an HTTP proxy. */
 import { request } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
-import { isIP } from 'node:net';
+import { isIP, type OnReadOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
 import { trustedAuthorities } from '../../host/net/trusted-authorities.ts';
@@ -46,7 +46,8 @@ export class TlsAgent extends Agent {
     );
   }
 
-  private async open(): Promise<TLSSocket> {
+  /** Opens a connection outside the pool. See `net.connect` for `onread`. */
+  async open(onread?: OnReadOpts): Promise<TLSSocket> {
     const { server, port, fingerprint, proxy } = this.target;
     const host = hostOf(server);
     this.trusted ??= trustedAuthorities();
@@ -56,6 +57,7 @@ export class TlsAgent extends Agent {
       secureContext: this.trusted,
       // The certificate is checked below, before anything is sent.
       rejectUnauthorized: false,
+      ...(onread && { onread }),
       ...(isIP(host) ? {} : { servername: host }),
       ...(proxy === undefined ? {} : { socket: await openTunnel(proxy, host, port) }),
     });

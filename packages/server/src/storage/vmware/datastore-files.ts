@@ -7,6 +7,9 @@ import { LockedFileError, missingFile, outsideSource, truncatedFile, type VmFile
 import type { Datacenter } from './inventory.ts';
 import { invalidResponse } from './soap.ts';
 
+/** A bulk download needs a new connection, which is not worth it for less. */
+const minBulkBytes = 32 * 1024 ** 2;
+
 function refusal(path: string, status = 0): RyokanError {
   if (status === 404) return missingFile(path);
   if (status === 416) return truncatedFile(path);
@@ -26,23 +29,30 @@ function refusal(path: string, status = 0): RyokanError {
 }
 
 export function datastoreFiles(client: VsphereClient, datacenter: Datacenter, signal?: AbortSignal): VmFiles {
+  function urlOf(path: string): string {
+    const [datastore = '', ...parts] = path.split('/');
+    if (parts.includes('..')) throw outsideSource(path);
+    if (!datacenter.datastores.some(({ name }) => name === datastore)) throw missingFile(path);
+    const query = `dcPath=${encodeURIComponent(datacenter.path)}&dsName=${encodeURIComponent(datastore)}`;
+    return `/folder/${parts.map(encodeURIComponent).join('/')}?${query}`;
+  }
+
   async function request(
     method: 'GET' | 'HEAD',
     path: string,
     headers: Record<string, string> = {},
   ): Promise<IncomingMessage> {
-    const [datastore = '', ...parts] = path.split('/');
-    if (parts.includes('..')) throw outsideSource(path);
-    if (!datacenter.datastores.some(({ name }) => name === datastore)) throw missingFile(path);
-    const query = `dcPath=${encodeURIComponent(datacenter.path)}&dsName=${encodeURIComponent(datastore)}`;
-    const url = `/folder/${parts.map(encodeURIComponent).join('/')}?${query}`;
-    const response = await client.download({ method, path: url, headers, signal });
+    const response = await client.download({ method, path: urlOf(path), headers, signal });
     if (response.statusCode === 200 || response.statusCode === 206) return response;
     response.destroy();
     throw refusal(path, response.statusCode);
   }
 
   async function* stream(path: string, offset: number, length: number): AsyncGenerator<Buffer> {
+    if (length >= minBulkBytes) {
+      const headers = { cookie: await client.session() };
+      if (yield* client.transport.bulk({ path: urlOf(path), headers, offset, length, signal })) return;
+    }
     const response = await request('GET', path, { range: `bytes=${offset}-${offset + length - 1}` });
     // A proxy that ignores the range sends the start of the file.
     const start =

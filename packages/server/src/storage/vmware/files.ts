@@ -9,7 +9,7 @@ export interface VmFile {
   readonly size: number;
   /** Time of the last change in any notation, or an empty string if it is unknown. */
   readonly modified: string;
-  /** Yields exactly `length` bytes, or throws. */
+  /** Yields exactly `length` bytes, or throws. A chunk is valid only until the next one is requested. */
   stream(offset: number, length: number): AsyncIterable<Buffer>;
 }
 
@@ -58,7 +58,8 @@ export function resolveReference(files: VmFiles, from: string, name: string): st
 
 export async function readRange(file: VmFile, offset: number, length: number): Promise<Buffer> {
   if (offset + length > file.size) throw truncatedFile(file.path);
-  const chunks: Buffer[] = [];
-  if (length > 0) for await (const chunk of file.stream(offset, length)) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  const bytes = Buffer.alloc(length);
+  let filled = 0;
+  if (length > 0) for await (const chunk of file.stream(offset, length)) filled += chunk.copy(bytes, filled);
+  return bytes;
 }

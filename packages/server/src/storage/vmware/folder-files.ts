@@ -27,12 +27,12 @@ async function openWithin(root: string, path: string): Promise<FileHandle> {
 
 export function folderFiles(root: string, signal?: AbortSignal): VmFiles {
   async function* stream(path: string, offset: number, end: number): AsyncGenerator<Buffer> {
+    const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, end - offset));
     const handle = await openWithin(root, path);
     try {
       for (let position = offset; position < end; ) {
         signal?.throwIfAborted();
-        const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, end - position));
-        const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
+        const { bytesRead } = await handle.read(buffer, 0, Math.min(buffer.length, end - position), position);
         if (bytesRead === 0) throw truncatedFile(path);
         position += bytesRead;
         yield buffer.subarray(0, bytesRead);

@@ -2,11 +2,13 @@
 
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
+import { isIPv6 } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { retryWhile } from '../../util/wait-until.ts';
 import { CertificateError, hostOf, TlsAgent, type TlsServer } from '../datastore/tls-agent.ts';
+import { type BulkRequest, downloadInBulk } from './bulk-download.ts';
 
 export interface HttpRequest {
   readonly method: 'GET' | 'HEAD' | 'POST';
@@ -62,6 +64,19 @@ export class Transport {
       throw this.connectionError(error);
     } finally {
       clearTimeout(timer);
+    }
+  }
+
+  /** See `downloadInBulk`. */
+  async *bulk(options: Omit<BulkRequest, 'silenceTimeoutMs'>): AsyncGenerator<Buffer, boolean> {
+    const { server, port } = this.target;
+    const name = isIPv6(server) ? `[${server}]` : server;
+    const headers = { host: port === 443 ? name : `${name}:${port}`, ...options.headers };
+    try {
+      return yield* downloadInBulk(this.agent, { ...options, headers, silenceTimeoutMs });
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      throw this.connectionError(error);
     }
   }
 

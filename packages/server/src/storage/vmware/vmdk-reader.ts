@@ -54,6 +54,7 @@ export class VmdkReader {
     return new VmdkReader(chain.size, version.digest('hex'), layers);
   }
 
+  /** A chunk is valid only until the next one is requested. */
   async *stream(offset = 0, end = this.size): AsyncGenerator<Buffer> {
     for (const extent of this.layers[0] ?? []) {
       const [from, to] = [Math.max(offset, extent.start), Math.min(end, extent.start + extent.size)];

@@ -15,7 +15,7 @@ afterAll(() => rm(root, { recursive: true }));
 
 async function contentOf(reader: VmdkReader, offset?: number, end?: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  for await (const chunk of reader.stream(offset, end)) chunks.push(chunk);
+  for await (const chunk of reader.stream(offset, end)) chunks.push(Buffer.from(chunk));
   return Buffer.concat(chunks);
 }
 
