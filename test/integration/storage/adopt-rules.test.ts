@@ -2,9 +2,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { createServer } from 'node:tls';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type {
   AdoptionSelection,
   GuestAdoptionPlan,
@@ -22,7 +24,10 @@ import {
 } from '../../../packages/server/src/api/handlers/storage/local-storage-testbed.ts';
 import { readGuest, registerGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { unusedVmid } from '../../../packages/server/src/guests/core/next-vmid.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { adoptGuests } from '../../../packages/server/src/import/adopt/adopt.ts';
+import { readConfigDb } from '../../../packages/server/src/import/adopt/config-db.ts';
+import { assertHostsSilent } from '../../../packages/server/src/import/adopt/old-hosts.ts';
 import { planGuestAdoption } from '../../../packages/server/src/import/adopt/plan.ts';
 import { testTask } from '../../../packages/server/src/node/testing/services.ts';
 import { jobs } from '../../../packages/server/src/tasks/jobs.ts';
@@ -245,6 +250,8 @@ describe('adoption in place', () => {
         'nodelist {\n  node {\n    name: old\n  }\n  node {\n    name: peer\n  }\n}\ntotem {\n  cluster_name: lab\n}\n',
     });
     expect(await refusal()).toMatch(/--hosts-are-off old,peer$/);
+    const confirmed = { path, 'hosts-are-off': 'old,peer' };
+    expect((await bed.call('POST', url, confirmed)).reason).toMatch(/^Other hosts can reach.*--accept-risk/);
     const task = testTask({ user: 'root@pam' });
     const attempt = async (watch: () => Promise<void>) =>
       adoptGuests(
@@ -257,6 +264,30 @@ describe('adoption in place', () => {
     expect([usedVmids(bed.services.store).size, await setAside()]).toEqual([0, [disk]]);
     await attempt(async () => {});
     expect(configOf(100).properties.name).toBe('web');
+  });
+
+  test('refuses while an old host presents its certificate, but not after it was reinstalled', async () => {
+    const [own, other] = await Promise.all(
+      ['own', 'other'].map(async (name) => {
+        const file = join(root, name);
+        const key = ['-newkey', 'ed25519', '-nodes', '-keyout', file];
+        const { stdout: cert } = await run('openssl', ['req', '-x509', ...key, '-subj', '/CN=peer']);
+        return { cert, key: await readFile(file) };
+      }),
+    );
+    await oldHost({
+      'corosync.conf': 'nodelist {\n  node {\n    name: peer\n    ring0_addr: 127.0.0.1\n  }\n}\n',
+      'nodes/peer/pve-ssl.pem': own?.cert ?? '',
+    });
+    const db = await readConfigDb(path, root);
+    const server = createServer({ ...own }).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    await expect(assertHostsSilent(db, ['old', 'peer'], port)).rejects.toThrow("'peer' is still running");
+    await assertHostsSilent(db, ['old'], port);
+    server.setSecureContext({ ...other });
+    await assertHostsSilent(db, ['old', 'peer'], port);
   });
 });
 

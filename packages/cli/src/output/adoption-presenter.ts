@@ -9,7 +9,7 @@ const noteLine = ({ level, key, message }: AdoptionNote): string =>
 
 export const adoptionPlanText: Presenter = (data) => {
   if (!isRecord(data) || !Array.isArray(data.guests)) return undefined;
-  const { time, hosts, notes, storages, guests } = data as GuestAdoptionPlan;
+  const { time, hosts, risks, notes, storages, guests } = data as GuestAdoptionPlan;
   const lines = [
     `Last change of the database: ${new Date(time * 1000).toUTCString()}`,
     ...notes.map(noteLine),
@@ -25,9 +25,10 @@ export const adoptionPlanText: Presenter = (data) => {
       ...guest.notes.map(noteLine),
     ]),
     '',
+    ...risks.map(({ message }) => `Risk: ${message}`),
     hosts.length === 0
       ? 'Nothing to adopt.'
-      : `Once these hosts cannot start the guests again, run 'ryokan import adopt' with the same arguments and --hosts-are-off ${hosts.join(',')}`,
+      : `Once these hosts cannot start the guests again, run 'ryokan import adopt' with the same arguments and --hosts-are-off ${hosts.join(',')}${risks.length > 0 ? ' --accept-risk' : ''}`,
   ];
   return lines.map((line) => `${printable(line)}\n`).join('');
 };

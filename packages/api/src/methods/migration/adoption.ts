@@ -44,6 +44,10 @@ export type AdoptionSelection = Static<typeof selection>;
 const Plan = Type.Object({
   time: Type.Integer({ renderer: 'timestamp', description: 'Last change of the database.' }),
   hosts: Type.Array(Type.String(), { description: 'The old hosts that hosts-are-off must name.' }),
+  risks: Type.Array(Note, {
+    description:
+      'Why another host may be using the disks unnoticed. If there are any, accept-risk is required.',
+  }),
   notes: Type.Array(Note),
   storages: Type.Array(
     Type.Object({
@@ -93,6 +97,12 @@ export const guestAdoptionRun = defineMethod({
     'hosts-are-off': Optional(
       Format('pve-node-list', {
         description: 'Names of the old hosts. Confirms that they are off or reinstalled, and stay that way.',
+      }),
+    ),
+    'accept-risk': Optional(
+      Type.Boolean({
+        description:
+          'Adopt despite the risks in the plan. If another host still uses a disk, its data is destroyed.',
       }),
     ),
   }),

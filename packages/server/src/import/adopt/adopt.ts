@@ -21,14 +21,18 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { convertConfig } from './convert-config.ts';
 import { assertAdoptable, imagePath, inUseError, writeStamp } from './disk-checks.ts';
 import { oldGuests } from './old-guests.ts';
+import { assertHostsSilent } from './old-hosts.ts';
 import type { FoundStorage } from './old-storages.ts';
 import { type AdoptionPlan, firewallOf, type PlannedGuest, type PlannedVolume } from './plan.ts';
 
 /** Longer than the 30 s for which Linux keeps written data in its cache. */
 const watchSeconds = 35;
 
-/** Throws unless all guests are ready and the user has named every host that could run them. */
-export function assertAdoptionReady({ guests, hosts }: AdoptionPlan, hostsAreOff = ''): void {
+/** Throws unless all guests are ready, and the user has named every host that could run them and accepted the risks. */
+export async function assertAdoptionReady(
+  { db, guests, hosts, risks }: AdoptionPlan,
+  confirmed: { readonly 'hosts-are-off'?: string; readonly 'accept-risk'?: boolean },
+): Promise<void> {
   for (const { old, notes } of guests) {
     const reasons = notes.flatMap((note) =>
       note.level === 'blocker' ? (textIn(note, 'message') ?? []) : [],
@@ -41,12 +45,20 @@ export function assertAdoptionReady({ guests, hosts }: AdoptionPlan, hostsAreOff
         )`Cannot adopt guest ${old.vmid}: ${joinTexts(reasons, ' ')} To adopt only other guests, use --vmids.`,
       );
   }
-  if (hosts.some((host) => !splitList(hostsAreOff).includes(host)))
+  if (hosts.some((host) => !splitList(confirmed['hosts-are-off'] ?? '').includes(host)))
     throw new RyokanError(
       'state',
       msg(
         'adopt.unconfirmed',
       )`Two hosts that use the same disk destroy its data. Make sure that the old hosts are off or reinstalled and cannot start these guests again. Then confirm with --hosts-are-off ${hosts.join(',')}`,
+    );
+  await assertHostsSilent(db, hosts);
+  if (risks.length > 0 && !confirmed['accept-risk'])
+    throw new RyokanError(
+      'state',
+      msg(
+        'adopt.uncertain',
+      )`${joinTexts(risks, ' ')} If another host still uses a disk, starting its guest here destroys its data. Cut the other hosts off from the storage, then confirm with --accept-risk.`,
     );
 }
 
@@ -119,6 +131,8 @@ async function assertIdle(
 ): Promise<void> {
   const stamps = new Map<string, string>();
   for (const { storage, info } of volumes.filter((volume) => volume.info.content === 'images')) {
+    // The plan has asked Ceph for the clients of each image. Mapping one would add this node to them.
+    if (storage.config.type === 'rbd') continue;
     const driver = await services.storage.driver(storage.config.storage);
     // Preparing a file would change its owner while another host may be using it.
     if (imagePath(driver, info) === undefined) await driver.prepare?.(info.name);

@@ -1,6 +1,6 @@
 /**
  * Read-only checks of the disks to adopt. They can show that a disk is in use, but an idle guest on a SAN leaves no
- * trace, so the user must also confirm that the old hosts are off.
+ * trace. sharing.ts tells where that risk remains.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';

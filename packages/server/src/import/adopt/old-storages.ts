@@ -5,14 +5,13 @@ import type { AdoptionSelection } from '@ryokan/api/methods/migration/adoption.t
 import { allStorageOptions } from '@ryokan/api/schema/storage-types.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { networkFileSystemOf, realPathWithoutBlocking } from '../../storage/activation/network-paths.ts';
+import { realPathWithoutBlocking } from '../../storage/activation/network-paths.ts';
 import { indexVolumeUsers, type VolumeUser } from '../../storage/deletion/volume-users.ts';
 import type { StorageConfig, StorageDriver, VolumeInfo } from '../../storage/driver.ts';
 import { driverHost } from '../../storage/driver-host.ts';
 import { requireStorageType, storageTypes } from '../../storage/registry.ts';
 import {
   isForNode,
-  isShared,
   locationId,
   mountPointOf,
   mountsItself,
@@ -20,12 +19,11 @@ import {
 } from '../../storage/storage-config.ts';
 import type { ConfigDb } from './config-db.ts';
 import { parsePairs } from './old-guests.ts';
+import { type Sharing, sharingOf } from './sharing.ts';
 
-export interface FoundStorage {
+export interface FoundStorage extends Sharing {
   readonly config: StorageConfig;
   readonly isNew: boolean;
-  /** True if other hosts can reach the volumes. */
-  readonly isShared: boolean;
   readonly driver: StorageDriver;
   readonly volumes: readonly VolumeInfo[];
   /** Returns the guests of this cluster that referred to a volume when the storage was listed. */
@@ -76,11 +74,9 @@ export async function findOldStorages(
         ? services.storage.config(mapped)
         : await matchOrDefine(await relocate(old, selection), known, services.settings.node);
       const isNew = !existing.some(({ storage }) => storage === config.storage);
-      const found = await inspect(services, config, isNew);
+      const found = await inspect(services, config, old, isNew);
       if (isNew) known.push(config);
-      storages.set(id, {
-        found: { ...found, isShared: found.isShared || (old !== undefined && isShared(old)) },
-      });
+      storages.set(id, { found });
     } catch (error) {
       storages.set(id, {
         problem: msg(
@@ -151,23 +147,22 @@ async function isSamePlace(config: StorageConfig, old: StorageConfig): Promise<b
 async function inspect(
   services: GuestServices,
   config: StorageConfig,
+  old: StorageConfig | undefined,
   isNew: boolean,
 ): Promise<FoundStorage> {
   const { store, paths, settings, storage } = services;
   const type = requireStorageType(storageTypes, config.type);
-  const driver = isNew
-    ? type.create(config, driverHost({ store, paths, node: settings.node }, config.storage))
-    : await storage.driver(config.storage);
+  const host = driverHost({ store, paths, node: settings.node }, config.storage);
+  const driver = isNew ? type.create(config, host) : await storage.driver(config.storage);
   const contents = (['images', 'iso', 'snippets'] as const).filter((content) =>
     type.content.includes(content),
   );
-  const { path } = config.properties;
   return {
     config,
     isNew,
     driver,
-    isShared: isShared(config) || (path !== undefined && (await networkFileSystemOf(path)) !== undefined),
     volumes: (await Promise.all(contents.map((content) => driver.list({ content })))).flat(),
+    ...(await sharingOf(config, old, host)),
     usersOf: indexVolumeUsers(
       { store, settings, storage: { config: () => config, configs: () => storage.configs() } },
       config.storage,

@@ -8,7 +8,7 @@ import type {
 } from '@ryokan/api/methods/migration/adoption.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
@@ -22,6 +22,7 @@ import { type ConfigDb, readConfigDb } from './config-db.ts';
 import { convertConfig, note, volumeReferences } from './convert-config.ts';
 import { assertAdoptable, imagePath } from './disk-checks.ts';
 import { type OldGuest, oldGuests, parsePairs, presentVmids } from './old-guests.ts';
+import { clusterMembers } from './old-hosts.ts';
 import { type FoundStorage, findOldStorages, locationKeys, type OldStorage } from './old-storages.ts';
 
 export interface PlannedVolume {
@@ -40,6 +41,8 @@ export interface PlannedGuest {
   readonly state: GuestAdoptionPlan['guests'][number]['state'];
   readonly volumes: readonly PlannedVolume[];
   readonly notes: AdoptionNote[];
+  /** The reasons why another host may be using the disks unnoticed. */
+  readonly risks: readonly AnyText[];
 }
 
 export interface AdoptionPlan {
@@ -48,6 +51,7 @@ export interface AdoptionPlan {
   readonly guests: readonly PlannedGuest[];
   /** The old hosts that could run the guests. */
   readonly hosts: string[];
+  readonly risks: readonly AnyText[];
 }
 
 interface Context extends Pick<AdoptionPlan, 'db' | 'storages'> {
@@ -82,7 +86,8 @@ export async function planGuestAdoption(
   const guests: PlannedGuest[] = [];
   for (const guest of selected) guests.push(await planGuest(context, guest));
   const hosts = guests.filter(({ state }) => state !== 'present').flatMap((guest) => hostsOf(db, guest));
-  return { db, storages, guests, hosts: [...new Set(hosts)].sort() };
+  const risks = new Map(guests.flatMap((guest) => guest.risks).map((risk) => [String(risk), risk]));
+  return { db, storages, guests, hosts: [...new Set(hosts)].sort(), risks: [...risks.values()] };
 }
 
 const isReplicated = ({ files }: ConfigDb, { vmid }: OldGuest): boolean =>
@@ -93,8 +98,7 @@ function hostsOf(db: ConfigDb, { old, volumes }: PlannedGuest): string[] {
   const isMovable =
     isReplicated(db, old) ||
     volumes.some(({ storage, info }) => storage.isShared && info.content === 'images');
-  const members = (db.files.get('corosync.conf') ?? '').matchAll(/^[ \t]*name:[ \t]*(\S+)/gm);
-  return [old.node, ...(isMovable ? [...members].flatMap(([, name]) => name ?? []) : [])];
+  return [old.node, ...(isMovable ? clusterMembers(db).map(({ name }) => name) : [])];
 }
 
 async function planGuest(context: Context, old: OldGuest): Promise<PlannedGuest> {
@@ -117,12 +121,18 @@ async function planGuest(context: Context, old: OldGuest): Promise<PlannedGuest>
         ),
       );
   }
-  if (context.present.has(old.vmid)) return { old, vmid, state: 'present', volumes, notes: [] };
-  for (const volume of volumes.filter(({ info }) => info.content === 'images'))
-    await assertVolumeFree(context, old, volume).catch((error: unknown) => {
+  if (context.present.has(old.vmid)) return { old, vmid, state: 'present', volumes, notes: [], risks: [] };
+  const risks: AnyText[] = [];
+  for (const volume of volumes.filter(({ info }) => info.content === 'images')) {
+    try {
+      await assertVolumeFree(context, old, volume);
+      const risk = await volume.storage.riskOf(volume.info.name);
+      if (risk) risks.push(risk);
+    } catch (error) {
       context.signal.throwIfAborted();
       notes.push(note('blocker', textOf(error), volume.key));
-    });
+    }
+  }
   const converted = convertConfig(old, new Map(volumes.map(({ oldVolid, volid }) => [oldVolid, volid])));
   if (old.type === 'lxc' && converted.file.properties.rootfs === undefined)
     notes.push(note('blocker', msg('adopt.noRoot')`A container cannot be adopted without its root disk.`));
@@ -133,6 +143,7 @@ async function planGuest(context: Context, old: OldGuest): Promise<PlannedGuest>
     state: notes.some(({ level }) => level === 'blocker') ? 'blocked' : 'ready',
     volumes,
     notes,
+    risks,
   };
 }
 
@@ -240,13 +251,14 @@ function* warnings(db: ConfigDb, old: OldGuest): Iterable<AdoptionNote> {
     );
 }
 
-export function describePlan({ db, storages, guests, hosts }: AdoptionPlan): GuestAdoptionPlan {
+export function describePlan({ db, storages, guests, hosts, risks }: AdoptionPlan): GuestAdoptionPlan {
   const noWal = msg(
     'adopt.noWal',
   )`There is no config.db-wal next to the database. If the old host has one, copy it too, or the latest changes are missing.`;
   return {
     time: db.time,
     hosts,
+    risks: risks.map((risk) => note('warning', risk)),
     notes: db.hasWal ? [] : [note('warning', noWal)],
     storages: [...storages].map(([from, { found, problem }]) => ({
       from,

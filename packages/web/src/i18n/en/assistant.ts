@@ -119,6 +119,7 @@ export const assistant = {
   'adoption.newStorage': '{{storage}}, will be added',
   'adoption.warning': 'If an old host still runs one of these guests, starting it here damages its disks.',
   'adoption.typeHosts': 'To confirm that the old hosts are off for good or reinstalled, type: {{hosts}}',
+  'adoption.acceptRisk': 'I accept that the data is destroyed if another host still uses these disks',
   'adoption.submit': 'Adopt',
   'settingsImport.title': 'Import users and jobs',
   'settingsImport.help':

@@ -125,6 +125,7 @@ export const assistant = {
   'adoption.warning': '元のホストで実行中のゲストをこちらでも起動すると、ディスクが壊れます。',
   'adoption.typeHosts':
     '元のホストが今後も起動しないか、再インストール済みであることを確認して入力: {{hosts}}',
+  'adoption.acceptRisk': 'ほかのホストがこれらのディスクを使用していた場合、データが壊れることを了承します',
   'adoption.submit': '引き継ぐ',
   'settingsImport.title': 'ユーザーとジョブをインポート',
   'settingsImport.help':

@@ -21,12 +21,12 @@ export function adoptionHandlers(table: HandlerTable, services: Services): void 
   );
   table.onTask(guestAdoptionRun, {
     check: async (params, call) =>
-      assertAdoptionReady(await planGuestAdoption(services, params, call.signal), params['hosts-are-off']),
+      assertAdoptionReady(await planGuestAdoption(services, params, call.signal), params),
     run: (params, task) =>
       services.locks.with('guest-adoption', async () => {
         task.log(msg('adopt.checking')`checking the disks`);
         const plan = await planGuestAdoption(services, params, task.signal);
-        assertAdoptionReady(plan, params['hosts-are-off']);
+        await assertAdoptionReady(plan, params);
         await adoptGuests(services, plan, task);
       }),
   });

@@ -56,13 +56,15 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
   const [found, setFound] = useState<GuestAdoptionPlan>();
   const [planned, setPlanned] = useState<{ plan: GuestAdoptionPlan; draft: Draft }>();
   const [typed, setTyped] = useState('');
+  const [acceptsRisk, setAcceptsRisk] = useState(false);
   const [task, setTask] = useState<string>();
   const database = { node, path: path.trim() };
-  const { hosts = [], guests = [], notes = [] } = planned?.plan ?? {};
+  const { hosts = [], guests = [], notes = [], risks = [] } = planned?.plan ?? {};
   const typedHosts = typed.split(/[\s,]+/).filter(Boolean);
   const go = async (to: Step) => {
     setStep(to);
     setTyped('');
+    setAcceptsRisk(false);
     return stayOpen;
   };
   const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
@@ -100,7 +102,7 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
     },
     'assistant.plan': {
       submit: t('adoption.submit'),
-      ready: hosts.every((host) => typedHosts.includes(host)),
+      ready: hosts.every((host) => typedHosts.includes(host)) && (acceptsRisk || risks.length === 0),
       checks: guests.some(({ state }) => state === 'blocked')
         ? [{ state: 'error', text: t('assistant.someBlocked') }]
         : notes.map((note) => noteCheck(note, t)),
@@ -111,6 +113,7 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
           ...database,
           ...paramsOf(planned?.draft ?? draft),
           'hosts-are-off': typedHosts.join(','),
+          'accept-risk': acceptsRisk,
         });
         setTask(upid);
         return (await waitForTaskSuccess(upid)) === 'ok' ? upid : undefined;
@@ -126,6 +129,22 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
             value={typed}
             onChange={setTyped}
           />
+          {risks.map((risk) => (
+            <Alert
+              key={risk.message}
+              isInline
+              variant="danger"
+              title={localized(textIn(risk, 'message') ?? '')}
+            />
+          ))}
+          {risks.length > 0 ? (
+            <CheckField
+              id="accept-risk"
+              label={t('adoption.acceptRisk')}
+              value={acceptsRisk}
+              onChange={setAcceptsRisk}
+            />
+          ) : null}
           {planned ? <AdoptionPlan plan={planned.plan} /> : null}
         </>
       ),
