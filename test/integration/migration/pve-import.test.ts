@@ -98,8 +98,15 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     const expected = await source.inside(200, inspect);
     // Only the copy transfers this much over one connection.
     pve.ssh.link.cutAt = 48 * mib;
+    const before = pve.ssh.link.received;
     const entry = await runImport('cutover', 200);
     expect(pve.ssh.link.cutAt).toBe(Infinity);
+    const log = await target.admin.get(
+      `${target.node.path}/tasks/${encodeURIComponent(entry.upid ?? '')}/log`,
+    );
+    expect(JSON.stringify(log)).toContain('mp0: copying the remaining files');
+    // The checks read up to 32 MiB of the volume twice, and starting over would add another 48 MiB.
+    expect(pve.ssh.link.received - before).toBeLessThan((60 + 64 + 16) * mib);
     expect(await target.inside(200, inspect)).toBe(expected);
     expect(await target.config(200)).toMatchObject({ onboot: 1, unprivileged: 1 });
     expect(await source.config(200)).toMatchObject({ onboot: 0 });

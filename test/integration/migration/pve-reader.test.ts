@@ -1,9 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { chown, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import type { DiskReader } from '../../../packages/server/src/import/assistant/source.ts';
+import { syncFiles } from '../../../packages/server/src/import/assistant/file-sync.ts';
+import type { DiskReader, FileReader } from '../../../packages/server/src/import/assistant/source.ts';
 import { ClusterReader } from '../../../packages/server/src/import/pve/reader.ts';
 import { SshClient, type SshLogin, scanHostKey } from '../../../packages/server/src/import/pve/ssh.ts';
 import { type PveSsh, startPveSsh } from '../../support/import/pve-ssh.ts';
@@ -14,7 +16,8 @@ const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex
 
 async function collect(pieces: AsyncIterable<Buffer | number>): Promise<Buffer> {
   const parts: Buffer[] = [];
-  for await (const piece of pieces) parts.push(typeof piece === 'number' ? Buffer.alloc(piece) : piece);
+  for await (const piece of pieces)
+    parts.push(typeof piece === 'number' ? Buffer.alloc(piece) : Buffer.from(piece));
   return Buffer.concat(parts);
 }
 const hashFrom = async (disk: DiskReader, offset = 0) =>
@@ -166,6 +169,50 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
       expect(sha256(await readFile(image('tree.raw')))).toBe(before);
     },
   );
+
+  test.each([
+    ['a privileged', 0],
+    ['an unprivileged', 100_000],
+  ])('completes and repairs the partial copy of %s container', async (_title, owner) => {
+    const ids = owner ? unprivileged : [];
+    const [from, root] = [image(`from${owner}.subvol`), join(folder, `to${owner}`)];
+    const inTree = async (cwd: string, script: string) => (await run('sh', ['-ec', script], { cwd })).stdout;
+    for (const path of [from, root]) await mkdir(join(path, 'a'), { recursive: true });
+    const big = randomBytes(8 * mib);
+    await writeFile(join(from, 'a/big'), big);
+    await writeFile(join(root, 'a/big'), big.subarray(0, 2 * mib));
+    await inTree(
+      from,
+      `echo good >lost; ln a/big link; ln -s /etc/x symlink; truncate -s 4M holes; mkfifo fifo
+      chown -hR ${owner}:${owner} .; chown ${owner + 33} lost; chmod 2750 a; setfattr -n user.note -v 1 a/big`,
+    );
+    // A killed tar leaves a placeholder for a symlink, and a power failure can lose the content of a file.
+    await inTree(
+      root,
+      `echo evil >lost; touch symlink extra; chown -R ${owner}:${owner} .; mkdir -m 700 lost+found`,
+    );
+    await run('touch', ['-r', join(from, 'lost'), join(root, 'lost')]);
+    const source = partial<FileReader>({
+      rsync: (options, input) => reader.readFiles(volume(basename(from)), ids, { options, input }),
+    });
+    const transfers = async (mode: 'append' | 'compare') => {
+      let count = 0;
+      const options = { key: 'mp0', mode, signal, mustWait: async () => false, onProgress() {} };
+      await syncFiles({ root, ids }, source, { ...options, onTransfer: () => void count++ });
+      return count;
+    };
+
+    const before = ssh.link.received;
+    ssh.link.cutAt = 7 * mib;
+    await expect(transfers('append')).rejects.toMatchObject({ code: 'unavailable' });
+    await transfers('append');
+    expect([await transfers('compare'), await transfers('compare')]).toEqual([1, 0]);
+    // 6 MiB were missing. rsync also sends the 4 MiB of holes, and the cut loses what was on its way.
+    expect(ssh.link.received - before).toBeLessThan(16 * mib);
+    const list = `find . -name lost+found -prune -o -printf '%p %y %m %U %T@ %l\\n' | sort; cksum a/big lost holes
+      stat -c %h link; stat -c %b holes; getfattr -d a/big`;
+    expect(await inTree(root, list)).toBe(await inTree(from, list));
+  });
 
   test('fails when an archive is cut off or a file is unreadable', async () => {
     ssh.link.cutAt = mib / 2;

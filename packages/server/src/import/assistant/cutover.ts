@@ -10,11 +10,12 @@ import { guestDrivers } from '../../guests/drivers.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { ensureClaim, importedVmid, readClaim, requireClaim, withClaimLock, writeClaim } from './claim.ts';
+import { copyContainer } from './container-copy.ts';
 import type { Job } from './job.ts';
 import { assertNoBlocker, authorizeImport } from './plan.ts';
 import { copyDisks } from './resumable-copy.ts';
 import { storeSnippets } from './snippets.ts';
-import { copyFiles, createEmptyDrives } from './volumes.ts';
+import { createEmptyDrives } from './volumes.ts';
 
 export const defaultShutdownSeconds = 600;
 
@@ -138,14 +139,8 @@ async function createGuest(job: Job): Promise<void> {
   await reserveConfig(store, vmid, guest.config);
   job.logNotes(guest);
   const destination = { services, task, vmid, guest };
-  const volumes = await job.withView(false, async (view) => {
-    if (guest.type === 'qemu') return copyDisks(job, destination, view);
-    // Nothing shows whether files have changed between two runs, so a failed run rolls all volumes back.
-    const values: Record<string, string> = {};
-    for (const volume of guest.volumes)
-      values[volume.key] = await copyFiles(destination, volume, view, job.progressOf(guest, volume));
-    return values;
-  });
+  const copy = guest.type === 'qemu' ? copyDisks : copyContainer;
+  const volumes = await job.withView(false, (view) => copy(job, destination, view));
   await storeSnippets(services, guest.snippets);
   const onboot = entry.original?.onboot;
   const values: Record<string, string> = {

@@ -62,7 +62,7 @@ const entrySchema = Type.Object({
   hasCopyRun: Optional(Type.Boolean()),
   /** The source may hold a snapshot or mount of this entry. */
   hasView: Optional(Type.Boolean()),
-  /** How much of each disk is durably stored, by config key. */
+  /** How much of each disk is durably stored, by config key. A container volume uses only `version`. */
   disks: Type.Record(
     Type.String(),
     Type.Object({ version: Type.String(), offset: Type.Number(), crc: Type.Number() }),

@@ -12,16 +12,17 @@ import { type ConfigProperties, newConfigFile } from '../../guests/core/config/c
 import { withoutUid } from '../../guests/core/identity.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import { errorCode } from '../../host/files.ts';
+import { allocateFiles, fillFiles } from './container-copy.ts';
 import type { Job } from './job.ts';
 import { queuedVmids } from './plan.ts';
 import { rehearsalScreenshot } from './queue.ts';
 import {
   allocateDisk,
-  copyFiles,
   createEmptyDrives,
   type Destination,
   diskValue,
   fillDisk,
+  mismatchError,
   withDisk,
 } from './volumes.ts';
 
@@ -58,15 +59,18 @@ async function copyVolumes(job: Job, destination: Destination): Promise<ConfigPr
   await job.withView((await job.sourcePower()) !== 'off', async (view) => {
     for (const volume of guest.volumes) {
       const onProgress = job.progressOf(guest, volume);
-      values[volume.key] =
-        guest.type === 'lxc'
-          ? await copyFiles(destination, volume, view, onProgress)
-          : await withDisk(view, volume, async (reader) => {
-              const volid = await allocateDisk(destination, volume, reader.size);
-              const from = { offset: 0, crc: 0 };
-              await fillDisk(destination, volid, reader, { from, onProgress, save: async () => {} });
-              return diskValue(destination, volume.key, volid);
-            });
+      if (guest.type === 'lxc') {
+        const copy = await allocateFiles(destination, volume);
+        if (!(await fillFiles(destination, copy, view, onProgress))) throw mismatchError(volume.key);
+        values[volume.key] = copy.text;
+        continue;
+      }
+      values[volume.key] = await withDisk(view, volume, async (reader) => {
+        const volid = await allocateDisk(destination, volume, reader.size);
+        const from = { offset: 0, crc: 0 };
+        await fillDisk(destination, volid, reader, { from, onProgress, save: async () => {} });
+        return diskValue(destination, volume.key, volid);
+      });
     }
   });
   return { ...values, ...(await createEmptyDrives(destination)) };

@@ -102,7 +102,7 @@ async function copyDisk(
   return volid;
 }
 
-async function rejectCopy(job: Job, key: string): Promise<never> {
+export async function rejectCopy(job: Job, key: string): Promise<never> {
   await discardDisks(job, (other) => other === key);
   throw mismatchError(key);
 }

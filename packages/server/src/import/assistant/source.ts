@@ -96,15 +96,23 @@ export interface DiskReader {
   close(): Promise<void>;
 }
 
+/**
+ * The files of a container volume, with paths relative to its root and numeric owners as the container sees them. Both
+ * streams must throw at the end unless they are complete, and must not reuse their buffers.
+ */
+export interface FileReader {
+  /** See `DiskReader.version`. */
+  readonly version: string;
+  /** Streams an uncompressed tar archive. */
+  archive(): AsyncIterable<Buffer>;
+  /** Runs the sending side of rsync with the options that the receiving side has chosen, and streams its output. */
+  rsync(options: readonly string[], input: AsyncIterable<Buffer>): AsyncIterable<Buffer>;
+}
+
 /** A state of all volumes of a guest that does not change while it is read. */
 export interface SourceView {
   openDisk(key: string): Promise<DiskReader>;
-  /**
-   * Streams one container volume as an uncompressed tar archive, with paths relative to the root of that volume and
-   * numeric owners as the container sees them. Must throw at the end unless the archive is complete, and must not
-   * reuse its buffers.
-   */
-  readFiles?(key: string): AsyncIterable<Buffer>;
+  openFiles?(key: string): FileReader;
 }
 
 export interface ViewRequest {

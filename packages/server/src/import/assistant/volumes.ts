@@ -2,15 +2,9 @@
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { digestArchive, digestTree } from '../../backup/container/tree-digest.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { idRanges } from '../../guests/lxc/ids.ts';
-import { unpackTemplate } from '../../guests/lxc/template/unpack.ts';
-import { flushVolumes, withVolume } from '../../guests/lxc/volumes/task-mount.ts';
-import { parseVolume } from '../../guests/lxc/volumes/volume-value.ts';
-import { prepareVolume } from '../../guests/lxc/volumes/volumes.ts';
 import { prepareDrive } from '../../guests/qemu/disks.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { dropPageCache } from '../../host/native/page-cache.ts';
@@ -19,7 +13,6 @@ import { withNewImage } from '../../storage/images/image-writer.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
-import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { type CopyOptions, copyContent, digestContent } from './disk-stream.ts';
@@ -101,7 +94,8 @@ export async function fillDisk(
   const image = await storage.imageSource(volid);
   const isZeroed = await readsAsZeros(storage, volid);
   const padding = (await storage.info(volid)).size - reader.size;
-  await withNewImage(image, isZeroed, serveOptions(destination, volid), async (disk) => {
+  const serving = { ...serveOptions(destination, volid), bypassesCache: true };
+  await withNewImage(image, isZeroed, serving, async (disk) => {
     // The space that the storage has added may hold the data of a previous owner.
     if (!isZeroed && padding > 0) await disk.writeZeroes(reader.size, padding);
     await copyContent(reader, disk, { ...options, isZeroed, signal: destination.task.signal });
@@ -139,87 +133,6 @@ export const mismatchError = (key: string): RyokanError =>
       'assistant.mismatch',
     )`${key}: the copy differs from the source and was discarded. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import.`,
   );
-
-async function* copiedTo(
-  write: (bytes: Buffer) => Promise<void>,
-  content: AsyncIterable<Buffer>,
-): AsyncGenerator<Buffer> {
-  for await (const bytes of content) {
-    await write(bytes);
-    yield bytes;
-  }
-}
-
-/** Copies and verifies a container volume, and returns its config value. */
-export async function copyFiles(
-  { services, task, vmid, guest: { config } }: Destination,
-  { key, storage }: MappedVolume,
-  view: SourceView,
-  onProgress: (bytes: number) => void,
-): Promise<string> {
-  const content = view.readFiles?.(key);
-  if (!content) throw new Error('the source lists a container, but cannot read files');
-  const owner = { services, vmid, ids: idRanges({ unprivileged: config.unprivileged === '1' }) };
-  const text = await prepareVolume(owner, key, config[key] ?? '', task);
-  const volume = { key, value: parseVolume(key, text) };
-  let position = 0;
-  const options = {
-    keepsDev: key !== 'rootfs',
-    onBytes(count: number) {
-      position += count;
-      onProgress(position);
-    },
-  };
-  const received = await withVolume(owner, volume, task, async (root) => {
-    const digest = await digestArchive(options, (write) =>
-      unpackTemplate({
-        archive: key,
-        content: copiedTo(write, content),
-        isBackup: true,
-        keepsDev: options.keepsDev,
-        root,
-        ids: owner.ids,
-        scratch: services.paths.run,
-        signal: task.signal,
-        mustWait: mustWaitFor(services.storage, [storage]),
-        log: task.log,
-        onIgnoredError: task.warn,
-      }),
-    ).catch((cause: unknown) => {
-      throw unpackFailure(key, cause);
-    });
-    await flushVolumes(root);
-    return digest;
-  });
-  task.log(msg('assistant.verifying')`${key}: verifying the copy`);
-  position = 0;
-  // The second mount keeps the file system of an image from serving the files from its cache.
-  const stored = await withVolume(owner, volume, task, (root) =>
-    digestTree({ root, ids: owner.ids }, options, task.signal),
-  );
-  if (stored !== received) throw mismatchError(key);
-  return text;
-}
-
-/** Replaces the advice that applies only to the restore of a backup. */
-function unpackFailure(key: string, cause: unknown): unknown {
-  if (!(cause instanceof RyokanError)) return cause;
-  if (cause.code === 'no-space')
-    return new RyokanError(
-      'no-space',
-      msg(
-        'assistant.filesTooLarge',
-      )`${key}: the files do not fit on the new volume. Enlarge the volume at the source or free up space here, and resume the import.`,
-      { cause },
-    );
-  if (cause.text?.id !== 'backup.notUnpackable') return cause;
-  const [, problem = ''] = cause.text.values;
-  return new RyokanError(
-    'failed',
-    msg('assistant.notUnpackable')`${key}: the files from the source cannot be unpacked: ${problem}`,
-    { cause },
-  );
-}
 
 /** Creates the EFI, TPM and cloud-init drives that have no data to copy. */
 export async function createEmptyDrives({

@@ -6,7 +6,7 @@
  * plugins. It uses only functions that Proxmox VE 8 and 9 have in common, and opens every volume read-only.
  *
  * Input: one line of JSON with the `action`. Output: `responseMarker`, then a 32-bit length and a JSON result.
- * - `files` continues with a tar archive.
+ * - `files` runs `command`, which is tar or rsync, in the root of a container volume, and passes on its input and output.
  * - `disk` then accepts the lines `checksum` and `read OFFSET LENGTH`. It responds to the latter with frames: `D` (data
  *   follows) or `Z` (zeros), and a 64-bit length. Numbers are big-endian.
  */
@@ -328,22 +328,22 @@ sub files {
   my $volume = find_volume($request->{volid});
   my @mount = mount_arguments($volume, $request->{snapshot});
   # With snapdir=visible, this folder contains every snapshot of the dataset.
-  push @{ $request->{options} }, qw(--anchored --exclude=./.zfs) if $volume->{dataset};
+  push @{ $request->{command} }, "$request->{exclude}.zfs" if $volume->{dataset};
   my @prefix = $request->{maps} ? enter_user_namespace($request->{maps}) : ();
   my $folder = tempdir('ryokan-XXXXXX', DIR => '/run');
   push @cleanups, sub { rmdir($folder) };
-  # The mount exists only in the namespace of tar, so it disappears however tar exits. mkfs creates lost+found for the
-  # root user of the host, and an unprivileged container cannot read it.
+  # The mount exists only in the namespace of the command, so it disappears however that exits. mkfs creates lost+found
+  # for the root user of the host, and an unprivileged container cannot read it.
   my $script = 'mount -t "$1" -o "$2" "$3" "$4" >&2 && cd "$4" || exit 32; shift 4; '
-    . (@prefix ? '[ -O lost+found ] && set -- "$@" --anchored --exclude=./lost+found; ' : '') . 'exec "$@" .';
+    . (@prefix ? '[ -O lost+found ] && set -- "$@" ' . "$request->{exclude}lost+found; " : '') . 'exec "$@" .';
   my @command = (qw(unshare --mount --propagation slave sh -c), $script, 'sh', @mount, $folder, @prefix);
   respond({});
   for (1 .. 15) {
     my $pid = fork() // die "fork: $!\n";
-    if (!$pid) { open(STDOUT, '>&', $out) and exec(@command, 'tar', @{ $request->{options} }) or POSIX::_exit(1) }
+    if (!$pid) { open(STDOUT, '>&', $out) and exec(@command, @{ $request->{command} }) or POSIX::_exit(1) }
     waitpid($pid, 0);
     return if $? == 0;
-    die "tar failed\n" if $? >> 8 != 32;
+    die "$request->{command}[0] failed\n" if $? >> 8 != 32;
     # The kernel unmounts the volumes of a container shortly after it has stopped.
     pause(1);
   }

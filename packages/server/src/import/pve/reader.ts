@@ -18,10 +18,11 @@ export interface VolumeAddress {
 
 const perl = ['perl', '-'];
 const maxGreetingBytes = 64 * 1024;
+const maxPieceBytes = 1024 ** 2;
 const maxResponseBytes = 5 * 1024 ** 2;
 const tarOptions = [
   ...['--create', '--file=-', '--format=posix', '--blocking-factor=128', '--sparse', '--numeric-owner'],
-  ...['--warning=no-file-ignored', ...allAttributeOptions],
+  ...['--warning=no-file-ignored', ...allAttributeOptions, '--anchored'],
 ];
 
 const emptySchema = Type.Object({});
@@ -50,13 +51,15 @@ export class ClusterReader {
 
   /** Every request waits for this first one, so that a wrong password is tried only once. */
   logIn(): Promise<Members> {
-    this.members ??= resultOf(fileSchema, this.send(perl, { action: 'file', name: '.members' })).then(
-      ({ content = '' }) => parseResponse(membersSchema, Buffer.from(content, 'base64').toString()),
-      (error: unknown) => {
-        this.members = undefined;
-        throw error;
-      },
-    );
+    this.members ??= this.send(perl, { action: 'file', name: '.members' })
+      .then((command) => resultOf(fileSchema, command))
+      .then(
+        ({ content = '' }) => parseResponse(membersSchema, Buffer.from(content, 'base64').toString()),
+        (error: unknown) => {
+          this.members = undefined;
+          throw error;
+        },
+      );
     return this.members;
   }
 
@@ -117,17 +120,30 @@ export class ClusterReader {
     };
   }
 
-  /** Streams a container volume as a tar archive. `ids` maps the container's IDs to those on the volume. */
-  async *readFiles({ node, ...volume }: VolumeAddress, ids: readonly IdRange[]): AsyncGenerator<Buffer> {
+  /**
+   * Streams a container volume as a tar archive, or as the output of `rsync`. `ids` maps the container's IDs to those on
+   * the volume.
+   */
+  async *readFiles(
+    { node, ...volume }: VolumeAddress,
+    ids: readonly IdRange[],
+    rsync?: { readonly options: readonly string[]; readonly input: AsyncIterable<Buffer> },
+  ): AsyncGenerator<Buffer> {
     const map = (kind: IdKind) =>
       rangesOf(ids, kind)
         .map(({ container, host, count }) => `${container} ${host} ${count}\n`)
         .join('');
     const maps = ids.length > 0 ? { uid_map: map('user'), gid_map: map('group') } : undefined;
-    const command = await this.start(node, { action: 'files', ...volume, maps, options: tarOptions });
+    // The first path that the server of rsync receives is its working directory.
+    const program = rsync
+      ? { command: ['rsync', ...rsync.options, '.'], exclude: '--exclude=/' }
+      : { command: ['tar', ...tarOptions], exclude: '--exclude=./' };
+    const command = await this.start(node, { action: 'files', ...volume, maps, ...program });
     try {
       await readResponse(emptySchema, command);
-      yield* command.output.rest();
+      // Perl would have buffered any earlier input.
+      if (rsync) command.feed(rsync.input);
+      for await (const chunk of command.output.rest()) yield Buffer.from(chunk);
       const reason = (await command.finish()).split('\n').find(isUnreadAttribute);
       if (reason)
         throw new RyokanError('failed', msg('pveSource.readFailed')`Cannot read from the source: ${reason}`);
@@ -151,8 +167,8 @@ export class ClusterReader {
     return this.send(['ssh', ...transportOptions, ...options, `root@${ip}`, ...perl], request);
   }
 
-  private send(words: readonly string[], request: object): SshCommand {
-    const command = this.ssh.start(words);
+  private async send(words: readonly string[], request: object): Promise<SshCommand> {
+    const command = await this.ssh.start(words);
     command.write(`${readerProgram}${JSON.stringify(request)}\n`);
     return command;
   }
@@ -197,7 +213,8 @@ async function resultOf<Schema extends TSchema>(
 }
 
 async function* readFrames(command: SshCommand, range: ByteRange): AsyncGenerator<Buffer | number> {
-  const { output } = command;
+  // ssh delivers small pieces, each of which would pass through every layer of the copy.
+  const buffer = Buffer.allocUnsafeSlow(Math.min(range.length, maxPieceBytes));
   command.write(`read ${range.offset} ${range.length}\n`);
   for (let left = range.length; left > 0; ) {
     const header = await readExactly(command, 9);
@@ -206,10 +223,11 @@ async function* readFrames(command: SshCommand, range: ByteRange): AsyncGenerato
     if (length === 0 || length > left || (kind !== 'D' && kind !== 'Z')) throw protocolError();
     left -= length;
     if (kind === 'Z') yield length;
-    else {
-      const end = output.position + length;
-      yield* output.pieces(length);
-      if (output.position < end) await throwExitReason(command);
-    }
+    else
+      for (let done = 0; done < length; done += buffer.length) {
+        const piece = buffer.subarray(0, length - done);
+        if ((await command.output.fill(piece)) < piece.length) await throwExitReason(command);
+        yield piece;
+      }
   }
 }

@@ -1,12 +1,17 @@
 /** Runs commands as root on a Proxmox VE node, through OpenSSH with a pinned host key. */
 import { spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { closeSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
+import { type ChunkedSocket, connectInChunks } from '../../util/socket-chunks.ts';
 import { unreachableError } from './api.ts';
 
 export interface SshLogin {
@@ -18,8 +23,11 @@ export interface SshLogin {
 }
 
 export interface SshCommand {
+  /** Its chunks are valid only until the next one is requested. */
   readonly output: ByteReader;
   write(text: string): void;
+  /** Streams the rest of the input. If that fails, the input ends early, which the command then reports. */
+  feed(input: AsyncIterable<Buffer>): void;
   /** Waits for the exit and returns the end of stderr. Throws 'unavailable' if the connection broke, or 'failed'. */
   finish(): Promise<string>;
   /** Discards the remaining output and gives the command time to clean up. Never throws. */
@@ -54,6 +62,21 @@ export async function scanHostKey(server: string, port: number, signal: AbortSig
     if (key) return `SHA256:${createHash('sha256').update(key, 'base64').digest('base64').slice(0, -1)}`;
   }
   throw unreachableError(server, msg('pveSource.noSsh')`no SSH server responds on port ${port}`);
+}
+
+/** Returns two connected sockets. A pipe of `spawn` would allocate a buffer for every 64 KiB. */
+async function outputChannel(scratchFolder: string): Promise<ChunkedSocket & { readonly writer: Socket }> {
+  const folder = await mkdtemp(join(scratchFolder, 'ssh-'));
+  const path = join(folder, 'out');
+  const server = createServer({ pauseOnConnect: true });
+  try {
+    await once(server.listen(path), 'listening');
+    const [[writer], reader] = await Promise.all([once(server, 'connection'), connectInChunks(path)]);
+    return { ...reader, writer: writer as Socket };
+  } finally {
+    server.close();
+    await rm(folder, { recursive: true, force: true });
+  }
 }
 
 export class SshClient {
@@ -106,12 +129,18 @@ export class SshClient {
     };
   }
 
-  start(words: readonly string[]): SshCommand {
+  async start(words: readonly string[]): Promise<SshCommand> {
     this.signal.throwIfAborted();
     if (this.rejection) throw this.rejection;
+    const { socket, chunks, writer } = await outputChannel(this.scratchFolder);
     // The server passes the command to root's shell.
     const quoted = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
-    const child = spawn('ssh', [...this.args, ...quoted], { env: this.env, signal: this.signal });
+    const child = spawn('ssh', [...this.args, ...quoted], {
+      env: this.env,
+      signal: this.signal,
+      stdio: ['pipe', writer, 'pipe'],
+    });
+    writer.destroy();
     let stderr = '';
     const record = (text: unknown) => {
       stderr = `${stderr}${String(text)}`.slice(-maxStderrLength);
@@ -119,12 +148,11 @@ export class SshClient {
     child.on('error', record);
     child.stderr.setEncoding('utf8').on('data', record);
     child.stdin.on('error', () => {});
-    // Without a listener, Node.js discards the unread output when the process exits.
-    child.stdout.on('readable', () => {});
     const exit = new Promise<number | null>((resolve) => child.once('close', resolve));
     const command: SshCommand = {
-      output: new ByteReader(child.stdout),
+      output: new ByteReader(chunks),
       write: (text) => void child.stdin.write(text),
+      feed: (input) => void pipeline(input, child.stdin).catch(() => {}),
       finish: async () => {
         child.stdin.end();
         const code = await exit;
@@ -134,7 +162,7 @@ export class SshClient {
       },
       close: async () => {
         child.stdin.end();
-        child.stdout.destroy();
+        socket.destroy();
         const timer = setTimeout(() => child.kill('SIGKILL'), closeTimeoutMs);
         await exit;
         clearTimeout(timer);

@@ -72,11 +72,19 @@ export async function openView(
     return change;
   };
   const initial = await history();
+  async function* whileUnchanged(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    yield* content;
+    if ((await history()) !== initial) throw inUseError();
+  }
   return {
     openDisk: async (key) => reader.openDisk(address(key), await history()),
-    async *readFiles(key) {
-      yield* reader.readFiles(address(key), idsOnVolume(config, requireVolume(config, key)));
-      if ((await history()) !== initial) throw inUseError();
+    openFiles(key) {
+      const [volume, ids] = [address(key), idsOnVolume(config, requireVolume(config, key))];
+      return {
+        version: JSON.stringify([volume, ids, initial]),
+        archive: () => whileUnchanged(reader.readFiles(volume, ids)),
+        rsync: (options, input) => whileUnchanged(reader.readFiles(volume, ids, { options, input })),
+      };
     },
   };
 }

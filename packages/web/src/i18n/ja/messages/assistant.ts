@@ -49,6 +49,7 @@ export const assistant = {
   'assistant.verifying': '{0}: コピーを検証しています',
   'assistant.diskChanged': '{0}: インポート元のディスクが変更されています',
   'assistant.resuming': '{0}: {1} の位置から再開します',
+  'assistant.resumingFiles': '{0}: 残りのファイルをコピーします',
   'assistant.copied': '{0}: {1} 秒でコピーしました',
   'assistant.mismatch':
     '{0}: コピーがインポート元と一致しないため破棄しました。インポート元のディスクに書き込みがないことと、こちらのストレージが正常であることを確認してから、インポートを再開してください。',

@@ -1,0 +1,183 @@
+/**
+ * Copies the volumes of a container. A new volume is filled by tar, which is fastest. An interrupted one is completed
+ * by rsync, which needs no record of how far the copy got or of what a power failure has lost.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { digestArchive, digestTree } from '../../backup/container/tree-digest.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { idRanges } from '../../guests/lxc/ids.ts';
+import { unpackTemplate } from '../../guests/lxc/template/unpack.ts';
+import { flushVolumes, withVolume } from '../../guests/lxc/volumes/task-mount.ts';
+import { parseVolume } from '../../guests/lxc/volumes/volume-value.ts';
+import { prepareVolume } from '../../guests/lxc/volumes/volumes.ts';
+import { mustWaitFor } from '../../storage/waiting-for-space.ts';
+import { discardDisks, requireClaim, writeClaim } from './claim.ts';
+import { filesTooLarge, filesUnusable, type SyncOptions, syncFiles } from './file-sync.ts';
+import type { Job } from './job.ts';
+import { rejectCopy } from './resumable-copy.ts';
+import type { FileReader, SourceView } from './source.ts';
+import type { MappedVolume } from './translate.ts';
+import type { Destination } from './volumes.ts';
+
+/** A new volume, with its config value. */
+type Copy = MappedVolume & { readonly text: string };
+
+const ownerOf = ({ services, vmid, guest }: Destination) => ({
+  services,
+  vmid,
+  ids: idRanges({ unprivileged: guest.config.unprivileged === '1' }),
+});
+
+const mounted = <T>(destination: Destination, { key, text }: Copy, work: (root: string) => Promise<T>) =>
+  withVolume(ownerOf(destination), { key, value: parseVolume(key, text) }, destination.task, work);
+
+function filesOf(view: SourceView, { key }: MappedVolume): FileReader {
+  if (!view.openFiles) throw new Error('the source lists a container, but cannot read files');
+  return view.openFiles(key);
+}
+
+export async function allocateFiles(destination: Destination, volume: MappedVolume): Promise<Copy> {
+  const { guest, task } = destination;
+  const { key } = volume;
+  return { ...volume, text: await prepareVolume(ownerOf(destination), key, guest.config[key] ?? '', task) };
+}
+
+/** Copies the volumes of a stopped container into its claim, continuing an earlier copy. Returns their config values. */
+export async function copyContainer(
+  job: Job,
+  destination: Destination,
+  view: SourceView,
+): Promise<Record<string, string>> {
+  const { guest } = destination;
+  const versionOf = (volume: MappedVolume) =>
+    JSON.stringify([guest.config[volume.key], guest.config.unprivileged, filesOf(view, volume).version]);
+  const resumed = new Map<string, Copy>();
+  for (const volume of guest.volumes) {
+    const { key } = volume;
+    const [saved, text] = [job.entry.disks[key], requireClaim(job)[key]];
+    if (!saved || !text || !(await volumeExists(job.services, parseVolume(key, text).volume))) continue;
+    if (saved.version === versionOf(volume)) resumed.set(key, { ...volume, text });
+    else job.task.log(msg('assistant.diskChanged')`${key}: the disk has changed at the source`);
+  }
+  await discardDisks(job, (key) => !resumed.has(key));
+
+  const values: Record<string, string> = {};
+  for (const volume of guest.volumes) {
+    const { key } = volume;
+    const copy = resumed.get(key) ?? (await allocateFiles(destination, volume));
+    values[key] = copy.text;
+    if (resumed.has(key)) {
+      job.task.log(msg('assistant.resumingFiles')`${key}: copying the remaining files`);
+      await sync(job, destination, copy, view, 'append');
+      continue;
+    }
+    await writeClaim(job, { ...requireClaim(job), [key]: copy.text });
+    job.task.keep();
+    await job.save({
+      disks: { ...job.entry.disks, [key]: { version: versionOf(volume), offset: 0, crc: 0 } },
+    });
+    if (!(await fillFiles(destination, copy, view, job.progressOf(guest, volume))))
+      await rejectCopy(job, key);
+  }
+
+  await job.enter('verify');
+  for (const copy of resumed.values()) {
+    job.task.log(msg('assistant.verifying')`${copy.key}: verifying the copy`);
+    const differs = () => sync(job, destination, copy, view, 'compare');
+    // The first pass repairs what the interruption has damaged. A difference after that has another cause.
+    if ((await differs()) && (await differs())) await rejectCopy(job, copy.key);
+  }
+  return values;
+}
+
+/** Returns true if the content of a file had to be transferred. */
+async function sync(
+  job: Job,
+  destination: Destination,
+  copy: Copy,
+  view: SourceView,
+  mode: SyncOptions['mode'],
+): Promise<boolean> {
+  let hasTransferred = false;
+  await mounted(destination, copy, async (root) => {
+    await syncFiles({ root, ids: ownerOf(destination).ids }, filesOf(view, copy), {
+      key: copy.key,
+      mode,
+      signal: job.task.signal,
+      mustWait: mustWaitFor(job.services.storage, [copy.storage]),
+      onProgress: job.progressOf(destination.guest, copy),
+      onTransfer() {
+        if (!hasTransferred && mode === 'append') job.save({ attempts: 0 }).catch(() => {});
+        hasTransferred = true;
+      },
+    });
+    await flushVolumes(root);
+  });
+  return hasTransferred;
+}
+
+async function* copiedTo(
+  write: (bytes: Buffer) => Promise<void>,
+  content: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer> {
+  for await (const bytes of content) {
+    await write(bytes);
+    yield bytes;
+  }
+}
+
+/** Fills an empty volume. Returns true if it reads back as it was received. */
+export async function fillFiles(
+  destination: Destination,
+  copy: Copy,
+  view: SourceView,
+  onProgress: (bytes: number) => void,
+): Promise<boolean> {
+  const { services, task } = destination;
+  const { key, storage } = copy;
+  const { ids } = ownerOf(destination);
+  let position = 0;
+  const options = {
+    keepsDev: key !== 'rootfs',
+    onBytes(count: number) {
+      position += count;
+      onProgress(position);
+    },
+  };
+  const received = await mounted(destination, copy, async (root) => {
+    const digest = await digestArchive(options, (write) =>
+      unpackTemplate({
+        archive: key,
+        content: copiedTo(write, filesOf(view, copy).archive()),
+        isBackup: true,
+        keepsDev: options.keepsDev,
+        root,
+        ids,
+        scratch: services.paths.run,
+        signal: task.signal,
+        mustWait: mustWaitFor(services.storage, [storage]),
+        log: task.log,
+        onIgnoredError: task.warn,
+      }),
+    ).catch((cause: unknown) => {
+      throw unpackFailure(key, cause);
+    });
+    await flushVolumes(root);
+    return digest;
+  });
+  task.log(msg('assistant.verifying')`${key}: verifying the copy`);
+  position = 0;
+  // The second mount keeps the file system of an image from serving the files from its cache.
+  return (
+    received === (await mounted(destination, copy, (root) => digestTree({ root, ids }, options, task.signal)))
+  );
+}
+
+/** Replaces the advice that applies only to the restore of a backup. */
+function unpackFailure(key: string, cause: unknown): unknown {
+  if (!(cause instanceof RyokanError)) return cause;
+  if (cause.code === 'no-space') return filesTooLarge(key, cause);
+  if (cause.text?.id !== 'backup.notUnpackable') return cause;
+  return filesUnusable(key, cause.text.values[1] ?? '', cause);
+}

@@ -1,0 +1,117 @@
+/** Brings a partial copy of a container volume up to date, with rsync in a sandbox that sees only that volume. */
+import { PassThrough } from 'node:stream';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type TextValue } from '@ryokan/api/text.ts';
+import { isNoSpaceOutput } from '../../guests/lxc/copy/copy-tree.ts';
+import { type RootSandbox, runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
+import { ExecError } from '../../host/process/exec.ts';
+import type { MustWait } from '../../host/process/pause-when-full.ts';
+import { rsyncAttributeOptions } from '../../host/tar-attributes.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import type { FileReader } from './source.ts';
+
+export interface SyncOptions {
+  readonly key: string;
+  /** 'append' trusts the data that is already there and adds the rest. 'compare' reads all files on both sides. */
+  readonly mode: 'append' | 'compare';
+  readonly signal: AbortSignal;
+  readonly mustWait: MustWait;
+  onProgress(bytes: number): void;
+  /** Called when the data of a file begins to arrive. */
+  onTransfer(): void;
+}
+
+/** Makes stdin and stdout available to `remoteShell`, and sends the output of rsync to stderr. */
+const launcher = ['-c', 'exec 3<&0 4>&1 >&2 && exec "$@"', 'sh'];
+/** Prints the command for the source on one line, then relays data. dash would need /dev/null for this. */
+const remoteShell = `bash --norc -c 'echo "$*" >&4; cat <&0 >&4 & exec cat <&3' bash`;
+/** Limits the file list that the source can make rsync hold. */
+const memory = 4 * 1024 ** 3;
+
+const commonArgs = [
+  ...['--archive', '--hard-links', '--sparse', '--inplace', '--numeric-ids', '--delete'],
+  ...rsyncAttributeOptions,
+  ...['--filter=P /lost+found', '--filter=P /.zfs', '--modify-window=-1'],
+  ...['--itemize-changes', '--itemize-changes', '--out-format=%i %l'],
+  // Otherwise cat gets a non-blocking pipe, and fails as soon as the source is faster than the disk.
+  ...['--blocking-io', `--rsh=${remoteShell}`],
+];
+
+/** Returns the options in the command `HOST rsync OPTIONS... . PATH`. */
+async function readServerOptions(bytes: ByteReader): Promise<string[]> {
+  let line = '';
+  while (!line.endsWith('\n')) line += (await bytes.readExactly(1)).toString();
+  return line.trim().split(' ').slice(2, -2);
+}
+
+export const filesTooLarge = (key: string, cause: unknown): RyokanError =>
+  new RyokanError(
+    'no-space',
+    msg(
+      'assistant.filesTooLarge',
+    )`${key}: the files do not fit on the new volume. Enlarge the volume at the source or free up space here, and resume the import.`,
+    { cause },
+  );
+
+export const filesUnusable = (key: string, problem: TextValue, cause: unknown): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg('assistant.notUnpackable')`${key}: the files from the source cannot be unpacked: ${problem}`,
+    { cause },
+  );
+
+/** Runs rsync once. The caller must flush the volume. */
+export async function syncFiles(tree: RootSandbox, source: FileReader, options: SyncOptions): Promise<void> {
+  const { key, mode, signal, mustWait } = options;
+  const requests = new PassThrough();
+  const sourceFailed = new AbortController();
+  const complaints: string[] = [];
+  let position = 0;
+  const advance = (count: number) => {
+    position += count;
+    options.onProgress(position);
+  };
+  async function* responses(): AsyncGenerator<Buffer> {
+    try {
+      const bytes = new ByteReader(requests);
+      for await (const chunk of source.rsync(await readServerOptions(bytes), bytes.rest())) {
+        advance(chunk.length);
+        yield chunk;
+      }
+    } catch (error) {
+      // Unlike an error of the input, an abort waits until rsync has left the volume.
+      sourceFailed.abort(error);
+    }
+  }
+  const onLine = (line: string) => {
+    const [, update, size] = /^([>.ch*])\S.{9} (\d+)$/.exec(line) ?? [];
+    if (update === '>') options.onTransfer();
+    else if (update) advance(Number(size));
+    else if (complaints.length < 20) complaints.push(line);
+  };
+  const args = [
+    ...commonArgs,
+    mode === 'append' ? '--append' : '--checksum',
+    // LXC provides /dev.
+    ...(key === 'rootfs' ? ['--exclude=/dev/*'] : []),
+  ];
+  const sandbox = { ...tree, folder: '/', memory, allAttributes: true };
+  try {
+    await runInRoot(sandbox, '/usr/bin/sh', [...launcher, 'rsync', ...args, 'source:./', '/rootfs/'], {
+      inputFrom: responses(),
+      // The write ends with an error if the source has stopped reading.
+      onData: (bytes) => new Promise((resolve) => requests.write(bytes, () => resolve())),
+      signal: AbortSignal.any([signal, sourceFailed.signal]),
+      mustWait,
+      onLine,
+    });
+    sourceFailed.signal.throwIfAborted();
+  } catch (error) {
+    signal.throwIfAborted();
+    if (complaints.some(isNoSpaceOutput)) throw filesTooLarge(key, error);
+    sourceFailed.signal.throwIfAborted();
+    throw error instanceof ExecError ? filesUnusable(key, complaints[0] ?? error.message, error) : error;
+  } finally {
+    requests.destroy();
+  }
+}
