@@ -136,7 +136,11 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     ...['test/integration/storage/installer-answer-partition.test.ts', 'packages/installer/'],
     ...['packaging/iso/', 'scripts/iso/'],
   ],
-  migration: ['test/integration/migration/', ...server('migration', 'placement', 'replication', 'transfer')],
+  migration: [
+    'test/integration/migration/',
+    'packages/tunnel/',
+    ...server('migration', 'placement', 'replication', 'transfer'),
+  ],
   network: ['test/integration/network/', ...server('network')],
   node: [
     ...['test/integration/node/', 'packages/admin/'],

@@ -40,7 +40,7 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
   'joining and leaving lose nothing': [...cluster('join', 'leave'), ...integration('cluster', 'documents')],
   'migration and replication lose no data': integration('migration', 'vms', 'replication'),
   'a busy guest or a slow disk leaves no guest paused': [
-    ...integration('migration', 'busy'),
+    ...integration('migration', 'busy', 'tunnel'),
     ...integration('vm', 'slow-flush'),
   ],
   'a backup restores what it saved': [

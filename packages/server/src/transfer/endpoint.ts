@@ -17,6 +17,10 @@ export interface TargetEndpoint {
   readonly diskPort?: number;
   /** Hex key. Undefined without encryption. */
   readonly key?: string;
+  /** True if the ports of a VM's migration belong to tunnels. With an older node, QEMU itself encrypts. */
+  readonly isTunnel?: boolean;
+  /** Number of parallel connections for the memory. Older nodes omit it and accept one. */
+  readonly channels?: number;
   /** True if the target can revert what a live migration writes to its replica. */
   readonly keepsReplica?: boolean;
 }

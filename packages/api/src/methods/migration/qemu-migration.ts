@@ -129,6 +129,8 @@ export const qemuTargetEndpoint = defineMethod({
       port: Optional(Type.Integer()),
       diskPort: Optional(Type.Integer()),
       keepsReplica: Optional(Type.Boolean()),
+      isTunnel: Optional(Type.Boolean()),
+      channels: Optional(Type.Integer()),
       key: Optional(Type.String()),
     }),
   ]),

@@ -1,16 +1,16 @@
 /**
- * Encrypts the connections between the source and target QEMU of a migration. Each migration has its own
- * TLS-PSK key, which the target node generates and passes through the API, so node certificates are never
- * exposed to a guest's process.
+ * Keys and sockets of a migration, and QEMU's own TLS, which is used with nodes that have no tunnel. Each
+ * migration has its own TLS-PSK key, which is passed through the API, so node certificates are never exposed to a
+ * guest's process.
  */
 import { randomBytes } from 'node:crypto';
 import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cpuInfo } from '../../host/process/procfs.ts';
+import type { TunnelSocket } from '../../transfer/tunnel.ts';
 
 /**
  * QEMU object IDs of the TLS credentials. The first is for the memory stream. The second is for disks and is
@@ -52,8 +52,14 @@ YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi
 ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
 -----END DH PARAMETERS-----
 `;
-/** Migration port range, the same as in Proxmox VE. The firewall opens it to other nodes. */
-const ports = { first: 60000, last: 60050 };
+
+export type TunnelUse = 'memory' | 'disks';
+
+/** The names are short because of the length limit of socket paths. */
+export const tunnelSocket = (paths: DataPaths, vmid: number, use: TunnelUse): TunnelSocket => ({
+  path: join(paths.qemuRun, `${vmid}.${use === 'memory' ? 'mem' : 'disk'}`),
+  ...guestAccount(),
+});
 
 export const newKey = (): string => randomBytes(32).toString('hex');
 
@@ -110,24 +116,4 @@ export async function removeCredentials(qmp: QmpClient): Promise<void> {
 
 export function removeMigrationKey(paths: DataPaths, vmid: number): void {
   rmSync(keyFolder(paths, vmid), { recursive: true, force: true });
-}
-
-/** Returns a free migration port on `host`. */
-export async function freePort(host: string, taken: readonly number[] = []): Promise<number> {
-  const count = ports.last - ports.first + 1;
-  // Start at a random offset, so that concurrent incoming migrations are unlikely to pick the same port.
-  const start = Math.floor(Math.random() * count);
-  for (let tried = 0; tried < count; tried++) {
-    const port = ports.first + ((start + tried) % count);
-    if (!taken.includes(port) && (await isFree(host, port))) return port;
-  }
-  throw new Error(`all ports from ${ports.first} to ${ports.last} are in use`);
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, host, () => server.close(() => resolve(true)));
-  });
 }

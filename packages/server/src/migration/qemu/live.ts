@@ -1,24 +1,18 @@
 /** Source side of a live migration, up to the exit of the local QEMU. */
-import { urlHost } from '@ryokan/api/host-port.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { Mirror } from '../../guests/qemu/copy/block-jobs.ts';
-import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { waitForConfigHandover } from '../release.ts';
 import { invalidateReplica } from '../replica.ts';
-import {
-  addCredentials,
-  credentials,
-  credentialsFor,
-  keyUseFor,
-  removeMigrationKey,
-  writeKey,
-} from './channel.ts';
+import { addCredentials, credentials, removeMigrationKey, writeKey } from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
-import { isWritten, isWrittenReplica, type MovingVolume } from './offer.ts';
+import { connectDisks, connectMemory, usesQemuTls } from './destination.ts';
+import { isWritten, isWrittenReplica } from './offer.ts';
 import { type Difference, mirrorDifference } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
 import { killSourceQemu } from './source-cleanup.ts';
@@ -39,17 +33,17 @@ export async function sendRunning(
   upid: string,
   differences: readonly Difference[],
 ): Promise<SentVm> {
-  const { services, vmid, offer, options, task } = source;
+  const { services, vmid, request, offer, options, task } = source;
   const [endpoint, addresses] = await Promise.all([
     waitForTargetEndpoint(source, upid),
-    prepareSource(source, qmp),
+    request.withConnections !== false ? protectedAddresses(services, vmid, qmp) : [],
   ]);
   let connections = Promise.resolve();
-  // A target node on an older version generates its own key.
-  if (endpoint.key !== undefined && endpoint.key !== offer.key) {
-    writeKey(services.paths, vmid, endpoint.key);
-    await addCredentials(qmp, services.paths, vmid, uses);
-  }
+  const [uri, diskConnection] = await Promise.all([
+    connectMemory(source, endpoint),
+    connectDisks(source, endpoint),
+    prepareSource(source, qmp, endpoint),
+  ]);
   const copied = offer.volumes.filter(isWritten);
   const mustWait = targetMustWait(
     source,
@@ -58,10 +52,15 @@ export async function sendRunning(
   const mirrored = copied.filter(({ key }) => !differences.some((difference) => difference.key === key));
   if (!endpoint.keepsReplica && copied.some(isWrittenReplica)) await invalidateReplica(source);
   const sizes = new Map(copied.map(({ key, size }) => [key, size]));
-  const host = urlHost(endpoint.host);
   const destination: Destination = {
-    uri: `tcp:${host}:${endpoint.port}`,
-    disk: (key, name) => diskTarget(endpoint, { key, size: sizes.get(key) ?? 0 }, name),
+    uri,
+    disk: (key, name) => ({
+      driver: 'nbd',
+      'node-name': name,
+      export: key,
+      discard: 'unmap',
+      ...diskConnection(sizes.get(key) ?? 0),
+    }),
   };
   const keys = mirrored.map(({ key }) => key);
   const mirrors: Mirror[] = [];
@@ -81,35 +80,19 @@ export async function sendRunning(
   return { memory, addresses: connections.then(() => addresses) };
 }
 
-/**
- * Prepares the source while the target node starts its QEMU. Returns the addresses whose conntrack entries
- * must be transferred.
- */
 async function prepareSource(
-  { services, vmid, request, offer, options }: SourceState,
+  { services, vmid, options, task }: SourceState,
   qmp: QmpClient,
-): Promise<readonly string[]> {
-  if (offer.key !== undefined) {
-    writeKey(services.paths, vmid, offer.key);
+  endpoint: TargetEndpoint,
+): Promise<void> {
+  const { channels = 1 } = endpoint;
+  if (usesQemuTls(endpoint)) {
+    writeKey(services.paths, vmid, endpoint.key);
     await addCredentials(qmp, services.paths, vmid, uses);
   }
-  await prepareSending(qmp, offer.encrypted ? credentials : undefined, options);
-  return request.withConnections !== false ? protectedAddresses(services, vmid, qmp) : [];
+  await prepareSending(qmp, usesQemuTls(endpoint) ? credentials : undefined, options, channels);
+  if (channels > 1) task.log(msg('migration.channels')`sending the memory over ${channels} connections`);
 }
-
-/** Returns the block node options through which the local QEMU writes to a disk on the target node. */
-const diskTarget = (
-  endpoint: TargetEndpoint,
-  { key, size }: Pick<MovingVolume, 'key' | 'size'>,
-  name: string,
-): JsonObject => ({
-  driver: 'nbd',
-  'node-name': name,
-  export: key,
-  discard: 'unmap',
-  server: { type: 'inet', host: endpoint.host, port: String(endpoint.diskPort) },
-  ...(endpoint.key === undefined ? {} : { 'tls-creds': credentialsFor(keyUseFor(size)) }),
-});
 
 /**
  * Kills the local QEMU as soon as the config shows that the target owns the guest. The target resumes the

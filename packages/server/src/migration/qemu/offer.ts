@@ -54,7 +54,12 @@ export interface ReversedReplication {
 export interface VmOffer extends MigrationOffer {
   readonly volumes: readonly MovingVolume[];
   /** Undefined for a stopped guest. */
-  readonly running?: { readonly hardware: RunningHardware; readonly paused: boolean };
+  readonly running?: {
+    readonly hardware: RunningHardware;
+    readonly paused: boolean;
+    /** Maximum number of parallel connections for the memory. Older nodes omit it and use one. */
+    readonly channels?: number;
+  };
   /** False only if the administrator has chosen to transfer memory and disks unencrypted. */
   readonly encrypted: boolean;
   /**
@@ -62,6 +67,8 @@ export interface VmOffer extends MigrationOffer {
    * generates one.
    */
   readonly key?: string;
+  /** True if the source can encrypt with a tunnel. Older nodes omit it, and leave the encryption to QEMU. */
+  readonly hasTunnel?: boolean;
   readonly replication?: ReversedReplication;
   /** Addresses from which the target node fetches volumes, by volume ID. */
   readonly streams?: Readonly<Record<string, StreamAddress>>;

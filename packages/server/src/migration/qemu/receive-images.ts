@@ -4,21 +4,24 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, lchownSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestAccount } from '../../guests/qemu/guest-account.ts';
+import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import type { ImageSource } from '../../storage/driver.ts';
 import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { credentials, credentialsOption, freePort, newKey, writeKey } from './channel.ts';
+import { credentials, credentialsOption } from './channel.ts';
+import type { Listener } from './listener.ts';
 
 const program = 'qemu-storage-daemon';
 /** Interval between checks for the end of the transfer. */
-const pollIntervalMs = 100;
+const pollIntervalMs = 10;
 
 /** Resolves once the source node reports completion and the data is on disk. */
 export async function receiveImages(
@@ -26,26 +29,27 @@ export async function receiveImages(
   vmid: number,
   /** Volume IDs by export name. */
   volumes: ReadonlyMap<string, string>,
-  encrypted: boolean,
-  host: string,
+  listener: Listener,
   task: Pick<TaskContext, 'signal'>,
 ): Promise<void> {
-  const key = encrypted ? newKey() : undefined;
-  if (key !== undefined) writeKey(services.paths, vmid, key);
-  const port = await freePort(host);
-  const args = key === undefined ? [] : ['--object', credentialsOption(services.paths, vmid, 'server')];
+  await listener.open(['disks']);
+  const { usesQemuTls } = listener;
+  const args = usesQemuTls ? ['--object', credentialsOption(services.paths, vmid, 'server')] : [];
   const images: [string, ImageSource][] = [];
   for (const [name, volid] of volumes) images.push([name, await services.storage.imageSource(volid)]);
   args.push(...keyObjects(...images.map(([, image]) => image)));
   for (const [name, image] of images) args.push('--blockdev', `${imageOptions(image)},node-name=${name}`);
-  const tls = key === undefined ? '' : `,tls-creds=${credentials}`;
-  args.push('--nbd-server', `addr.type=inet,addr.host=${host},addr.port=${port}${tls}`);
+  const addr = await listener.qemuAddress('disks');
+  args.push('--nbd-server', JSON.stringify({ addr, 'tls-creds': usesQemuTls ? credentials : undefined }));
   for (const name of volumes.keys())
     args.push('--export', `type=nbd,id=export-${name},node-name=${name},name=${name},writable=on`);
   const ready = join(services.paths.qemuRun, `${vmid}.images-pid`);
   rmSync(ready, { force: true });
   args.push('--pidfile', ready);
-  const server = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  const server = spawn(program, args, {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    env: { ...process.env, ...reuseFreedMemoryEnv },
+  });
   let stderrText = '';
   server.stderr.on('data', (chunk: Buffer) => {
     stderrText = (stderrText + chunk.toString('utf8')).slice(-2000);
@@ -64,11 +68,9 @@ export async function receiveImages(
   try {
     // The storage daemon writes its pid file once it is listening.
     await waitFor(() => existsSync(ready));
-    announceTargetEndpoint(services.paths, vmid, {
-      host,
-      diskPort: port,
-      ...(key === undefined ? {} : { key }),
-    });
+    // The tunnel does not run as root.
+    if (addr.type === 'unix') lchownSync(addr.path, guestAccount().uid, guestAccount().gid);
+    announceTargetEndpoint(services.paths, vmid, listener.endpoint);
     await waitFor(() => isSent(services.paths, vmid));
   } finally {
     // SIGTERM makes the storage daemon flush its data before it exits.

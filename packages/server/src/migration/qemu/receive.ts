@@ -3,15 +3,12 @@
  * takes ownership of the guest.
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
-import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
 import { resumeUndo } from '../../guests/qemu/copy/copy-undos.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
-import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
@@ -24,21 +21,14 @@ import {
   removeReplicaMetadata,
   replicaLock,
 } from '../../replication/target/replica.ts';
-import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
-import {
-  addCredentials,
-  credentials,
-  freePort,
-  newKey,
-  removeCredentials,
-  removeMigrationKey,
-  writeKey,
-} from './channel.ts';
+import { removeCredentials, removeMigrationKey } from './channel.ts';
+import { Listener, listenInQemu } from './listener.ts';
 import { isWritten, isWrittenReplica, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
@@ -67,8 +57,16 @@ async function receiveLocked(migration: IncomingMigration, offer: VmOffer): Prom
   const volumes = await createTargetVolumes(services, vmid, origin.file, offer, task);
   try {
     await whileSourceLocked(migration, async (signal) => {
-      const incoming = { ...migration, ...volumes, offer, task: { ...task, signal } };
-      await (offer.running ? receiveRunning(incoming) : receiveStopped(incoming));
+      await withTunnels({ ...task, signal }, (tunnels) => {
+        const incoming = {
+          ...migration,
+          ...volumes,
+          offer,
+          tunnels,
+          task: { ...task, signal: tunnels.signal },
+        };
+        return offer.running ? receiveRunning(incoming) : receiveStopped(incoming);
+      });
       // Remove the replicas of disks that were migrated to a different storage.
       await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
     });
@@ -79,6 +77,7 @@ async function receiveLocked(migration: IncomingMigration, offer: VmOffer): Prom
 
 interface IncomingVm extends IncomingMigration, TargetVolumes {
   readonly offer: VmOffer;
+  readonly tunnels: Tunnels;
 }
 
 async function receiveRunning({
@@ -88,22 +87,24 @@ async function receiveRunning({
   offer,
   origin,
   file,
+  tunnels,
   task,
 }: IncomingVm): Promise<void> {
   const { store, settings, paths } = services;
   const running = offer.running as NonNullable<VmOffer['running']>;
   assertEnoughMemory(file, vmid, settings.node);
   const host = await migrationAddress(services, offer.source, offer.network);
-  const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
+  const listener = new Listener(paths, vmid, offer, host, tunnels);
+  const hasDisks = offer.volumes.some(isWritten);
   const prepare = async () => {
     // Connect to the cluster store early, because the guest is paused during the takeover transaction below.
     store.history(origin.path, 1).catch(() => {});
-    if (key !== undefined) writeKey(paths, vmid, key);
+    await listener.open(hasDisks ? ['memory', 'disks'] : ['memory']);
   };
   const protection = new ReplicaProtection({ services, vmid, task });
   let handoverAtMs = 0;
   const receive = async (qmp: QmpClient): Promise<boolean> => {
-    const endpoint = await listen(qmp, paths, vmid, offer, host, key);
+    const endpoint = await listenInQemu(qmp, listener, offer);
     const keepsReplica = await protection.begin(qmp, offer);
     announceTargetEndpoint(paths, vmid, { ...endpoint, ...(keepsReplica ? { keepsReplica } : {}) });
     await whileSourceResponds(services, offer, task, (watch) =>
@@ -158,42 +159,6 @@ function assertEnoughMemory({ properties }: GuestConfigFile, vmid: number, node:
   );
 }
 
-/** Makes QEMU listen for the incoming memory and disks. */
-async function listen(
-  qmp: QmpClient,
-  paths: GuestServices['paths'],
-  vmid: number,
-  { volumes }: VmOffer,
-  host: string,
-  key: string | undefined,
-): Promise<TargetEndpoint> {
-  const [port] = await Promise.all([
-    freePort(host),
-    key === undefined ? undefined : addCredentials(qmp, paths, vmid, ['server']),
-    qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] }),
-    key === undefined ? undefined : qmp.execute('migrate-set-parameters', { 'tls-creds': credentials }),
-  ]);
-  await qmp.execute('migrate-incoming', { uri: `tcp:${urlHost(host)}:${port}` });
-  const disks = volumes.filter(isWritten);
-  const own = { host, port, ...(key === undefined ? {} : { key }) };
-  if (disks.length === 0) return own;
-  const diskPort = await freePort(host, [port]);
-  await qmp.execute('nbd-server-start', {
-    addr: { type: 'inet', data: { host, port: String(diskPort) } },
-    ...(key === undefined ? {} : { 'tls-creds': credentials }),
-  });
-  for (const disk of disks) {
-    await qmp.execute('block-export-add', {
-      type: 'nbd',
-      id: `arrival-${disk.key}`,
-      name: disk.key,
-      writable: true,
-      'node-name': await rootNode(qmp, disk.key),
-    });
-  }
-  return { ...own, diskPort };
-}
-
 async function receiveStopped({
   services,
   vmid,
@@ -201,12 +166,14 @@ async function receiveStopped({
   origin,
   file,
   empty,
+  tunnels,
   task,
 }: IncomingVm): Promise<void> {
   if (empty.size > 0) {
     const host = await migrationAddress(services, offer.source, offer.network);
+    const listener = new Listener(services.paths, vmid, offer, host, tunnels);
     await whileSourceResponds(services, offer, task, (watch) =>
-      receiveImages(services, vmid, empty, offer.encrypted, host, watch),
+      receiveImages(services, vmid, empty, listener, watch),
     );
   }
   await takeOver(services, 'qemu', origin, file, task.user, task.signal);

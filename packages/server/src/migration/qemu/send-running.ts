@@ -17,6 +17,7 @@ import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { followDisks, followMemory, maxDowntimeLimitMs, smallBacklogBytes } from './convergence.ts';
+import { setMemoryChannels } from './memory-channels.ts';
 import { migrationJobName } from './source-cleanup.ts';
 import type { SentMemory } from './summary.ts';
 
@@ -127,7 +128,9 @@ export async function prepareSending(
   qmp: QmpClient,
   credentials: string | undefined,
   { rateLimit, downtime }: SendOptions,
+  channels = 1,
 ): Promise<void> {
+  await setMemoryChannels(qmp, channels);
   await qmp.execute('migrate-set-capabilities', {
     capabilities: [
       { capability: 'events', state: true },

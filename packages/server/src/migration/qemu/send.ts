@@ -23,21 +23,17 @@ import {
   waitForTargetEndpoint,
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
+import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { beginLock, type PendingMigrationLock } from '../handover.ts';
 import { releaseSource } from '../release.ts';
 import { catchUpReplica, type TargetReplica } from '../replica.ts';
 import type { OutgoingMigration } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
-import {
-  credentialsFor,
-  credentialsOption,
-  keyUseFor,
-  newKey,
-  removeMigrationKey,
-  writeKey,
-} from './channel.ts';
+import { credentialsOption, keyUseFor, newKey, removeMigrationKey, writeKey } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
+import { connectDisks, usesQemuTls } from './destination.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
+import { memoryChannels } from './memory-channels.ts';
 import { isWrittenReplica, type MovingVolume, type ReversedReplication, type VmOffer } from './offer.ts';
 import { planVmMigration } from './plan.ts';
 import { findDifferences } from './replica-difference.ts';
@@ -46,13 +42,20 @@ import { withSendingQmp } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
 import { readResumeDelayMs, summaryText } from './summary.ts';
 
-export async function sendVm(migration: OutgoingMigration): Promise<void> {
+export function sendVm(migration: OutgoingMigration): Promise<void> {
+  const { task } = migration;
+  return withTunnels(task, (tunnels) =>
+    sendThrough(tunnels, { ...migration, task: { ...task, signal: tunnels.signal } }),
+  );
+}
+
+async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Promise<void> {
   const { services, request, replica, rateLimit, target, task } = migration;
   const { vmid, network } = request;
   const connected = preconnectToTarget(migration);
   // Query QEMU in parallel with planning.
   const [state, { running: isRunning, volumes }] = await Promise.all([
-    withQmpIfRunning(services, vmid, async (qmp) => (qmp ? currentRunState(services, vmid, qmp) : undefined)),
+    withQmpIfRunning(services, vmid, async (qmp) => (qmp ? currentRunState(migration, qmp) : undefined)),
     planVmMigration(migration),
   ]);
   const running = isRunning ? state : undefined;
@@ -78,13 +81,14 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
     digest: lock.digest,
     volumes,
     encrypted,
+    hasTunnel: true,
     ...(running ? { running } : {}),
     ...(running && encrypted ? { key: newKey() } : {}),
     ...(network === undefined ? {} : { network }),
     ...(replica ? { replication: reversedReplication(replica, moment, keepsReplica) } : {}),
     ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
   };
-  const sourceState: SourceState = { ...migration, vmid, offer, options, connected };
+  const sourceState: SourceState = { ...migration, vmid, offer, options, connected, tunnels };
   const { guest, upid } = await beginWhileLocking(sourceState, lock);
   task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
   await sendStreams(sourceState, streams, upid);
@@ -124,12 +128,11 @@ const reversedReplication = (
 });
 
 async function currentRunState(
-  services: GuestServices,
-  vmid: number,
+  { services, request: { vmid }, rateLimit }: OutgoingMigration,
   qmp: QmpClient,
 ): Promise<NonNullable<VmOffer['running']>> {
   const [hardware, executing] = await Promise.all([runningHardware(services, vmid, qmp), isVmExecuting(qmp)]);
-  return { hardware, paused: !executing };
+  return { hardware, paused: !executing, channels: memoryChannels(qmp, rateLimit) };
 }
 
 /**
@@ -213,28 +216,21 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
   const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length === 0) return;
   const endpoint = await waitForTargetEndpoint(sourceState, upid);
-  if (endpoint.key !== undefined) writeKey(services.paths, vmid, endpoint.key);
+  if (usesQemuTls(endpoint)) writeKey(services.paths, vmid, endpoint.key);
+  const diskConnection = await connectDisks(sourceState, endpoint);
   const mustWait = targetMustWait(
     sourceState,
     images.map(({ storage }) => storage),
   );
   for (const [index, { key, volid, size }] of images.entries()) {
-    const use = keyUseFor(size);
     await fillImage({
       from: await services.storage.imageSource(volid),
       to: {
         format: 'raw',
         mustWait,
-        source: {
-          driver: 'nbd',
-          export: key,
-          'server.type': 'inet',
-          'server.host': endpoint.host,
-          'server.port': String(endpoint.diskPort),
-          ...(endpoint.key === undefined ? {} : { 'tls-creds': credentialsFor(use) }),
-        },
+        source: { driver: 'nbd', export: key, ...diskConnection(size) },
       },
-      ...(endpoint.key === undefined ? {} : { object: credentialsOption(services.paths, vmid, use) }),
+      ...(usesQemuTls(endpoint) ? { object: credentialsOption(services.paths, vmid, keyUseFor(size)) } : {}),
       zeroed: false,
       signal: task.signal,
       onProgress: (fraction) =>

@@ -134,7 +134,8 @@ export function withSendingQmp<T>(
   return withQmp(services, vmid, send, { outOfBand: true });
 }
 
-async function stopSending(qmp: QmpClient): Promise<void> {
+/** Ends the transfer in any state, and removes what it has added to QEMU. */
+export async function stopSending(qmp: QmpClient): Promise<void> {
   await disconnectFromTarget(qmp, false);
   await endMigration(qmp);
   // The server runs only while the changes of a replicated disk are copied.

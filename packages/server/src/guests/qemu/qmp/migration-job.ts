@@ -85,6 +85,23 @@ export async function endMigration(qmp: QmpClient): Promise<void> {
     if (status !== 'cancelling') await qmp.execute('migrate_cancel');
     await changed.happened;
   }
+  await waitUntil(() => hasCleanedUp(qmp), {
+    intervalMs: cleanupPollIntervalMs,
+    timeoutMs: cleanupTimeoutMs,
+  });
+}
+
+/**
+ * A multifd channel marks the migration as failed while QEMU's other threads are still running. Turning multifd off
+ * before they have ended would crash QEMU. If the channel fails during the pause before the switchover, `migrate_cancel`
+ * no longer wakes the migration thread, and the VM would stay paused.
+ */
+async function hasCleanedUp(qmp: QmpClient): Promise<boolean> {
+  if ((await statusOf(qmp)) !== 'failed') return true;
+  const connections = await qmp.execute<{ type: string }[]>('query-yank');
+  if (!connections.some(({ type }) => type === 'migration')) return true;
+  await qmp.execute('migrate-continue', { state: 'failed' });
+  return false;
 }
 
 /** The result of `query-status`. */

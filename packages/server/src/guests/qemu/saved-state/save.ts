@@ -154,6 +154,8 @@ async function prepare(qmp: QmpClient): Promise<void> {
     capabilities: [
       { capability: 'events', state: true },
       { capability: 'pause-before-switchover', state: true },
+      // QEMU keeps this capability from a migration between nodes.
+      { capability: 'multifd', state: false },
     ],
   });
   await qmp.execute('migrate-set-parameters', {

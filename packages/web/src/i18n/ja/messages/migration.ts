@@ -79,6 +79,10 @@ export const migration = {
   'migration.resumed': '引き継ぎの {0} ミリ秒後にゲストを再開しました。',
   'migration.memoryProgress': 'メモリ: {0} 転送済み ({1}/s)、残り {2} / {3}',
   'migration.diskProgress': 'ディスク: {0} 転送済み、残り {1}',
+  'migration.channels': '{0} 本の接続でメモリを送信します。',
+  'migration.tunnelProblem': 'トンネル: {0}',
+  'migration.tunnelFailed':
+    '{0} のポート {1} のトンネルでエラーが発生しました: {2}。ノード間のネットワークとファイアウォールを確認してください。',
   'migration.throttled': 'ゲストのメモリの変更に転送が追いつかないため、CPU を {0}% 減速します。',
   'migration.downtimeRaised':
     'マイグレーションを完了させるため、許容する停止時間を {0} ミリ秒に延ばしました。',

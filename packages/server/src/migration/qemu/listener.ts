@@ -1,0 +1,108 @@
+/** Opens the ports on which the target node receives the memory and disks of a VM. */
+import { urlHost } from '@ryokan/api/host-port.ts';
+import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import type { TargetEndpoint } from '../../transfer/endpoint.ts';
+import { freePort } from '../../transfer/free-port.ts';
+import type { Tunnels } from '../../transfer/tunnel.ts';
+import { addCredentials, credentials, newKey, type TunnelUse, tunnelSocket, writeKey } from './channel.ts';
+import { memoryChannels, setMemoryChannels } from './memory-channels.ts';
+import { isWritten, type VmOffer } from './offer.ts';
+
+/** A `SocketAddress` of QEMU. */
+type SocketAddress =
+  | { readonly type: 'unix'; readonly path: string }
+  | { readonly type: 'inet'; readonly host: string; readonly port: string };
+
+export class Listener {
+  /** True if QEMU itself must encrypt, because the source node runs a release without the tunnel. */
+  readonly usesQemuTls: boolean;
+  private readonly key: string | undefined;
+  private readonly ports = new Map<TunnelUse, number>();
+  private readonly sockets = new Map<TunnelUse, string>();
+
+  constructor(
+    readonly paths: DataPaths,
+    readonly vmid: number,
+    offer: Pick<VmOffer, 'encrypted' | 'key' | 'hasTunnel'>,
+    private readonly host: string,
+    private readonly tunnels: Tunnels,
+  ) {
+    this.key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
+    this.usesQemuTls = offer.encrypted && !offer.hasTunnel;
+  }
+
+  /** Starts the tunnels, or writes the key for QEMU. This does not need a running QEMU. */
+  async open(uses: readonly TunnelUse[]): Promise<void> {
+    const { key, host } = this;
+    if (key === undefined) return;
+    if (this.usesQemuTls) return writeKey(this.paths, this.vmid, key);
+    for (const use of uses) {
+      const port = await this.choosePort(use);
+      this.sockets.set(
+        use,
+        await this.tunnels.open('server', tunnelSocket(this.paths, this.vmid, use), { host, port, key }),
+      );
+    }
+  }
+
+  /** Returns the address on which QEMU must listen. Without a tunnel, its port is free at this moment. */
+  async qemuAddress(use: TunnelUse): Promise<SocketAddress> {
+    const path = this.sockets.get(use);
+    if (path !== undefined) return { type: 'unix', path };
+    return { type: 'inet', host: this.host, port: String(await this.choosePort(use)) };
+  }
+
+  get endpoint(): TargetEndpoint {
+    const { host, key } = this;
+    const [port, diskPort] = [this.ports.get('memory'), this.ports.get('disks')];
+    return {
+      host,
+      ...(port === undefined ? {} : { port }),
+      ...(diskPort === undefined ? {} : { diskPort }),
+      ...(key === undefined ? {} : { key }),
+      ...(this.sockets.size > 0 ? { isTunnel: true } : {}),
+    };
+  }
+
+  private async choosePort(use: TunnelUse): Promise<number> {
+    const port = await freePort(this.host, [...this.ports.values()]);
+    this.ports.set(use, port);
+    return port;
+  }
+}
+
+/** Makes QEMU listen for the incoming memory and disks. */
+export async function listenInQemu(
+  qmp: QmpClient,
+  listener: Listener,
+  { volumes, running }: Pick<VmOffer, 'volumes' | 'running'>,
+): Promise<TargetEndpoint> {
+  const channels = Math.min(running?.channels ?? 1, memoryChannels(qmp));
+  const tls = listener.usesQemuTls ? { 'tls-creds': credentials } : undefined;
+  const [memory] = await Promise.all([
+    listener.qemuAddress('memory'),
+    tls && addCredentials(qmp, listener.paths, listener.vmid, ['server']),
+    qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] }),
+    tls && qmp.execute('migrate-set-parameters', tls),
+    setMemoryChannels(qmp, channels),
+  ]);
+  const uri = memory.type === 'unix' ? `unix:${memory.path}` : `tcp:${urlHost(memory.host)}:${memory.port}`;
+  await qmp.execute('migrate-incoming', { uri });
+  const disks = volumes.filter(isWritten);
+  if (disks.length > 0) {
+    const { type, ...data } = await listener.qemuAddress('disks');
+    await qmp.execute('nbd-server-start', { addr: { type, data }, ...tls });
+  }
+  for (const { key } of disks) {
+    await qmp.execute('block-export-add', {
+      type: 'nbd',
+      id: `arrival-${key}`,
+      name: key,
+      writable: true,
+      'node-name': await rootNode(qmp, key),
+    });
+  }
+  return { ...listener.endpoint, channels };
+}

@@ -1,0 +1,104 @@
+/**
+ * Runs ryokan-tunnel (packages/tunnel), which encrypts the connections of a transfer. QEMU, its tools and the workers
+ * use plain Unix sockets on both nodes. See docs/decisions/0019-migration-tunnel.md.
+ */
+import { rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { PassThrough } from 'node:stream';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { installedPath } from '../host/install-layout.ts';
+import { run } from '../host/process/exec.ts';
+import { cpuInfo } from '../host/process/procfs.ts';
+import type { StreamAddress } from '../storage/streams/node-stream.ts';
+import type { TaskContext } from '../tasks/task.ts';
+
+/** A Unix socket, and the account that may use it and as which the tunnel runs. */
+export interface TunnelSocket {
+  readonly path: string;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export interface Tunnels {
+  /** Aborts with the task, or when a tunnel has ended or cannot reach the other node. */
+  readonly signal: AbortSignal;
+  /**
+   * Starts one end of a tunnel and returns the path of its Unix socket. A server listens at `address` and connects to
+   * the socket. A client listens on the socket and connects to `address`.
+   */
+  open(role: 'server' | 'client', socket: TunnelSocket, address: StreamAddress): Promise<string>;
+}
+
+/** Returns the TLS 1.3 cipher suites, with the one that is faster on this CPU first. */
+function cipherSuites(): string {
+  const suites = ['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'];
+  return (cpuInfo().flags.includes('aes') ? suites : suites.reverse()).join(':');
+}
+
+/** A connection keeps up to one and a half cores busy, so most cores are left to the guests. */
+const coresPerConnection = 4;
+const [minConnections, maxConnections] = [2, 8];
+
+/** Returns the number of parallel connections that a transfer may use on this node. */
+export const parallelConnections = (cores = availableParallelism()): number =>
+  Math.min(maxConnections, Math.max(minConnections, Math.floor(cores / coresPerConnection)));
+
+const maxLoggedProblems = 5;
+
+/** Runs `work`. Its tunnels are closed when it ends or the task is aborted, which unblocks whatever waits for them. */
+export async function withTunnels<T>(
+  task: Pick<TaskContext, 'signal' | 'log'>,
+  work: (tunnels: Tunnels) => Promise<T>,
+): Promise<T> {
+  const [broken, closed] = [new AbortController(), new AbortController()];
+  const signal = AbortSignal.any([task.signal, broken.signal]);
+  const stop = AbortSignal.any([signal, closed.signal]);
+  const exits: Promise<void>[] = [];
+  const problems = new Set<string>();
+  const open: Tunnels['open'] = (role, { path: socket, uid, gid }, { host, port, key }) =>
+    new Promise((resolve, reject) => {
+      stop.throwIfAborted();
+      rmSync(socket, { force: true });
+      // The input stays open, because the tunnel exits at its end.
+      const input = new PassThrough();
+      input.write(Buffer.from(key, 'hex'));
+      const args = [role, host, port, socket, cipherSuites(), uid, gid].map(String);
+      const exit = run(installedPath('ryokan-tunnel'), args, {
+        inputFrom: input,
+        signal: stop,
+        waitForExitOnAbort: true,
+        onLine(line, stream) {
+          if (stream === 'stdout') resolve(socket);
+          else if (line !== '' && problems.size < maxLoggedProblems) problems.add(line);
+        },
+      });
+      const onExit = (cause: unknown) => {
+        if (!stop.aborted) broken.abort(tunnelError(host, port, cause));
+        reject(stop.reason);
+        input.end();
+        rmSync(socket, { force: true });
+      };
+      exits.push(exit.then(({ stderr }) => onExit(stderr), onExit));
+    });
+  try {
+    return await work({ signal, open });
+  } catch (error) {
+    // The error itself says only that a local socket was closed.
+    if (!task.signal.aborted)
+      for (const problem of problems) task.log(msg('migration.tunnelProblem')`tunnel: ${problem}`);
+    throw broken.signal.aborted ? broken.signal.reason : error;
+  } finally {
+    closed.abort();
+    await Promise.allSettled(exits);
+  }
+}
+
+const tunnelError = (host: string, port: number, cause: unknown): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'migration.tunnelFailed',
+    )`The tunnel at ${host}, port ${port}, has failed: ${textOf(cause)}. Check the network and the firewall between the nodes`,
+    { cause },
+  );

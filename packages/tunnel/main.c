@@ -1,0 +1,149 @@
+/*
+ * Carries the connections of a Unix socket to another node over TLS, with one thread per connection.
+ * docs/decisions/0019-migration-tunnel.md explains why QEMU does not encrypt them itself.
+ *
+ * ryokan-tunnel server ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the TCP port and connects to the socket
+ * ryokan-tunnel client ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the socket and connects to the TCP port
+ *
+ * The program reads a key of 32 bytes from stdin and prints one line once it listens. It exits when stdin is closed, so
+ * it never outlives its task. A client also exits if it cannot establish a connection, because QEMU would regard a short
+ * stream as sent while it still waits in the socket.
+ */
+#include "tunnel.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Limits connecting and each step of the handshake. The task decides when an established connection is dead. */
+static const struct timeval setup_timeout = {.tv_sec = 60};
+
+static bool is_server;
+static struct addrinfo *tcp_address;
+static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
+
+void report(const char *step) {
+  int error = errno;
+  const char *reason = ERR_reason_error_string(ERR_peek_error());
+  fprintf(stderr, "%s: %s\n", step, reason != NULL ? reason : strerror(error));
+}
+
+static void set_option(int socket, int level, int name, int value) {
+  setsockopt(socket, level, name, &value, sizeof value);
+}
+
+static void tune_network(int network) {
+  setsockopt(network, SOL_SOCKET, SO_RCVTIMEO, &setup_timeout, sizeof setup_timeout);
+  setsockopt(network, SOL_SOCKET, SO_SNDTIMEO, &setup_timeout, sizeof setup_timeout);
+  set_option(network, IPPROTO_TCP, TCP_NODELAY, 1);
+  /* QEMU counts queued data as sent, so a long queue would add to the guest's pause. */
+  set_option(network, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 2 * BATCH_BYTES);
+}
+
+static int new_socket(bool is_tcp) { return socket(is_tcp ? tcp_address->ai_family : AF_UNIX, SOCK_STREAM, 0); }
+
+/* Returns a socket that is connected to the TCP port or to the Unix socket, or -1. */
+static int connect_to(bool is_tcp) {
+  int connection = new_socket(is_tcp);
+  if (is_tcp)
+    tune_network(connection);
+  if (connection >= 0 && (is_tcp ? connect(connection, tcp_address->ai_addr, tcp_address->ai_addrlen)
+                                 : connect(connection, (struct sockaddr *)&socket_address, sizeof socket_address)) == 0)
+    return connection;
+  report(is_tcp ? "connecting to the other node" : "connecting to the local socket");
+  close(connection);
+  return -1;
+}
+
+static void *serve(void *argument) {
+  int accepted = (int)(intptr_t)argument;
+  if (is_server)
+    tune_network(accepted);
+  int network = is_server ? accepted : connect_to(true);
+  SSL *session = network < 0 ? NULL : open_session(network);
+  if (session == NULL && !is_server)
+    _exit(1);
+  /* The server's local socket never sees a peer that lacks the key. */
+  int local = !is_server ? accepted : session == NULL ? -1 : connect_to(false);
+  if (session != NULL && local >= 0) {
+    set_option(local, SOL_SOCKET, SO_SNDBUF, 2 * BATCH_BYTES);
+    relay(session, network, local);
+  }
+  SSL_free(session);
+  close(network);
+  close(local);
+  return NULL;
+}
+
+static int start_listening(void) {
+  int listener = new_socket(is_server);
+  set_option(listener, SOL_SOCKET, SO_REUSEADDR, 1);
+  int bound = is_server ? bind(listener, tcp_address->ai_addr, tcp_address->ai_addrlen)
+                        : bind(listener, (struct sockaddr *)&socket_address, sizeof socket_address);
+  return bound == 0 && listen(listener, SOMAXCONN) == 0 ? listener : -1;
+}
+
+static void accept_until_stdin_closes(int listener) {
+  struct pollfd files[] = {{STDIN_FILENO, POLLIN, 0}, {listener, POLLIN, 0}};
+  while (files[0].revents == 0) {
+    if (poll(files, 2, -1) <= 0 || files[1].revents == 0)
+      continue;
+    int accepted = accept(listener, NULL, NULL);
+    pthread_t thread;
+    if (accepted >= 0 && (errno = pthread_create(&thread, NULL, serve, (void *)(intptr_t)accepted)) == 0) {
+      pthread_detach(thread);
+      continue;
+    }
+    report("accepting a connection");
+    close(accepted);
+    /* Descriptors or threads have run out, until a handshake times out. */
+    sleep(1);
+  }
+}
+
+static int fail(const char *step) {
+  report(step);
+  return 1;
+}
+
+int main(int argc, char **argv) {
+  if (argc != 8 || (strcmp(argv[1], "server") != 0 && strcmp(argv[1], "client") != 0)) {
+    fputs("ryokan-tunnel: started by Ryokan's tasks; see packages/tunnel/main.c\n", stderr);
+    return 2;
+  }
+  is_server = strcmp(argv[1], "server") == 0;
+  signal(SIGPIPE, SIG_IGN);
+  int problem = getaddrinfo(argv[2], argv[3], &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &tcp_address);
+  if (problem != 0) {
+    fprintf(stderr, "%s: %s\n", argv[2], gai_strerror(problem));
+    return 1;
+  }
+  errno = ENAMETOOLONG;
+  if (strlen(argv[4]) >= sizeof socket_address.sun_path)
+    return fail(argv[4]);
+  strcpy(socket_address.sun_path, argv[4]);
+  if (!set_up_tls(is_server, argv[5]))
+    return fail("setting up TLS");
+  if (setgroups(0, NULL) != 0 || setgid((gid_t)atol(argv[7])) != 0 || setuid((uid_t)atol(argv[6])) != 0)
+    return fail("dropping privileges");
+  int listener = start_listening();
+  if (listener < 0)
+    return fail("listening");
+  puts("listening");
+  fflush(stdout);
+  accept_until_stdin_closes(listener);
+  /* exit(3) would let OpenSSL free its state under the running threads. */
+  _exit(0);
+}
