@@ -42,6 +42,7 @@ import { sdn } from './sdn.ts';
 import { snapshot } from './snapshot.ts';
 import { startUp } from './start-up.ts';
 import { storage } from './storage.ts';
+import { transfer } from './transfer/transfer.ts';
 import { vmStart, vmStartSideBySide } from './vm-start.ts';
 
 const benches: Readonly<Record<string, Bench>> = {
@@ -51,6 +52,7 @@ const benches: Readonly<Record<string, Bench>> = {
   launch,
   mirror,
   migration,
+  transfer,
   import: guestImport,
   snapshot,
   backup,

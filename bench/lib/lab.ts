@@ -18,6 +18,8 @@ export interface Lab {
   readonly root: ApiSession;
   /** Returns the command prefix that runs a program in the network namespace of a node. */
   inNetworkOf(node: LabNode): [string, ...string[]];
+  /** Returns the PID of the ancestor of all processes of a node. */
+  initPid(node: LabNode): number;
   captureCommand(node: LabNode, vmid: number): Promise<RawGuest>;
 }
 
@@ -35,6 +37,7 @@ export async function withLab<T>(nodeCount: number, work: (lab: Lab) => Promise<
       nodes,
       root,
       inNetworkOf: (node) => ['nsenter', '--target', initPid(node), '--net'],
+      initPid: (node) => Number(initPid(node)),
       async captureCommand(node, vmid) {
         const { pid } = await root.get<{ pid: number }>(
           `${vmPath({ node: node.name, vmid })}/status/current`,

@@ -4,6 +4,7 @@
  *
  * ryokan-tunnel server ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the TCP port and connects to the socket
  * ryokan-tunnel client ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the socket and connects to the TCP port
+ * ryokan-tunnel memory-client ...: a client for the memory of a VM, which ends at the first failure; see drain.c
  *
  * The program reads a key of 32 bytes from stdin and prints one line once it listens. It exits when stdin is closed, so
  * it never outlives its task. A client also exits if it cannot establish a connection, because QEMU would regard a short
@@ -30,7 +31,7 @@
 /* Limits connecting and each step of the handshake. The task decides when an established connection is dead. */
 static const struct timeval setup_timeout = {.tv_sec = 60};
 
-static bool is_server;
+static bool is_server, is_for_memory;
 static struct addrinfo *tcp_address;
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 
@@ -74,16 +75,19 @@ static void *serve(void *argument) {
   int network = is_server ? accepted : connect_to(true);
   SSL *session = network < 0 ? NULL : open_session(network);
   if (session == NULL && !is_server)
-    _exit(1);
+    end_tunnel(1);
   /* The server's local socket never sees a peer that lacks the key. */
   int local = !is_server ? accepted : session == NULL ? -1 : connect_to(false);
   if (session != NULL && local >= 0) {
     set_option(local, SOL_SOCKET, SO_SNDBUF, 2 * BATCH_BYTES);
-    relay(session, network, local);
+    if (!relay(session, network, local) && is_for_memory)
+      end_tunnel(0);
   }
   SSL_free(session);
   close(network);
-  close(local);
+  /* drain.c still has the descriptor. */
+  if (!is_for_memory)
+    close(local);
   return NULL;
 }
 
@@ -100,7 +104,7 @@ static void accept_until_stdin_closes(int listener) {
   while (files[0].revents == 0) {
     if (poll(files, 2, -1) <= 0 || files[1].revents == 0)
       continue;
-    int accepted = accept(listener, NULL, NULL);
+    int accepted = accept_local(listener);
     pthread_t thread;
     if (accepted >= 0 && (errno = pthread_create(&thread, NULL, serve, (void *)(intptr_t)accepted)) == 0) {
       pthread_detach(thread);
@@ -119,11 +123,13 @@ static int fail(const char *step) {
 }
 
 int main(int argc, char **argv) {
-  if (argc != 8 || (strcmp(argv[1], "server") != 0 && strcmp(argv[1], "client") != 0)) {
+  const char *role = argc == 8 ? argv[1] : "";
+  is_server = strcmp(role, "server") == 0;
+  is_for_memory = strcmp(role, "memory-client") == 0;
+  if (!is_server && !is_for_memory && strcmp(role, "client") != 0) {
     fputs("ryokan-tunnel: started by Ryokan's tasks; see packages/tunnel/main.c\n", stderr);
     return 2;
   }
-  is_server = strcmp(argv[1], "server") == 0;
   signal(SIGPIPE, SIG_IGN);
   int problem = getaddrinfo(argv[2], argv[3], &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &tcp_address);
   if (problem != 0) {
@@ -141,9 +147,10 @@ int main(int argc, char **argv) {
   int listener = start_listening();
   if (listener < 0)
     return fail("listening");
+  if (is_for_memory)
+    drain_on_exit(listener);
   puts("listening");
   fflush(stdout);
   accept_until_stdin_closes(listener);
-  /* exit(3) would let OpenSSL free its state under the running threads. */
-  _exit(0);
+  end_tunnel(0);
 }

@@ -123,12 +123,12 @@ static enum step receive_some(struct connection *c) {
   return ADVANCED;
 }
 
-static void run(struct connection *c, int network) {
+static bool run(struct connection *c, int network) {
   while (c->sending != CLOSED || !c->has_received_all) {
     c->network_events = c->local_events = 0;
     enum step sent, received;
     if ((sent = send_some(c)) == FAILED || (received = receive_some(c)) == FAILED)
-      return;
+      return false;
     if (sent == ADVANCED || received == ADVANCED)
       continue;
     /* A socket that no step waits for is left out, because poll(2) would keep reporting its hangup. */
@@ -136,19 +136,22 @@ static void run(struct connection *c, int network) {
                                {c->local_events ? c->local : -1, c->local_events, 0}};
     if (poll(sockets, 2, -1) < 0 && errno != EINTR) {
       report("waiting for data");
-      return;
+      return false;
     }
   }
+  return true;
 }
 
-void relay(SSL *session, int network, int local) {
+bool relay(SSL *session, int network, int local) {
   struct connection *c = calloc(1, sizeof *c);
+  bool is_complete = false;
   if (c == NULL || fcntl(network, F_SETFL, O_NONBLOCK) < 0 || fcntl(local, F_SETFL, O_NONBLOCK) < 0) {
     report("preparing a connection");
   } else {
     c->session = session;
     c->local = local;
-    run(c, network);
+    is_complete = run(c, network);
   }
   free(c);
+  return is_complete;
 }

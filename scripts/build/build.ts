@@ -96,7 +96,12 @@ const nativePrograms = [
   { name: 'guard', file: 'ryokan-guard', folder: 'packages/guard', linkFlags: ['-static'] },
   // Linked dynamically, so that security updates of the host's crypt(3) apply.
   { name: 'helper', file: 'ryokan-helper', folder: 'packages/native-helper', linkFlags: ['-lcrypt'] },
-  { name: 'tunnel', folder: 'packages/tunnel', linkFlags: ['-l:libssl.so.3', '-l:libcrypto.so.3'] },
+  {
+    name: 'tunnel',
+    file: 'ryokan-tunnel',
+    folder: 'packages/tunnel',
+    linkFlags: ['-l:libssl.so.3', '-l:libcrypto.so.3'],
+  },
   nativeLibrary,
 ] as const;
 

@@ -134,7 +134,7 @@ describe('migration through the tunnel', () => {
   }
 
   /** Returns the PID of a tunnel that this process has started. */
-  function tunnelPid(role: 'server' | 'client'): number {
+  function tunnelPid(role: 'server' | 'memory-client'): number {
     const children = readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').trim().split(' ');
     const pid = children.map(Number).find((child) => commandLine(child)[1] === role);
     if (pid === undefined) throw new Error(`no ${role} is running`);
@@ -185,7 +185,7 @@ describe('migration through the tunnel', () => {
       await sleep(20);
     },
   };
-  const delaysMs = [0, 1, 2, 4, 8, 16, 32, 64, 128];
+  const delaysMs = [0, 0, 0, 1, 1, 2, 3, 4, 6, 8, 16, 32, 64, 128];
 
   test.each(Object.entries(faults))('keeps the guest running if %s at any point', async (_name, fault) => {
     for (const delayMs of [...delaysMs, 'switchover'] as const) {
@@ -204,21 +204,23 @@ describe('migration through the tunnel', () => {
       process.kill(tunnelPid('server'), 'SIGSTOP');
       await migrate();
       await sleep(200);
-      await expectRunningAfterCleanup();
     });
+    await expectRunningAfterCleanup();
   });
 
   test('resumes the guest if a channel breaks during the pause before the switchover', async () => {
     await withTarget(async (_target, migrate) => {
       // QEMU then pauses the guest after its first packets, which are stuck in the sockets.
-      process.kill(tunnelPid('client'), 'SIGSTOP');
+      process.kill(tunnelPid('memory-client'), 'SIGSTOP');
       await source.qmp.execute('migrate-set-parameters', {
         'max-bandwidth': 100_000,
         'downtime-limit': 2_000_000,
       });
       if (memoryChannels(source.qmp) > 1) await setMemoryChannels(source.qmp, 64);
       await migrate();
-      await waitForMigrationStatus(source.qmp, 'pre-switchover', { signal: AbortSignal.timeout(60_000) });
+      await waitForMigrationStatus(source.qmp, 'pre-switchover', {
+        signal: AbortSignal.timeout(60_000),
+      }).finally(() => process.kill(tunnelPid('memory-client'), 'SIGKILL'));
     });
     await expectRunningAfterCleanup();
   });

@@ -8,12 +8,13 @@
 import type { NbdClient } from '../storage/nbd/client.ts';
 import { streamTruncatedError } from '../storage/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
+import { maxRecordBytes, takeRecordBuffer } from './record-buffers.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
 const headerBytes = 15;
-/** Maximum data size of one record. */
-export const maxRecordBytes = 1024 ** 2;
+
+export { maxRecordBytes };
 
 export interface IncrementRecord {
   /** Index of the disk in the offer. */
@@ -67,21 +68,67 @@ export async function* readRecords(
   input: ByteReader,
   truncated: () => Error = streamTruncatedError,
 ): AsyncGenerator<IncrementPart> {
+  for await (const { part, hasData } of readHeads(input, truncated))
+    yield hasData ? await withData(part, (data) => input.fillExactly(data, truncated)) : part;
+}
+
+/** The receiving end of qemu/data-connections.ts. */
+interface DataSource {
+  readonly count: number;
+  transfer(call: 'recv', data: Buffer): Promise<void>;
+}
+
+/** Like `readRecords`, for a stream whose records have their data on other connections. Reads ahead on all of them. */
+export async function* readSplitRecords(
+  input: ByteReader,
+  connections: DataSource,
+): AsyncGenerator<IncrementPart> {
+  const ahead: Promise<IncrementPart>[] = [];
+  for await (const { part, hasData } of readHeads(input, streamTruncatedError)) {
+    // The transfers must begin in the order of the records.
+    const data = hasData ? await takeRecordBuffer(part.length) : undefined;
+    const complete = data
+      ? connections.transfer('recv', data).then(() => ({ ...part, data }))
+      : Promise.resolve(part);
+    // The error is thrown when this part is awaited in order.
+    complete.catch(() => {});
+    ahead.push(complete);
+    if (ahead.length > 2 * connections.count) yield (await ahead.shift()) as IncrementPart;
+  }
+  for (const part of ahead) yield await part;
+}
+
+type Head =
+  | { readonly part: IncrementRecord; readonly hasData: true }
+  | { readonly part: IncrementPart; readonly hasData: false };
+
+/** Yields the parts without the data of their records, which the caller must read. */
+async function* readHeads(input: ByteReader, truncated: () => Error): AsyncGenerator<Head> {
   for (;;) {
     const bytes = await input.readExactly(headerBytes, truncated);
     const kind = bytes.readUInt8(0);
     if (kind === kinds.end) return;
     const length = bytes.readUInt32BE(11);
-    const place = { disk: bytes.readUInt16BE(1), offset: Number(bytes.readBigUInt64BE(3)), length };
-    if (kind === kinds.zeros) {
-      yield place;
-      continue;
-    }
-    if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
+    const part = { disk: bytes.readUInt16BE(1), offset: Number(bytes.readBigUInt64BE(3)), length };
+    if (kind === kinds.zeros) yield { part, hasData: false };
+    else if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
       throw new Error('the increment is damaged');
-    const data = await input.readExactly(length, truncated);
-    yield kind === kinds.mark ? (JSON.parse(data.toString('utf8')) as SnapshotMark) : { ...place, data };
+    else if (kind === kinds.data) yield { part, hasData: true };
+    else {
+      const text = (await input.readExactly(length, truncated)).toString('utf8');
+      yield { part: JSON.parse(text) as SnapshotMark, hasData: false };
+    }
   }
+}
+
+/** Adds a pooled buffer to a record, and lets `fill` read the data into it. */
+export async function withData(
+  record: IncrementRecord,
+  fill: (data: Buffer) => Promise<void>,
+): Promise<IncrementRecord> {
+  const data = await takeRecordBuffer(record.length);
+  await fill(data);
+  return { ...record, data };
 }
 
 /** Like `readRecords`, for a log without an end record. Skips an incomplete last record, which was never confirmed. */

@@ -41,6 +41,8 @@ export interface ReplicaOffer {
   readonly source?: string;
   /** CIDR of the network to use. */
   readonly network?: string;
+  /** Maximum number of parallel connections for the data of a VM. Older nodes omit this. */
+  readonly connections?: number;
   /** True for a container, which is replicated file by file instead of block by block. */
   readonly isContainer?: boolean;
 }

@@ -21,13 +21,18 @@ export interface TunnelSocket {
 }
 
 export interface Tunnels {
-  /** Aborts with the task, or when a tunnel has ended or cannot reach the other node. */
+  /** Aborts with the task, or when a tunnel has failed or cannot reach the other node. */
   readonly signal: AbortSignal;
   /**
    * Starts one end of a tunnel and returns the path of its Unix socket. A server listens at `address` and connects to
-   * the socket. A client listens on the socket and connects to `address`.
+   * the socket. A client listens on the socket and connects to `address`. QEMU's memory needs a client of its own
+   * kind, which never breaks a multifd channel (packages/tunnel/drain.c).
    */
-  open(role: 'server' | 'client', socket: TunnelSocket, address: StreamAddress): Promise<string>;
+  open(
+    role: 'server' | 'client' | 'memory-client',
+    socket: TunnelSocket,
+    address: StreamAddress,
+  ): Promise<string>;
 }
 
 /** Returns the TLS 1.3 cipher suites, with the one that is faster on this CPU first. */
@@ -63,10 +68,12 @@ export async function withTunnels<T>(
       // The input stays open, because the tunnel exits at its end.
       const input = new PassThrough();
       input.write(Buffer.from(key, 'hex'));
+      stop.addEventListener('abort', () => input.end());
       const args = [role, host, port, socket, cipherSuites(), uid, gid].map(String);
       const exit = run(installedPath('ryokan-tunnel'), args, {
         inputFrom: input,
-        signal: stop,
+        // A memory client must end by itself, even if the worker's process group is killed.
+        ...(role === 'memory-client' ? { ownProcessGroup: true } : { signal: stop }),
         waitForExitOnAbort: true,
         onLine(line, stream) {
           if (stream === 'stdout') resolve(socket);
@@ -74,12 +81,13 @@ export async function withTunnels<T>(
         },
       });
       const onExit = (cause: unknown) => {
-        if (!stop.aborted) broken.abort(tunnelError(host, port, cause));
+        // After a lost connection, a memory client exits with status 0, and QEMU knows whether that matters.
+        if (cause !== undefined && !stop.aborted) broken.abort(tunnelError(host, port, cause));
         reject(stop.reason);
         input.end();
         rmSync(socket, { force: true });
       };
-      exits.push(exit.then(({ stderr }) => onExit(stderr), onExit));
+      exits.push(exit.then(() => onExit(undefined), onExit));
     });
   try {
     return await work({ signal, open });

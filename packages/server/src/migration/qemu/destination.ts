@@ -23,7 +23,7 @@ export async function connectMemory(
 ): Promise<string> {
   const { host, port = 0, key = '', isTunnel } = endpoint;
   if (!isTunnel) return `tcp:${urlHost(host)}:${port}`;
-  return `unix:${await tunnels.open('client', tunnelSocket(services.paths, vmid, 'memory'), { host, port, key })}`;
+  return `unix:${await tunnels.open('memory-client', tunnelSocket(services.paths, vmid, 'memory'), { host, port, key })}`;
 }
 
 /** Returns the options of QEMU's `nbd` block driver that lead to the target, for a disk of `size` bytes. */

@@ -79,7 +79,8 @@ export async function listenInQemu(
   listener: Listener,
   { volumes, running }: Pick<VmOffer, 'volumes' | 'running'>,
 ): Promise<TargetEndpoint> {
-  const channels = Math.min(running?.channels ?? 1, memoryChannels(qmp));
+  // Only the tunnel keeps a failure of the network from reaching the source's channels.
+  const channels = listener.endpoint.isTunnel ? Math.min(running?.channels ?? 1, memoryChannels(qmp)) : 1;
   const tls = listener.usesQemuTls ? { 'tls-creds': credentials } : undefined;
   const [memory] = await Promise.all([
     listener.qemuAddress('memory'),

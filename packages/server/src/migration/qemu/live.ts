@@ -32,12 +32,14 @@ export async function sendRunning(
   qmp: QmpClient,
   upid: string,
   differences: readonly Difference[],
+  onChannels: () => void,
 ): Promise<SentVm> {
   const { services, vmid, request, offer, options, task } = source;
   const [endpoint, addresses] = await Promise.all([
     waitForTargetEndpoint(source, upid),
     request.withConnections !== false ? protectedAddresses(services, vmid, qmp) : [],
   ]);
+  if ((endpoint.channels ?? 1) > 1) onChannels();
   let connections = Promise.resolve();
   const [uri, diskConnection] = await Promise.all([
     connectMemory(source, endpoint),

@@ -31,3 +31,8 @@ export async function setMemoryChannels(qmp: QmpClient, channels: number): Promi
     qmp.execute('migrate-set-parameters', { 'multifd-channels': channels }),
   ]);
 }
+
+export async function hasMemoryChannels(qmp: QmpClient): Promise<boolean> {
+  const all = await qmp.execute<{ capability: string; state: boolean }[]>('query-migrate-capabilities');
+  return all.some(({ capability, state }) => capability === 'multifd' && state);
+}

@@ -5,14 +5,18 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, lchownSync, rmSync } from 'node:fs';
+import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
+import { isMisalignedForDirectIo } from '../../guests/qemu/lifecycle/direct-io.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import type { ImageSource } from '../../storage/driver.ts';
 import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
+import { NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -35,10 +39,15 @@ export async function receiveImages(
   await listener.open(['disks']);
   const { usesQemuTls } = listener;
   const args = usesQemuTls ? ['--object', credentialsOption(services.paths, vmid, 'server')] : [];
-  const images: [string, ImageSource][] = [];
-  for (const [name, volid] of volumes) images.push([name, await services.storage.imageSource(volid)]);
-  args.push(...keyObjects(...images.map(([, image]) => image)));
-  for (const [name, image] of images) args.push('--blockdev', `${imageOptions(image)},node-name=${name}`);
+  const images: ImageSource[] = [];
+  const nodes: string[] = [];
+  for (const [name, volid] of volumes) {
+    const image = await services.storage.imageSource(volid);
+    const cache = (await bypassesCache(services, volid, image)) ? ',cache.direct=on' : '';
+    images.push(image);
+    nodes.push('--blockdev', `${imageOptions(image)},node-name=${name}${cache}`);
+  }
+  args.push(...keyObjects(...images), ...nodes);
   const addr = await listener.qemuAddress('disks');
   args.push('--nbd-server', JSON.stringify({ addr, 'tls-creds': usesQemuTls ? credentials : undefined }));
   for (const name of volumes.keys())
@@ -72,6 +81,7 @@ export async function receiveImages(
     if (addr.type === 'unix') lchownSync(addr.path, guestAccount().uid, guestAccount().gid);
     announceTargetEndpoint(services.paths, vmid, listener.endpoint);
     await waitFor(() => isSent(services.paths, vmid));
+    if (addr.type === 'unix') for (const name of volumes.keys()) await flushExport(addr.path, name);
   } finally {
     // SIGTERM makes the storage daemon flush its data before it exits.
     if (server.exitCode === null) server.kill('SIGTERM');
@@ -79,4 +89,27 @@ export async function receiveImages(
     rmSync(ready, { force: true });
   }
   if (server.exitCode !== 0) throw failure();
+}
+
+/** Direct I/O needs a fraction of the CPU time, and the guest will use it on this storage too. */
+async function bypassesCache(
+  { storage }: GuestServices,
+  volid: string,
+  image: ImageSource,
+): Promise<boolean> {
+  const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
+  const isLocal = image.source.driver === 'file' || image.source.driver === 'host_device';
+  if (!isLocal || !capabilities.directIo) return false;
+  // A storage's folder can be on a file system without direct I/O.
+  const file = await open(String(image.source.filename), constants.O_RDONLY | constants.O_DIRECT).catch(
+    () => undefined,
+  );
+  await file?.close();
+  return file !== undefined && !(await isMisalignedForDirectIo(image));
+}
+
+/** A source with a tunnel relies on this flush. Neither qemu-img nor the storage daemon reports a failure of its own last one. */
+async function flushExport(socket: string, name: string): Promise<void> {
+  const disk = await NbdClient.connect(socket, name);
+  await disk.flush().finally(() => disk.close());
 }

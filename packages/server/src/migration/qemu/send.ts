@@ -93,8 +93,8 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
   task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
   await sendStreams(sourceState, streams, upid);
   const sent = running
-    ? await withSendingQmp(services, vmid, task.signal, (qmp) =>
-        sendRunning(sourceState, qmp, upid, differences),
+    ? await withSendingQmp(services, vmid, task.signal, (qmp, onChannels) =>
+        sendRunning(sourceState, qmp, upid, differences, onChannels),
       )
     : undefined;
   if (!running) await sendStopped(sourceState, upid);
@@ -232,6 +232,7 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
       },
       ...(usesQemuTls(endpoint) ? { object: credentialsOption(services.paths, vmid, keyUseFor(size)) } : {}),
       zeroed: false,
+      isFlushedByServer: endpoint.isTunnel === true,
       signal: task.signal,
       onProgress: (fraction) =>
         task.progress((index + fraction) / images.length, msg('task.copyingVolume')`copying '${volid}'`),

@@ -15,6 +15,7 @@ import { endMigration, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
 import { removeCredentials, removeMigrationKey } from './channel.ts';
+import { hasMemoryChannels } from './memory-channels.ts';
 
 /** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
 const killTimeoutMs = 10_000;
@@ -100,12 +101,13 @@ interface YankInstance extends JsonObject {
 
 /**
  * Shuts down QEMU's connections to the target. Requests to a dead target never complete, so QEMU could neither cancel
- * its jobs nor resume the guest. See "Yank feature" in the QMP reference.
+ * its jobs nor resume the guest. See "Yank feature" in the QMP reference. Breaking multifd channels can hang QEMU, so
+ * the end of their tunnel unblocks them instead.
  */
-async function disconnectFromTarget(qmp: QmpClient, outOfBand: boolean): Promise<void> {
+async function disconnectFromTarget(qmp: QmpClient, outOfBand: boolean, hasChannels: boolean): Promise<void> {
   const all = await qmp.execute<YankInstance[]>('query-yank', {}, { outOfBand });
   const isToTarget = (instance: YankInstance) =>
-    instance.type === 'migration' ||
+    (instance.type === 'migration' && !hasChannels) ||
     (instance.type === 'block-node' && instance['node-name'].startsWith(migrationJobName('')));
   // Ignore errors, because a connection may have been closed in the meantime.
   for (const instance of all.filter(isToTarget))
@@ -117,13 +119,17 @@ export function withSendingQmp<T>(
   services: GuestServices,
   vmid: number,
   signal: AbortSignal,
-  work: (qmp: QmpClient) => Promise<T>,
+  /** Must call `onChannels` before it starts a migration with multifd channels. */
+  work: (qmp: QmpClient, onChannels: () => void) => Promise<T>,
 ): Promise<T> {
+  let hasChannels = false;
   const send = async (qmp: QmpClient) => {
-    const disconnect = () => disconnectFromTarget(qmp, true).catch(() => {});
+    const disconnect = () => disconnectFromTarget(qmp, true, hasChannels).catch(() => {});
     signal.addEventListener('abort', disconnect);
     try {
-      return await work(qmp);
+      return await work(qmp, () => {
+        hasChannels = true;
+      });
     } catch (error) {
       await disconnect();
       throw error;
@@ -136,7 +142,7 @@ export function withSendingQmp<T>(
 
 /** Ends the transfer in any state, and removes what it has added to QEMU. */
 export async function stopSending(qmp: QmpClient): Promise<void> {
-  await disconnectFromTarget(qmp, false);
+  await disconnectFromTarget(qmp, false, await hasMemoryChannels(qmp));
   await endMigration(qmp);
   // The server runs only while the changes of a replicated disk are copied.
   await qmp.execute('nbd-server-stop').catch(() => {});

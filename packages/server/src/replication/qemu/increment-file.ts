@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncFolder } from '../../host/files.ts';
 import { bytesOf, endRecord, type IncrementPart } from '../increment.ts';
+import { releaseRecordBuffer } from '../record-buffers.ts';
 
 export class IncrementFile {
   private readonly file: WriteStream;
@@ -39,6 +40,7 @@ export class IncrementFile {
   }
 
   private async write(bytes: Buffer): Promise<void> {
-    if (!this.file.write(bytes)) await Promise.race([once(this.file, 'drain'), this.failed]);
+    if (!this.file.write(bytes, () => releaseRecordBuffer(bytes)))
+      await Promise.race([once(this.file, 'drain'), this.failed]);
   }
 }

@@ -1,11 +1,21 @@
 /** Sends the parts of a disk that the target does not have yet. */
-import type { TLSSocket } from 'node:tls';
+import type { Writable } from 'node:stream';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
-import { bytesOf, endRecord, type IncrementPart, type IncrementRecord } from '../increment.ts';
+import {
+  bytesOf,
+  endRecord,
+  type IncrementPart,
+  type IncrementRecord,
+  isMark,
+  recordHead,
+  withData,
+} from '../increment.ts';
+import { releaseRecordBuffer } from '../record-buffers.ts';
 import { digestedParts, digestSize, type ReadDisk } from './compared-disk.ts';
+import type { DataConnections } from './data-connections.ts';
 import { differences, piecesIn, rangesIn } from './disk-difference.ts';
 import type { SendMode } from './protocol.ts';
 
@@ -27,12 +37,17 @@ export interface SentDisk {
 const maxConcurrentReads = 4;
 
 export class IncrementWriter {
+  /** Transfers on the data connections, oldest first. */
+  private readonly sending: Promise<void>[] = [];
+
   constructor(
-    private readonly connection: Pick<TLSSocket, 'write' | 'destroyed'>,
+    private readonly connection: Pick<Writable, 'write' | 'destroyed' | 'destroy'>,
     /** Stream from the target, which carries the digests of the disks in `compare` mode. */
     private readonly input: ByteReader,
     private readonly limit: RateLimit,
     private readonly signal: AbortSignal,
+    /** Absent if the target runs an older release, which expects the data on the main connection. */
+    private readonly dataConnections?: DataConnections,
   ) {}
 
   /** Sends a disk and returns the number of data bytes sent. */
@@ -54,12 +69,26 @@ export class IncrementWriter {
     return bytes;
   }
 
+  /** The caller must not change the data of a record afterward, because it may still be in transit. */
   async add(part: IncrementPart): Promise<void> {
-    for (const bytes of bytesOf(part)) await this.write(bytes);
+    const { dataConnections, sending } = this;
+    if (isMark(part) || !part.data || !dataConnections) {
+      for (const bytes of bytesOf(part)) await this.write(bytes);
+      if (!isMark(part)) releaseRecordBuffer(part.data);
+      return;
+    }
+    const sent = dataConnections.transfer('send', part.data).then(() => releaseRecordBuffer(part.data));
+    // This makes the target give up too. The error is thrown when the transfer is awaited in order.
+    sent.catch(() => this.connection.destroy());
+    sending.push(sent);
+    await this.write(recordHead(part));
+    if (sending.length > 2 * dataConnections.count) await sending.shift();
   }
 
-  end(): Promise<void> {
-    return this.write(endRecord());
+  async end(): Promise<void> {
+    // The target reads ahead, and needs the end record to take the last data.
+    await this.write(endRecord());
+    await Promise.all(this.sending.splice(0));
   }
 
   write(bytes: Buffer): Promise<void> {
@@ -84,7 +113,7 @@ export class IncrementWriter {
       for await (const { offset, length, zero } of piecesIn(disk, range)) {
         const record = zero
           ? Promise.resolve({ disk: number, offset, length })
-          : readRecord(disk, { disk: number, offset, length });
+          : withData({ disk: number, offset, length }, (data) => disk.read(offset, data));
         // The error is handled when this read is awaited in order.
         record.catch(() => {});
         reading.push(record);
@@ -93,10 +122,4 @@ export class IncrementWriter {
     }
     for (const record of reading) yield await record;
   }
-}
-
-async function readRecord(disk: Pick<ReadDisk, 'read'>, place: IncrementRecord): Promise<IncrementRecord> {
-  const data = Buffer.allocUnsafe(place.length);
-  await disk.read(place.offset, data);
-  return { ...place, data };
 }

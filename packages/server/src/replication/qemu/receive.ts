@@ -1,12 +1,16 @@
 /** Target side of VM replication. Receives the changed blocks of the disks. */
+
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import { freePort } from '../../transfer/free-port.ts';
+import { parallelConnections, withTunnels } from '../../transfer/tunnel.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, isMark, readRecords } from '../increment.ts';
+import { type IncrementPart, isMark, readRecords, readSplitRecords } from '../increment.ts';
 import { readLine } from '../lines.ts';
 import type { IncomingReplica } from '../strategy.ts';
-import { applyIncrement, fitVolumes, shrinkVolumes } from '../target/apply-increment.ts';
+import { applyIncrement, fitVolumes, type ReplicaDisk, shrinkVolumes } from '../target/apply-increment.ts';
 import {
   commitIncrement,
   mergeIncrement,
@@ -16,16 +20,30 @@ import {
 } from '../target/replica.ts';
 import { withSource } from '../target/source-connection.ts';
 import { digestedParts, withSize } from './compared-disk.ts';
+import { DataConnections, dataSocket } from './data-connections.ts';
 import { IncrementFile } from './increment-file.ts';
 import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
 export function receiveDisks(incoming: IncomingReplica): Promise<void> {
-  return withSource(incoming, (connection) => receiveIncrement(incoming, connection));
+  const { services, job, offer, task } = incoming;
+  return withSource(incoming, async (connection, _server, host) => {
+    if (offer.connections === undefined) return receiveIncrement(incoming, connection);
+    const count = Math.min(offer.connections, parallelConnections());
+    const address = { host, port: await freePort(host), key: randomBytes(32).toString('hex') };
+    await withTunnels(task, async ({ open, signal }) => {
+      const path = await open('server', dataSocket(services.paths, job), address);
+      const connections = await DataConnections.accept(count, path, signal);
+      await receiveIncrement(incoming, connection, { address, connections }).finally(() =>
+        connections.close(),
+      );
+    });
+  });
 }
 
 async function receiveIncrement(
   { services, job, offer, replica, fresh, task }: IncomingReplica,
   connection: TLSSocket,
+  data?: { readonly address: StreamAddress; readonly connections: DataConnections },
 ): Promise<void> {
   const { moments, snapshots = [], unfinished = [] } = replica;
   const volids = offer.volumes.map(({ volid }) => volid);
@@ -34,6 +52,7 @@ async function receiveIncrement(
     fresh,
     snapshots,
     unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
+    ...(data && { data: { ...data.address, connections: data.connections.count } }),
   };
   connection.write(`${JSON.stringify(greeting)}\n`);
   const input = new ByteReader(connection);
@@ -48,14 +67,16 @@ async function receiveIncrement(
   try {
     const parts = (async function* () {
       yield* tailRecords;
-      yield* readRecords(input);
+      yield* data ? readSplitRecords(input, data.connections) : readRecords(input);
     })();
     const direct = directParts(parts, volids, isDirect, file);
-    await applyIncrement(services, volids, direct, task, (disks) => {
+    const newVolids = offer.volumes.flatMap(({ key, volid }) => (fresh.includes(key) ? [volid] : []));
+    const compare = (disks: readonly ReplicaDisk[]) => {
       const comparing = sendDigests(connection, disks, head, task.signal);
       comparing.catch(() => connection.destroy());
       return comparing;
-    });
+    };
+    await applyIncrement(services, volids, direct, task, compare, newVolids);
     await file?.finish();
   } catch (error) {
     file?.abandon();
@@ -93,12 +114,13 @@ export async function* directParts(
 /** Sends the digests of the disks in `compare` mode, so that the source can compare them with its own. */
 async function sendDigests(
   connection: TLSSocket,
-  disks: readonly NbdClient[],
+  disks: readonly ReplicaDisk[],
   { modes, sizes = [] }: ReplicaHead,
   signal: AbortSignal,
 ): Promise<void> {
   for (const [index, disk] of disks.entries()) {
     if (modes[index] !== 'compare') continue;
+    if (!('read' in disk)) throw new Error('the source compares a volume that has just been created');
     for await (const { digest } of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
       if (!connection.write(digest))
         await Promise.race([once(connection, 'drain'), once(connection, 'close')]);

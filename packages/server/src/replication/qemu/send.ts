@@ -16,6 +16,7 @@ import { advanceSavedBitmaps } from '../../guests/qemu/saved-bitmaps/records.ts'
 import { withImage } from '../../storage/images/image-server.ts';
 import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
@@ -25,6 +26,7 @@ import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
 import { isSameReplicaSnapshot, type ReplicaSnapshot, type SnapshotDisk } from '../target/snapshots.ts';
 import type { ReadDisk } from './compared-disk.ts';
+import { DataConnections, dataSocket } from './data-connections.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 import { momentPrefix, newMoment, usableMoments } from './moments.ts';
@@ -36,18 +38,30 @@ const granularity = 64 * 1024;
 /** Returns the name that takes the place of the storage in the names of a job's dirty bitmaps. */
 const seriesOf = ({ id }: ReplicationJob): string => `replication-${id}`;
 
-export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
+export function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
+  const { task } = outgoing;
+  return withTunnels(task, (tunnels) =>
+    sendThrough(tunnels, { ...outgoing, task: { ...task, signal: tunnels.signal } }),
+  );
+}
+
+async function sendThrough(tunnels: Tunnels, outgoing: OutgoingReplica): Promise<SyncResult> {
   const { services, guest, previous, task } = outgoing;
   const unchanged = guest.isRunning() ? undefined : await changeTimes(services, outgoing);
   const lastSync = Math.floor(Date.now() / 1000);
   const target = await outgoing.startTarget();
   const connection = await openStream(target.address, task.signal);
+  let dataConnections: DataConnections | undefined;
   try {
     const input = new ByteReader(connection);
     const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
     const { rate } = outgoing.job;
     const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
-    const writer = new IncrementWriter(connection, input, limit, task.signal);
+    const { data } = greeting;
+    const socket = dataSocket(services.paths, outgoing.job.id);
+    dataConnections =
+      data && DataConnections.connect(data.connections, () => tunnels.open('client', socket, data));
+    const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =
       unchanged !== undefined &&
       unchanged === previous.unchanged &&
@@ -61,6 +75,7 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     throw error;
   } finally {
     connection.destroy();
+    await dataConnections?.close();
   }
 }
 

@@ -16,6 +16,7 @@ import {
   waitForTargetEndpoint,
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
+import { parallelConnections } from '../../transfer/tunnel.ts';
 import { isFirstRun, type ReplicationJob, type ReplicationState } from '../jobs.ts';
 import { offerFieldFor, type ReplicaOffer } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';
@@ -47,6 +48,7 @@ export async function sendReplica(
     guest: describeGuest(type, guest.config.properties),
     isFirstRun: isFirstRun(previous),
     source: settings.node,
+    connections: parallelConnections(),
     ...offerFieldFor(type),
     ...(network === undefined ? {} : { network }),
   };

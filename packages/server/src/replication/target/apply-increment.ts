@@ -6,6 +6,8 @@
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
+import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
+import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { shrinkImage } from '../../storage/images/qemu-img.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -17,6 +19,7 @@ import {
   type SnapshotMark,
 } from '../increment.ts';
 import type { ReplicaVolume } from '../protocol.ts';
+import { releaseRecordBuffer } from '../record-buffers.ts';
 import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
 
 type CopyTask = Pick<TaskContext, 'signal' | 'undo'>;
@@ -61,22 +64,29 @@ export async function applyParts<Disks extends WrittenDisks>(
   }
 }
 
-export const applyIncrement = (
+/** A volume that has just been created can only be written. */
+export type ReplicaDisk = NbdClient | NewImage;
+
+/** `newVolids` are the volumes that have been created for this increment, and never written to. */
+export function applyIncrement(
   services: GuestServices,
   volids: readonly string[],
   parts: AsyncIterable<IncrementPart>,
   task: CopyTask,
-  concurrentWork?: (disks: readonly NbdClient[]) => Promise<void>,
-): Promise<void> =>
-  applyParts(
+  concurrentWork?: (disks: readonly ReplicaDisk[]) => Promise<void>,
+  newVolids: readonly string[] = [],
+): Promise<void> {
+  const unopened = new Set(newVolids);
+  return applyParts<readonly ReplicaDisk[]>(
     {
-      open: (work) => withVolumes(services, volids, task, work),
+      open: (work) => withVolumes(services, volids, (volid) => unopened.delete(volid), task, work),
       take: (snapshot) => takeReplicaSnapshot(services, snapshot),
       fit: (sizes) => fitVolumes(services, volids, sizes),
     },
     parts,
     concurrentWork,
   );
+}
 
 /** Converts an increment for the volumes `all` into one for their subset `kept`. */
 export async function* partsForVolumes(
@@ -97,15 +107,33 @@ export async function* partsForVolumes(
   }
 }
 
+const maxConcurrentWrites = 8;
+
+const overlap = (a: IncrementRecord, b: IncrementRecord): boolean =>
+  a.disk === b.disk && a.offset < b.offset + b.length && b.offset < a.offset + a.length;
+
+/** Writes several records at once, unless they overlap. No write is in progress when this settles. */
 async function applyUpToMark(
   disks: WrittenDisks,
   parts: AsyncIterator<IncrementPart>,
 ): Promise<SnapshotMark | undefined> {
-  for (;;) {
-    const { done, value: part } = await parts.next();
-    if (done) return undefined;
-    if (isMark(part)) return part;
-    await applyTo(disks, part);
+  const writes: { readonly record: IncrementRecord; readonly done: Promise<void> }[] = [];
+  try {
+    for (;;) {
+      const { done: hasEnded, value: part } = await parts.next();
+      if (hasEnded || isMark(part)) {
+        await Promise.all(writes.map(({ done }) => done));
+        return hasEnded ? undefined : part;
+      }
+      while (writes.length >= maxConcurrentWrites || writes.some(({ record }) => overlap(record, part)))
+        await writes.shift()?.done;
+      const done = applyTo(disks, part).then(() => releaseRecordBuffer(part.data));
+      // The error is thrown when this write is awaited in order.
+      done.catch(() => {});
+      writes.push({ record: part, done });
+    }
+  } finally {
+    await Promise.allSettled(writes.map(({ done }) => done));
   }
 }
 
@@ -160,9 +188,10 @@ export async function shrinkVolumes(
 async function withVolumes<T>(
   services: GuestServices,
   volids: readonly string[],
+  isNew: (volid: string) => boolean,
   task: CopyTask,
-  work: (disks: readonly NbdClient[]) => Promise<T>,
-  open: readonly NbdClient[] = [],
+  work: (disks: readonly ReplicaDisk[]) => Promise<T>,
+  open: readonly ReplicaDisk[] = [],
 ): Promise<T> {
   const volid = volids[open.length];
   if (volid === undefined) return work(open);
@@ -173,7 +202,13 @@ async function withVolumes<T>(
     writable: true,
     undo: (name: string, args: Readonly<Record<string, string>>) => task.undo(name, args),
   };
-  return withImage(await services.storage.imageSource(volid), options, (disk) =>
-    withVolumes(services, volids, task, work, [...open, disk]),
+  const image = await services.storage.imageSource(volid);
+  const openNext = (disk: ReplicaDisk) => withVolumes(services, volids, isNew, task, work, [...open, disk]);
+  if (!isNew(volid)) return withImage(image, options, openNext);
+  return withNewImage(
+    image,
+    await readsAsZeros(services.storage, volid),
+    { ...options, bypassesCache: true },
+    openNext,
   );
 }

@@ -136,7 +136,7 @@ export async function mergeIncrement(
     await writeReplica(paths, job, { ...replica, trees: 'whole' });
   } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   if (pending && replica) {
-    const input = new ByteReader(createReadStream(files.increment));
+    const input = new ByteReader(createReadStream(files.increment, { highWaterMark: 1024 ** 2 }));
     const parts = 'isRollback' in pending ? readLoggedRecords(input) : readRecords(input);
     // The name of a volume that was freed in the meantime may belong to another disk now.
     const kept = pending.volumes.filter((volid) => replica.volumes.includes(volid));

@@ -14,11 +14,11 @@ export const replicaEndpointName = (job: string): string => `replica-${job}`;
 
 /**
  * Waits for the source and passes its first connection to `work`, along with the server that accepts further
- * connections. Aborting the task closes both.
+ * connections and its address. Aborting the task closes both.
  */
 export async function withSource<T>(
   { services, job, offer, task }: IncomingReplica,
-  work: (connection: TLSSocket, server: Server) => Promise<T>,
+  work: (connection: TLSSocket, server: Server, host: string) => Promise<T>,
 ): Promise<T> {
   const { server, address } = await listenForNode(
     await migrationAddress(services, offer.source, offer.network),
@@ -31,7 +31,7 @@ export async function withSource<T>(
     const abort = () => connection.destroy();
     task.signal.addEventListener('abort', abort);
     try {
-      return await work(connection, server);
+      return await work(connection, server, address.host);
     } finally {
       task.signal.removeEventListener('abort', abort);
       connection.destroy();
