@@ -24,7 +24,7 @@ apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io 
 
 # The live system must not assemble or activate anything on the disks.
 cd /usr/share/initramfs-tools
-rm -f hooks/mdadm hooks/lvm2 hooks/thin-provisioning-tools hooks/btrfs hooks/xfs hooks/fsck \
+rm -f hooks/mdadm hooks/lvm2 hooks/thin-provisioning-tools hooks/btrfs hooks/xfs hooks/fsck hooks/sg3-utils \
   scripts/*/mdadm scripts/init-top/00_mount_efivarfs scripts/*/btrfs /etc/initramfs-tools/scripts/*/ryokan-*
 install -D -m 755 /media/wait-for-medium scripts/init-premount/wait-for-medium
 cd "$medium"

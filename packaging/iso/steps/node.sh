@@ -18,9 +18,7 @@ echo ryokan >/etc/hostname
 : >/etc/resolv.conf
 find /var/lib/apt/lists /var/cache/apt /var/log -type f -delete
 
-# Keys and IDs, which must differ between installations.
-rm -f /etc/ssh/ssh_host_* /var/lib/dbus/machine-id /var/lib/systemd/random-seed /var/lib/systemd/credential.secret /etc/hostid
-: >/etc/machine-id
+. /media/steps/remove-identity.sh
 
 # console-setup applies the chosen keyboard layout only if its file is newer than these, and the machine's clock may be behind.
 touch --date=@0 /etc/console-setup/cached_*

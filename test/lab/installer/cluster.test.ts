@@ -238,10 +238,11 @@ test(
       expect.soft(await machines.md.run('cat /root/first-boot')).toBe('ran');
       expect.soft(await machines.zfs.run('zpool list -H -o name,health')).toBe('rpool\tONLINE');
 
-      const identity = `cat /etc/machine-id; cut -d " " -f 2 /etc/ssh/ssh_host_*_key.pub
+      const identity = `cat /etc/machine-id /etc/iscsi/initiatorname.iscsi /etc/nvme/hostnqn /etc/nvme/hostid
+      cut -d " " -f 2 /etc/ssh/ssh_host_*_key.pub
       for name in ca node; do openssl pkey -pubout -in /var/lib/ryokan/pki/$name.key | sha256sum; done`;
       const values = (await Promise.all(all.map((machine) => machine.run(identity)))).join('\n').split('\n');
-      expect.soft(new Set(values).size).toBe(18);
+      expect.soft(new Set(values).size).toBe(27);
       await Promise.all(all.map((machine) => machine.shutDown()));
     });
   },
