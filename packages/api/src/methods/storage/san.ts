@@ -49,6 +49,7 @@ const initiator = {
   'other-maps': Optional(Type.Integer({ description: 'Multipath devices that are not managed here.' })),
   'iscsi-initiator-name': text(),
   'nvme-host-nqn': text(),
+  'nvme-host-id': text(),
   texts: Texts(),
 };
 

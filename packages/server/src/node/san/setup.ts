@@ -14,7 +14,7 @@ import { requireStorageType, storageTypes } from '../../storage/registry.ts';
 import { assertOwnsSan } from '../../storage/san/apply.ts';
 import { nodeNamesOf, type SanStatus } from '../../storage/san/cluster-status.ts';
 import { allStorages, targetOf } from '../../storage/san/configured.ts';
-import { duplicateInitiators } from '../../storage/san/health.ts';
+import { duplicateInitiators } from '../../storage/san/initiator.ts';
 import { createEntry, readEntries, removeEntry, updateEntry } from '../../storage/san/multipath-config.ts';
 import { readSanDevices } from '../../storage/san/topology.ts';
 import type { TaskContext } from '../../tasks/task.ts';

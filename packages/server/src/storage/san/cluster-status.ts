@@ -7,10 +7,11 @@ import {
   type SanReport,
   sanReport,
 } from '@ryokan/api/methods/storage/san.ts';
-import { withTexts } from '@ryokan/api/text.ts';
+import { joinTexts, textIn, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import type { SanContext } from './configured.ts';
+import { duplicateInitiators } from './initiator.ts';
 import { readEntries } from './multipath-config.ts';
 import { readReport } from './report.ts';
 
@@ -70,5 +71,23 @@ export async function combineReports(
       luns.set(wwid, lun);
     }
   }
-  return { luns: [...luns.values()], nodes };
+  return { luns: [...luns.values()], nodes: withDuplicatesFlagged(nodes) };
+}
+
+/** Covers the protocols without a storage too, because administrators read the names here before they add one. */
+function withDuplicatesFlagged(nodes: SanStatus['nodes']): SanStatus['nodes'] {
+  const duplicates = duplicateInitiators(nodes);
+  const flag = (name: string, node: SanStatus['nodes'][string]): typeof node => {
+    const problems = duplicates.flatMap(({ owners, text, remedy }) =>
+      owners.includes(name) ? [text, remedy] : [],
+    );
+    if (problems.length === 0) return node;
+    const error = joinTexts([textIn(node, 'error') ?? [], problems].flat(), ' ');
+    return {
+      ...node,
+      state: 'unavailable',
+      ...withTexts({ error, 'apply-error': textIn(node, 'apply-error') }),
+    };
+  };
+  return Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, flag(name, node)]));
 }

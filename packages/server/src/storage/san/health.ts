@@ -5,6 +5,7 @@ import { type Finding, finding, type HealthCheck, listOf } from '../../host/heal
 import { applyErrorOf } from './apply.ts';
 import type { SanStatus } from './cluster-status.ts';
 import { allStorages, type SanContext } from './configured.ts';
+import { duplicateInitiators, initiatorTypes } from './initiator.ts';
 import { type AssessedLun, absentLuns, assessLuns, isConfigured } from './report.ts';
 
 export const sanPathsCheck = (context: SanContext, root = '/'): HealthCheck => ({
@@ -70,27 +71,6 @@ const absentFinding = (health: SanReport['luns'][number]): Finding =>
     },
   );
 
-const identities = [
-  { type: 'iscsi', key: 'iscsi-initiator-name', files: '/etc/iscsi/initiatorname.iscsi' },
-  { type: 'nvmeof', key: 'nvme-host-nqn', files: '/etc/nvme/hostnqn, /etc/nvme/hostid' },
-] as const;
-
-/** An array takes two nodes with one name for the same host, so the login of one can end the session of the other. */
-export function duplicateInitiators(nodes: SanStatus['nodes'], types: readonly string[]) {
-  return identities
-    .filter(({ type }) => types.includes(type))
-    .flatMap(({ key, files }) =>
-      [...new Set(Object.values(nodes).flatMap((node) => node[key] ?? []))].flatMap((name) => {
-        const owners = Object.keys(nodes).filter((node) => nodes[node]?.[key] === name);
-        const text = msg('san.duplicateName')`The nodes ${owners.join(', ')} have the same initiator name.`;
-        const remedy = msg(
-          'san.duplicateNameRemedy',
-        )`Give each node its own name in ${files}, and reboot it.`;
-        return owners.length > 1 ? { name, text, remedy } : [];
-      }),
-    );
-}
-
 export function sanInitiatorsCheck(context: SanContext, readStatus: () => Promise<SanStatus>): HealthCheck {
   let isComplete = true;
   return {
@@ -100,7 +80,7 @@ export function sanInitiatorsCheck(context: SanContext, readStatus: () => Promis
     canCheck: () => isComplete,
     async run() {
       const types = allStorages(context).map(({ type }) => type);
-      const nodes: SanStatus['nodes'] = identities.some(({ type }) => types.includes(type))
+      const nodes: SanStatus['nodes'] = types.some((type) => initiatorTypes.includes(type))
         ? (await readStatus()).nodes
         : {};
       isComplete = Object.values(nodes).every(({ state }) => state !== 'no-report');

@@ -132,13 +132,14 @@ export function absentLuns(context: SanContext, assessed: readonly AssessedLun[]
 
 export async function readReport(context: SanContext): Promise<SanReport> {
   const { assessed, error } = await assessLuns(context);
-  const { iscsiName, hostNqn } = readInitiator();
+  const { iscsiName, hostNqn, hostId } = readInitiator();
   const own = assessed.filter((lun) => isConfigured(context, lun));
   return {
     luns: [...own.map(({ health }) => health), ...absentLuns(context, assessed)],
     'other-maps': assessed.filter((lun) => lun.multipath === 'unmanaged' && !own.includes(lun)).length,
     'iscsi-initiator-name': iscsiName,
     'nvme-host-nqn': hostNqn,
+    'nvme-host-id': hostId,
     ...withTexts({ error, 'apply-error': applyErrorOf(context) }),
   };
 }

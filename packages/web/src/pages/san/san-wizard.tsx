@@ -3,11 +3,13 @@
 import { Radio } from '@patternfly/react-core';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { clusterSanStatus, type SanLun, sanProbe } from '@ryokan/api/methods/storage/san.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
 import { CodeBlock } from '../../components/code-block.tsx';
+import { Alert } from '../../components/feedback/alert.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { ChecksField } from '../../forms/checks-field.tsx';
 import { rulesOf } from '../../forms/core/rules.ts';
@@ -16,6 +18,7 @@ import { StepDialog, type StepProps } from '../../forms/core/step-dialog.tsx';
 import { SelectField, TextField } from '../../forms/fields.tsx';
 import { stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { useConfirmStep } from './confirm-step.tsx';
 import { contentOf, pathsOf, userOf } from './lun.ts';
@@ -134,7 +137,15 @@ function Initiators({ nodes }: { nodes: readonly string[] }) {
           ].filter(Boolean);
           return (names.length > 0 ? names : [t('state.unknown')]).map((name) => `${node}: ${name}`);
         });
-        return <CodeBlock title={t('san.admit')} text={lines.join('\n')} />;
+        const errors = nodes.flatMap((node) => textIn(status.nodes[node] ?? {}, 'error') ?? []);
+        return (
+          <>
+            <CodeBlock title={t('san.admit')} text={lines.join('\n')} />
+            {[...new Set(errors.map((error) => localized(error)))].map((title) => (
+              <Alert key={title} isInline variant="warning" title={title} />
+            ))}
+          </>
+        );
       }}
     </Loaded>
   );
