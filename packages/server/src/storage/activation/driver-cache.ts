@@ -10,6 +10,8 @@ import { driverHost, type HostContext, secretsRevision } from '../driver-host.ts
 import type { VolumeClaims } from '../images/volume-claims.ts';
 import { findStorageType, type StorageTypes } from '../registry.ts';
 import { readStorageConfig } from '../relative-paths.ts';
+import { waitForBaseLun } from '../san/base-lun.ts';
+import { targetOf } from '../san/configured.ts';
 import { isForNode, isOn, mountsItself, storageConfigPath } from '../storage-config.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
@@ -136,7 +138,7 @@ export class DriverCache {
   private activate(running: CachedDriver, config: StorageConfig): Promise<void> {
     running.activating ??= assertStorageFoldersAllowed(this.context, config)
       .then(async () => {
-        await this.activateBase(config);
+        await this.activateBase(running, config);
         running.containsStateDir =
           !mountsItself(config) && (await containsStateDir(this.context, config.properties.path));
         await this.followFileSystem(running, config);
@@ -158,9 +160,13 @@ export class DriverCache {
   }
 
   /** Activates the iSCSI or NVMe storage that an LVM volume group is based on, if there is one. */
-  private async activateBase({ properties: { base } }: StorageConfig): Promise<void> {
+  private async activateBase(running: CachedDriver, { properties: { base } }: StorageConfig): Promise<void> {
     if (base === undefined) return;
     const { storage } = parseVolumeId(base);
-    if (['iscsi', 'nvmeof'].includes(this.config(storage).type)) await this.driver(storage);
+    const provider = this.config(storage);
+    if (!['iscsi', 'nvmeof'].includes(provider.type)) return;
+    await this.driver(storage);
+    // Waits only once, so that a LUN that stays absent does not delay every status query.
+    if (running.activatedAt === 0) await waitForBaseLun(base, targetOf(provider));
   }
 }

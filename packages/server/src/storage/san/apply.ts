@@ -95,7 +95,7 @@ export async function applyMultipath(context: ApplyContext): Promise<void> {
     const added = wwids.filter((wwid) => !isAllowed(wwid));
     const hasChanged = await writeConfigFiles('/etc/multipath/conf.d', entries, overrides);
     for (const wwid of added) await allowWwid(wwid).catch(collect);
-    if (hasChanged || added.some(isAllowed)) await writeFileAtomic(marker, '');
+    if (hasChanged || added.some((wwid) => isAllowed(wwid))) await writeFileAtomic(marker, '');
     const digest = configDigest(lunSections(entries) + overrides);
     if (readTextIfPresent(marker) !== digest) {
       await multipathd('reconfigure');

@@ -1,4 +1,5 @@
 /** Controls multipath-tools. By default, it creates a device only for the WWIDs on its allow-list. */
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -23,8 +24,8 @@ export async function multipathd(...args: readonly string[]): Promise<string> {
   );
 }
 
-export const isAllowed = (wwid: string): boolean =>
-  (readTextIfPresent('/etc/multipath/wwids') ?? '').split('\n').includes(`/${wwid}/`);
+export const isAllowed = (wwid: string, root = '/'): boolean =>
+  (readTextIfPresent(join(root, 'etc/multipath/wwids')) ?? '').split('\n').includes(`/${wwid}/`);
 
 const noMapError = (wwid: string) =>
   new RyokanError(

@@ -10,12 +10,15 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
 import { writeConfigFiles } from './apply.ts';
+import { waitForBaseLun } from './base-lun.ts';
 import { combineReports } from './cluster-status.ts';
 import { readContents } from './contents.ts';
-import { duplicateInitiators, sanPathsCheck } from './health.ts';
+import { sanPathsCheck } from './health.ts';
+import { duplicateInitiators } from './initiator.ts';
 import { sparePaths, unreachableDevices } from './lvm-filter.ts';
 import { createEntry, overridesProblems, readEntries, removeEntry, updateEntry } from './multipath-config.ts';
 import { nvmePortalsOf, parseDiscovery } from './nvme.ts';
@@ -59,6 +62,29 @@ test('hides a multipath device from LVM only while it has no path', () => {
   expect(unreachableDevices(readSanDevices(root))).toEqual([]);
 });
 
+test('waits after a login until the base LUN and its multipath device exist', async () => {
+  const volid = 'base:0.0.1.dm-uuid-mpath-36001';
+  put('sys/class', { 'iscsi_session/session1/targetname': 'iqn.a' });
+  put('etc/multipath', { wwids: '/36001/' });
+  const waiting = waitForBaseLun(volid, 'iqn.a', root);
+  const state = () => Promise.race([waiting, sleep(300, 'waiting')]);
+  expect(await state()).toBe('waiting');
+  addPath('sda', 1);
+  expect(await state()).toBe('waiting');
+  put('sys/class/block/dm-0', { 'dm/uuid': 'mpath-36001', 'slaves/sda': '' });
+  expect(await state()).toBe('waiting');
+  put('dev/disk/by-id', { 'dm-uuid-mpath-36001': '' });
+  await waiting;
+});
+
+test('does not wait for a base LUN that needs no multipath device, or whose target has no connection', async () => {
+  const state = (target: string) =>
+    Promise.race([waitForBaseLun('base:0.0.1.scsi-36001', target, root), sleep(0, 'waiting')]);
+  expect(await state('iqn.a')).toBeUndefined();
+  addPath('sda', 1);
+  expect(await state('iqn.a')).toBeUndefined();
+});
+
 test('reports a LUN that is absent, lacks a path or has none', async () => {
   const services = testServices();
   const text =
@@ -99,6 +125,21 @@ test('combines the worst state of a LUN, silent nodes and duplicate initiator na
   expect(nodes.c?.state).toBe('no-report');
   expect(duplicateInitiators(nodes, ['iscsi'])).toMatchObject([{ name: 'iqn.same' }]);
   expect(duplicateInitiators(nodes, ['nvmeof'])).toEqual([]);
+});
+
+test.each([
+  ['iscsi-initiator-name', '/etc/iscsi/initiatorname.iscsi'],
+  ['nvme-host-nqn', '/etc/nvme/hostnqn'],
+  ['nvme-host-id', '/etc/nvme/hostid'],
+])('does not report nodes with the same %s as ok', async (key, file) => {
+  const { nodes } = await combineReports(testServices(), ['a', 'b', 'c'], async (node) => ({
+    luns: [],
+    [key]: node === 'c' ? 'own' : 'same',
+    ...(node === 'a' ? { error: 'multipathd is down.' } : {}),
+  }));
+  expect(Object.values(nodes).map(({ state }) => state)).toEqual(['unavailable', 'unavailable', 'ok']);
+  expect(nodes.a?.error).toMatch(/^multipathd is down. The nodes a, b have the same/);
+  expect(nodes.b?.error).toContain(file);
 });
 
 test('creates, changes and removes multipath entries', async () => {
