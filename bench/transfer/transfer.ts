@@ -167,7 +167,8 @@ function cpuFigures({ note }: Bench, { gib, isParallel }: Series, threads: Threa
       .map((thread) => `${label(thread)} ${(thread.seconds / gib).toFixed(2)}`)
       .join(', ')}`,
   );
-  const serial = threads.find((thread) => !isParallel(thread));
+  // The daemon carries no data, so its time does not depend on the size.
+  const serial = threads.find((thread) => !isParallel(thread) && thread.program !== 'ryokan-daemon');
   if (!serial) throw new Error('no thread was measured');
   const total = threads.reduce((sum, { seconds }) => sum + seconds, 0);
   const peaks = threads.flatMap(({ program, peakBytes }) => (program === 'ryokan-worker' ? [peakBytes] : []));
