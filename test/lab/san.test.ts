@@ -1,45 +1,148 @@
-/** Runs inside/san.test.ts against the kernel's iSCSI and NVMe targets, with Debian 13's initiators. */
+/**
+ * Tests SANs against the kernel's iSCSI and NVMe targets, with Debian 13's initiators. The tests build on each other.
+ * Those with two nodes or with path faults are in inside/san.test.ts. The others use a real daemon.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { copyProgramFiles, programFiles } from '../../packages/admin/src/program-files.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { inProject } from '../../scripts/checkout.ts';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { pressInDialog } from '../support/browser/web-ui.ts';
 import { buildQuickFork, bundleInside } from '../support/lab/kernel-lab.ts';
 import { keptFolder, SanMachine, sanImage } from '../support/lab/san/machine.ts';
+
+vi.setConfig({ testTimeout: 1_800_000, hookTimeout: 3_600_000 });
 
 let folder: string;
 let array: SanMachine;
 let node: SanMachine;
+const program = 'test-output/san-program';
+const startBundle =
+  'cd /checkout/test-output; RYOKAN_STORAGE_PATIENCE=2 LD_PRELOAD=$PWD/quick-fork.so exec node';
+const wwid = '360014054'.padEnd(33, '0');
+const password = 'a-test-password';
 
 async function runInside(titles: string): Promise<void> {
-  const output = await node.sh(`cd /checkout/test-output
-    RYOKAN_STORAGE_PATIENCE=2 LD_PRELOAD=$PWD/quick-fork.so node san.test.mjs '${titles}' 2>&1 | tee /dev/ttyS0`);
+  await array.sh(`pidof -q node && exit
+    (${startBundle} san-peer.mjs) &>/run/peer.log &
+    until grep -qs listening /run/peer.log; do kill -0 $! || ! cat /run/peer.log || exit 1; sleep 1; done`);
+  const output = await node.sh(`(${startBundle} san.test.mjs '${titles}') 2>&1 | tee /dev/ttyS0`);
   expect(output).toMatch(/[1-9]\d* passed, 0 failed, 0 skipped$/);
 }
 
 beforeAll(async () => {
   await run(inProject('ryokan'), ['build'], { timeout: 600_000 });
-  await bundleInside('san.test');
+  await rm(inProject(program), { recursive: true, force: true });
+  copyProgramFiles(programFiles(inProject('dist')), inProject(program));
+  for (const name of ['san.test', 'san-peer']) await bundleInside(name);
   await buildQuickFork();
   const image = await sanImage();
   folder = keptFolder ?? (await mkdtemp('/tmp/ryokan-san-'));
   [array, node] = [new SanMachine(folder, 'array'), new SanMachine(folder, 'node')];
   for (const machine of [array, node]) await machine.powerOn(image);
   await Promise.all([array.waitForBoot(), node.waitForBoot()]);
+  await Promise.all([array.configure(), node.configure()]);
   await array.sh('[ -e /srv/iscsi1 ] || bash /checkout/test/support/lab/san/array.sh');
-}, 3_600_000);
+});
 
 afterAll(async () => {
   for (const machine of [node, array]) await machine?.release();
   if (folder && !keptFolder) await rm(folder, { recursive: true });
 });
 
-test('sets up shared LVM and survives the loss of paths', () => runInside('^setup:|^outage:'), 1_800_000);
+beforeEach(({ onTestFailed }) =>
+  onTestFailed(async () => {
+    console.error(await node.sh('journalctl --no-pager -n 80; dmsetup table', 120).catch(String));
+  }),
+);
 
-test('resets a node that misses its HA deadline with queued writes, and works afterwards', async () => {
-  const bootId = await node.waitForBoot();
-  await node.sh('echo limit $(cut -d. -f1 /proc/uptime)000000000 1 >/run/heartbeat', 10).catch(() => {
-    // The reset may cut off the response.
-  });
-  await node.waitForBoot(bootId);
-  await runInside('^reset:|^conformance:');
-}, 1_800_000);
+test("leaves no initiator name of Debian's packages in the ISO's system or its initramfs", async () => {
+  const output = await node.sh(`grep -c . /root/generated-names
+    cat /root/names-in-image
+    cp /checkout/packaging/iso/node/etc/initramfs-tools/conf.d/open-iscsi /etc/initramfs-tools/conf.d
+    DESTDIR=$(mktemp -d) sh -ec 'mkdir $DESTDIR/etc; /usr/share/initramfs-tools/hooks/iscsi; find $DESTDIR -type f'`);
+  expect(output).toBe('3');
+});
+
+test('leaves the local disks to the node while multipathd runs', async () => {
+  const disks = '/dev/disk/by-id/{wwn-0x5000c50000000001,nvme-QEMU_NVMe_Ctrl_local}';
+  expect(await node.sh(`systemctl is-active multipathd; lsblk --noheadings --output TYPE ${disks}`)).toBe(
+    'active\ndisk\ndisk',
+  );
+});
+
+test('sets up shared LVM on two nodes, and grows it', () => runInside('^setup:'));
+test.each(['iscsi', 'nvmeof'])('passes the two-node conformance suite on %s', (protocol) =>
+  runInside(`^conformance: storage driver ${protocol}`),
+);
+test('survives the loss of paths', () => runInside('^outage:'));
+
+test('resets a node that misses its HA deadline, which discards its queued writes', async () => {
+  await runInside('^fencing:');
+  await node.restart('echo limit $(cut -d. -f1 /proc/uptime)000000000 1 >/run/heartbeat');
+  await runInside('^reset:');
+});
+
+test('starts the daemon as a service', () =>
+  node.sh(`echo root:${password} | chpasswd; /checkout/${program}/ryokan install-service`));
+
+test('erases a VMFS datastore with the wizard only after its WWID is typed', async () => {
+  const browser = await openBrowser();
+  const { page, problems } = await openPage(browser);
+  page.setDefaultTimeout(600_000);
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  try {
+    await page.goto(`${node.url}/datacenter/storage`);
+    await page.locator('#user').fill('root');
+    await page.locator('#password').fill(password);
+    await page.locator('#realm').selectOption('pam');
+    await page.locator('#user').press('Enter');
+    await button('Connect SAN').click();
+    await page.getByText('node: iqn.2003-01.org.example:node').waitFor();
+    await page.locator('#san-portal').fill('192.0.2.13');
+    await button('Next').click();
+    await page.locator('#san-target').selectOption('iqn.2003-01.org.example:wizard');
+    await button('Next').click();
+    await page.getByRole('radio', { name: /VMware datastore/ }).check();
+    expect(await page.getByRole('dialog').textContent()).toMatch(/Empty.*Active paths: 2 \/ 2/);
+    await screenshot(page, 'san-luns');
+    await button('Next').click();
+    await page.locator('#san-storage').fill('web');
+    expect(await button('Erase LUN and add').isEnabled()).toBe(false);
+    await page.locator('#san-erase').fill(wwid);
+    await screenshot(page, 'san-confirm');
+    await pressInDialog(page, 'Erase LUN and add');
+    await page.getByRole('row', { name: /web-base/ }).waitFor();
+  } catch (cause) {
+    throw new Error(`${await page.getByRole('dialog').allTextContents()}\n${problems.join('\n')}`, { cause });
+  } finally {
+    await screenshot(page, 'san-end').finally(() => browser.close());
+  }
+  expect(await node.sh('pvs --noheadings --options pv_name --select vg_name=web')).toBe(
+    `/dev/mapper/${wwid}`,
+  );
+});
+
+test('reconnects after a reboot and starts a VM', async () => {
+  // The daemon takes over the storages of the tests inside, and their disks.
+  await node.sh(`cd /etc/pve
+    { cat storage.cfg; echo; awk -v RS= -v ORS='\\n\\n' '$2 ~ /^(iscsi|nvmeof)/' /srv/storage.cfg; } >/tmp/storage.cfg
+    cp /tmp/storage.cfg storage.cfg
+    printf '%s\\n' 'freeze: 1' 'kvm: 0' 'memory: 16' 'onboot: 1' 'vga: none' \\
+      'virtio0: iscsi:vm-200-disk-0' 'virtio1: nvmeof:vm-200-disk-0' >qemu-server/200.conf`);
+  await node.restart('systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl reboot');
+  // The daemon gets no request before the VM has opened its disks, so it must have connected by itself.
+  await node.sh(
+    'until [ $(dmsetup info -c --noheadings -o name,open | grep -c "vm--200.*:1$") = 2 ] && pgrep vm-200; do sleep 5; done',
+    900,
+  );
+  expect(await node.sh('dmsetup deps -o devname iscsi-vm--200--disk--0')).toContain('(360014052');
+  const { luns } = JSON.parse(await node.sh('pvesm san status --output-format json'));
+  for (const storage of ['web', 'iscsi', 'nvmeof'])
+    expect(luns).toContainEqual(expect.objectContaining({ 'used-by-storage': storage, state: 'optimal' }));
+  expect(await node.sh('vgs --noheadings --options vg_name web')).toBe('web');
+  expect(
+    await node.sh('cat /sys/class/iscsi_session/*/initiatorname /sys/class/nvme/*/hostnqn | sort -u'),
+  ).toBe('iqn.2003-01.org.example:node\nnqn.2014-08.org.example:node');
+});

@@ -1,10 +1,12 @@
 /**
  * Runs in the node of test/lab/san.test.ts. The tests build on each other. Each protocol gets a storage and a volume
- * group of its own name.
+ * group of its own name. The second node is san-peer.ts.
  */
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
+import type { SanReport } from '@ryokan/api/methods/storage/san.ts';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { membersPath } from '../../../packages/server/src/cluster/members-document.ts';
 import { GuestWatch } from '../../../packages/server/src/guests/qemu/monitor/guest-watch.ts';
 import { connectQmp } from '../../../packages/server/src/guests/qemu/qmp/client.ts';
 import {
@@ -18,7 +20,6 @@ import { rescan } from '../../../packages/server/src/node/san/rescan.ts';
 import { setUpSan } from '../../../packages/server/src/node/san/setup.ts';
 import { createDefinition, updateDefinition } from '../../../packages/server/src/storage/definitions.ts';
 import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
-import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { applyMultipath } from '../../../packages/server/src/storage/san/apply.ts';
 import { sanPathsCheck } from '../../../packages/server/src/storage/san/health.ts';
 import { updateEntry } from '../../../packages/server/src/storage/san/multipath-config.ts';
@@ -29,9 +30,8 @@ import { twoNodeChecks } from '../../../packages/server/src/storage/testing/conf
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { retryWhile } from '../../../packages/server/src/util/wait-until.ts';
 import { sleep } from '../../support/node/wait.ts';
-import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
-import { nodeSwitch } from './backends.ts';
-import { client, context, onArray, openStore, services, sh, storage, store, task } from './san-node.ts';
+import { context, openStore, services, sh, storage, store, subjectOf, task } from './san-node.ts';
+import { client, onArray, onPeer, peer, peerAccess } from './san-remote.ts';
 
 const { node } = context;
 const protocols = ['iscsi', 'nvmeof'] as const;
@@ -39,6 +39,7 @@ const wwids = {
   iscsi: (lun: number) => `36001405${lun}`.padEnd(33, '0'),
   nvmeof: (lun: number) => `uuid.00000000-0000-4000-8000-00000000000${lun}`,
 };
+const targets = { iscsi: 'iqn.2003-01.org.example:disks', nvmeof: 'nqn.2014-08.org.example:disks' };
 const portals = { iscsi: '192.0.2.11', nvmeof: '192.0.2.11,192.0.2.12' };
 const disk = 'vm-200-disk-0';
 
@@ -53,6 +54,7 @@ const setUp = (transport: (typeof protocols)[number], lun: number, options = {})
       storage: transport,
       transport,
       portal: portals[transport],
+      target: targets[transport],
       wwid: wwids[transport](lun),
       ...options,
     },
@@ -60,10 +62,10 @@ const setUp = (transport: (typeof protocols)[number], lun: number, options = {})
     task,
   );
 
-/** Drops the packets to these portals, and restores the others. */
+/** Drops this node's packets to these portals, and restores the others. */
 const cut = (...hosts: number[]) =>
   onArray(
-    `nft 'destroy table ip cut; table ip cut { chain input { type filter hook input priority 0; ${hosts.map((host) => `ip daddr 192.0.2.${host} drop;`).join(' ')} }; }'`,
+    `nft 'destroy table ip cut; table ip cut { chain input { type filter hook input priority 0; ${hosts.map((host) => `ip saddr 192.0.2.2 ip daddr 192.0.2.${host} drop;`).join(' ')} }; }'`,
   );
 
 const waitForState = (state: string) =>
@@ -71,6 +73,9 @@ const waitForState = (state: string) =>
     const used = (await readReport(services)).luns.filter((lun) => lun['used-by-storage']);
     expect(used.map((lun) => lun.state)).toEqual([state, state]);
   });
+
+const lunsOfPeer = async () =>
+  (await onPeer<SanReport>('report')).luns.filter((lun) => lun['used-by-storage']);
 
 async function setTimeouts(retry: string, seconds: number): Promise<void> {
   await updateEntry(store, { wwid: wwids.iscsi(2), 'no-path-retry': retry }, [], context);
@@ -82,12 +87,20 @@ async function setTimeouts(retry: string, seconds: number): Promise<void> {
 async function onBackingStores(command: string): Promise<string> {
   const tables = await sh(forBoth('dmsetup table $p-vm--200--disk--0'));
   const [iscsi, nvme] = tables.split('\n').map((table) => Number(table.split(' ').at(-1)) * 512);
-  return onArray(`disk=/dev/loop1 start=${iscsi}; ${command}; disk=/srv/nvmeof2 start=${nvme}; ${command}`);
+  return onArray(`disk=/dev/loop2 start=${iscsi}; ${command}; disk=/srv/nvmeof2 start=${nvme}; ${command}`);
+}
+
+async function prepareDisks(): Promise<void> {
+  await applyMultipath(services);
+  for (const group of protocols) {
+    if ((await storage.list(group)).length > 0) await storage.path(`${group}:${disk}`);
+    else await storage.allocate(group, { vmid: 200, format: 'raw', size: 8 * 1024 ** 2 });
+  }
 }
 
 const readDisks = () => onBackingStores('dd if=$disk bs=1 skip=$start count=3 status=none');
 
-/** Cuts all paths and kills a guest that has written "ooo". Its new instance then writes "new" on the array. */
+/** Cuts all paths and kills a guest that has written "ooo". Its new instance on the second node then writes "nnn". */
 async function queueWrites(): Promise<void> {
   await waitForState('optimal');
   await sh(
@@ -103,19 +116,16 @@ async function queueWrites(): Promise<void> {
     sh(forBoth(`grep ' 1$' /sys/block/$(basename $(realpath /dev/$p/${disk}))/inflight`)),
   );
   await sh('echo 1 >/sys/fs/cgroup/200/cgroup.kill');
-  await onBackingStores('printf new | dd of=$disk bs=1 seek=$start conv=notrunc,fsync');
+  for (const group of protocols) await peerAccess(group).poke(disk, 0, 'n'.charCodeAt(0));
 }
 
-beforeAll(openStore);
+beforeAll(async () => {
+  await openStore();
+  const nodes = { [node]: { id: 1 }, [peer]: { id: 2 } };
+  await store.commit([], [{ path: membersPath, text: JSON.stringify({ name: 'san', version: 1, nodes }) }]);
+});
 
 describe('setup:', () => {
-  it('keeps the initiator names that were set before the packages were installed', async () => {
-    expect(await readReport(services)).toMatchObject({
-      'iscsi-initiator-name': 'iqn.2003-01.org.example:node',
-      'nvme-host-nqn': 'nqn.2014-08.org.example:node',
-    });
-  });
-
   it('recognizes VMFS, refuses it without a confirmation and leaves no connection behind', async () => {
     const { luns = [] } = await probe(services, { node, portal: portals.nvmeof, transport: 'nvmeof' });
     expect(luns.map(({ usage, detail }) => detail ?? usage).sort()).toEqual(['VMFS, gpt, PMBR', 'unused']);
@@ -123,13 +133,12 @@ describe('setup:', () => {
     expect([...listIscsiTargets(services), ...listControllers(services)]).toEqual([]);
   });
 
-  it('erases a confirmed LUN and adds shared LVM on it', async () => {
+  it('erases a confirmed LUN and adds shared LVM on it to both nodes', async () => {
     await sh("echo '# of the administrator' >/etc/multipath.conf");
-    for (const protocol of protocols) {
-      await setUp(protocol, 2, { erase: wwids[protocol](2) });
-      await storage.allocate(protocol, { vmid: 200, format: 'raw', size: 8 * 1024 ** 2 });
-    }
+    await setUp('iscsi', 2, { erase: wwids.iscsi(2) });
+    await setUp('nvmeof', 2, { erase: wwids.nvmeof(2), 'snapshot-as-volume-chain': true });
     await waitForState('optimal');
+    expect(await lunsOfPeer()).toMatchObject([{ state: 'optimal' }, { state: 'optimal' }]);
     expect(listIscsiTargets(services)).toMatchObject([{ state: 'logged-in' }, { state: 'logged-in' }]);
     expect(listControllers(services)).toMatchObject([{ namespaces: 2 }, { namespaces: 2 }]);
     expect(await sh('cat /etc/multipath.conf')).toBe('# of the administrator');
@@ -138,18 +147,30 @@ describe('setup:', () => {
   it('finds a volume group on a LUN with two paths and no multipath device', async () => {
     await ensureVolumeGroupOnLun(storage, `iscsi-base:0.0.1.scsi-${wwids.iscsi(1)}`, 'plain');
     await expect(sh('vgs plain')).rejects.toThrow('not found');
-    await createDefinition(context, 'lvm', 'plain', { vgname: 'plain' });
+    await createDefinition(context, 'lvm', 'plain', { vgname: 'plain', nodes: node });
   });
 
   it('extends the storages after their LUNs have grown', async () => {
-    await onArray(`truncate --size 512M /srv/{iscsi,nvmeof}2; losetup --set-capacity /dev/loop1
+    await onArray(`truncate --size 512M /srv/{iscsi,nvmeof}2; losetup --set-capacity /dev/loop2
       echo 1 | tee /sys/kernel/config/nvmet/subsystems/*/namespaces/2/revalidate_size`);
     for (const protocol of protocols) await growStorage(services, protocol, client, task);
     expect(await sh('vgs --noheadings --options vg_size iscsi nvmeof')).toMatch(/^50\d.00m\s+50\d.00m$/);
+    expect((await lunsOfPeer()).map(({ size }) => size)).toEqual([2 ** 29, 2 ** 29]);
   });
 });
 
+describe('conformance:', () => {
+  for (const group of protocols)
+    driverConformance(
+      group,
+      async () => ({ ...subjectOf(group), onOtherNode: (work) => work(peerAccess(group)) }),
+      [twoNodeChecks],
+    );
+});
+
 describe('outage:', () => {
+  beforeAll(prepareDisks);
+
   it('loses no write while each path is cut in turn, and reports the lost path', async () => {
     const flags = constants.O_WRONLY | constants.O_SYNC;
     const files = await Promise.all(protocols.map((group) => open(`/dev/${group}/${disk}`, flags)));
@@ -230,15 +251,19 @@ describe('outage:', () => {
       expect(await volumeGroups()).toEqual([{ vg: 'local' }]);
       await Promise.all(refusals);
       expect(await sh('cat /sys/fs/cgroup/200/cgroup.events')).toContain('populated 1');
-      expect(await readDisks()).toBe('newnew');
+      expect(await readDisks()).toBe('nnnnnn');
     } finally {
       await cut();
     }
     for (const group of protocols) await eventually(() => handOver(group));
     await eventually(async () => expect(await readDisks()).toBe('oooooo'));
   });
+});
 
+describe('fencing:', () => {
   it('queues the writes of a guest under HA', async () => {
+    await prepareDisks();
+    await setTimeouts('queue', -1);
     const query = (request: string) =>
       sh(
         `perl -e 'socket(S, 1, 1, 0) && connect(S, pack("S Z*", 1, "/run/guard")) or die; syswrite(S, "${request}\\n"); print <S>'`,
@@ -256,9 +281,9 @@ describe('outage:', () => {
 describe('reset:', () => {
   it('reconnects, and has discarded the queued writes', async () => {
     await cut();
-    for (const group of protocols) await eventually(() => storage.path(`${group}:${disk}`));
+    await prepareDisks();
     await waitForState('optimal');
-    expect(await sh(forBoth(`head --bytes 3 /dev/$p/${disk}`))).toBe('newnew');
+    expect(await sh(forBoth(`head --bytes 3 /dev/$p/${disk}`))).toBe('nnnnnn');
   });
 
   it('creates a multipath device for every LUN with managed-multipath', async () => {
@@ -268,21 +293,4 @@ describe('reset:', () => {
     await rescan(services, task);
     expect(await sh(`pvs ${await storage.path(volid)}`)).toContain('plain');
   });
-});
-
-describe('conformance:', () => {
-  beforeAll(async () => {
-    // The suite simulates the second node by swapping device nodes, with which udev would interfere.
-    await sh(
-      'lvremove --force iscsi nvmeof; systemctl stop systemd-udevd-{control,kernel}.socket systemd-udevd; rm -f /run/udev/control',
-    );
-    process.env.DM_DISABLE_UDEV = '1';
-  });
-  for (const group of protocols) {
-    const config = { storage: group, type: 'lvm', properties: { vgname: group, shared: '1' } };
-    const createDriver = () => createLvmDriver(config, minimalDriverHost('/run/san-test'));
-    driverConformance(group, async () => storageSubject(createDriver, nodeSwitch(group), nodeSwitch(group)), [
-      twoNodeChecks,
-    ]);
-  }
 });

@@ -6,15 +6,13 @@ chmod 755 /usr/sbin/policy-rc.d
 dpkg-divert --rename /usr/sbin/update-initramfs
 ln -s /usr/bin/true /usr/sbin/update-initramfs
 
-# The installer also writes these files before the packages are installed.
-mkdir -p /etc/iscsi /etc/nvme
-echo InitiatorName=iqn.2003-01.org.example:node >/etc/iscsi/initiatorname.iscsi
-echo nqn.2014-08.org.example:node >/etc/nvme/hostnqn
-cat /proc/sys/kernel/random/uuid >/etc/nvme/hostid
 apt-get update -q
 apt-get install -q -y --no-install-recommends -o Acquire::Retries=3 \
   linux-image-amd64 gdisk lvm2 multipath-tools nvme-cli open-iscsi qemu-guest-agent
 apt-get clean
+cat /etc/nvme/hostnqn /etc/nvme/hostid >/root/generated-names
+sed -n 's/^InitiatorName=//p' /etc/iscsi/initiatorname.iscsi >>/root/generated-names
+. /mnt/iso/steps/remove-identity.sh
 release=$(ls /usr/lib/modules)
 cp "/boot/vmlinuz-$release" /mnt/output/kernel
 
@@ -31,8 +29,16 @@ chmod 755 init
 find . | busybox cpio -o -H newc >/mnt/output/initrd
 
 : >/etc/resolv.conf
-systemctl mask etcd.service lxc.service lxc-net.service lxcfs.service apparmor.service ulogd2.service \
+rm /usr/sbin/policy-rc.d
+mkdir /checkout
+printf '/dev/vda / ext4 defaults 0 0\ncheckout /checkout 9p trans=virtio,msize=512000,cache=mmap,ro 0 0\n' >/etc/fstab
+# Each context switch empties the emulator's caches, so the time slices are long.
+echo 'w- /sys/kernel/debug/sched/base_slice_ns - - - - 30000000' >/etc/tmpfiles.d/slice.conf
+# The guest agent sends each poll to /dev/log, and the journal would take a fifth of the emulated CPU.
+systemctl mask systemd-journald-dev-log.socket
+systemctl mask etcd.service lxc.service lxc-net.service lxc-monitord.service lxcfs.service apparmor.service ulogd2.service \
   e2scrub_reap.service ldconfig.service systemd-logind.service getty.target timers.target
+/usr/lib/systemd/systemd-update-done
 mkdir /tmp/root
 mount --bind / /tmp/root
 mke2fs -q -t ext4 -d /tmp/root /mnt/output/root.ext4 16G

@@ -1,31 +1,35 @@
 /**
- * Two emulated Debian 13 machines on one cable: a node, and an array with the portals 192.0.2.11 and 192.0.2.12.
+ * Two emulated Debian 13 machines on one cable: a node, and an array with the portals 192.0.2.11 to 192.0.2.14.
  * Both see the checkout at /checkout. If `RYOKAN_KEEP_MACHINE` names a folder, they are paused there after the
  * tests, and the next run resumes them.
  */
-import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../../../../packages/server/src/host/process/exec.ts';
 import { inProject } from '../../../../scripts/checkout.ts';
 import { debian13Layers } from '../../debian13/layers.ts';
 import { withDebian13 } from '../../debian13/system.ts';
 import { cachedAsset, testCacheDir } from '../../images/asset-cache.ts';
+import { freePort } from '../../node/node.ts';
 import { waitFor } from '../../node/wait.ts';
 import { guestAgent, runInGuest } from '../../vm/guest-agent.ts';
 import { qmp } from '../../vm/qmp.ts';
 
 export const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
 const sources = inProject('test/support/lab/san');
-const hosts = { array: [1, 11, 12], node: [2] };
+const hosts = { array: [1, 11, 12, 13, 14], node: [2] };
 
 export async function sanImage(): Promise<string> {
-  const script = readFileSync(join(sources, 'build-image.sh'), 'utf8');
+  const iso = inProject('packaging/iso');
+  const scripts = [join(sources, 'build-image.sh'), join(iso, 'steps/remove-identity.sh')].map((path) =>
+    readFileSync(path, 'utf8'),
+  );
   return cachedAsset(testCacheDir(), {
     name: 'san-machine',
-    inputs: { revision: 1, layers: await debian13Layers('node'), script },
+    inputs: { revision: 1, layers: await debian13Layers('node'), scripts },
     async build(output) {
       await withDebian13(
-        { root: 'node', mounts: { '/mnt/sources': sources, '/mnt/output': output } },
+        { root: 'node', mounts: { '/mnt/sources': sources, '/mnt/iso': iso, '/mnt/output': output } },
         (system) =>
           system.run(['sh', '/mnt/sources/build-image.sh'], { hostNetwork: true, timeout: 1_800_000 }),
       );
@@ -45,7 +49,7 @@ export class SanMachine {
     const { name, folder } = this;
     await run('qemu-system-x86_64', [
       ...['-nodefaults', '-display', 'none', '-daemonize', '-pidfile', this.file('pid')],
-      ...['-accel', 'tcg', '-cpu', 'Westmere', '-m', '1536', '-serial', `file:${this.file('log')}`],
+      ...['-accel', 'tcg', '-cpu', 'Westmere,-cx16', '-m', '2048', '-serial', `file:${this.file('log')}`],
       ...['-qmp', `unix:${this.file('qmp')},server=on,wait=off`],
       ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd'), '-append'],
       `console=ttyS0 quiet mitigations=off init_on_alloc=0 norandmaps systemd.hostname=${name}`,
@@ -68,31 +72,69 @@ export class SanMachine {
         '-device',
         'virtserialport,chardev=qga,name=org.qemu.guest_agent.0',
       ],
+      ...(name === 'node' ? await this.nodeHardware() : []),
     ]);
   }
 
-  /** Waits for a boot other than `formerBootId`, sets up the network and the checkout, and returns the boot ID. */
+  /** The address of the node's Web UI. */
+  get url(): string {
+    return `https://127.0.0.1:${readFileSync(this.file('port'), 'utf8')}`;
+  }
+
+  /** Two local disks, and an adapter that only the test host's browser can use. */
+  private async nodeHardware(): Promise<string[]> {
+    const port = await freePort();
+    writeFileSync(this.file('port'), String(port));
+    return [
+      ...['scsi', 'nvme'].flatMap((id) => ['-blockdev', `null-co,node-name=${id},read-zeroes=on`]),
+      ...['-device', 'virtio-scsi-pci', '-device', 'scsi-hd,drive=scsi,wwn=0x5000c50000000001'],
+      ...['-device', 'nvme,drive=nvme,serial=local'],
+      ...['-netdev', `user,id=web,restrict=on,hostfwd=tcp:127.0.0.1:${port}-10.0.2.15:8006`],
+      ...['-device', 'virtio-net-pci,netdev=web,addr=0xb'],
+    ];
+  }
+
+  /** Waits for a boot other than `formerBootId`, and returns the boot ID. */
   async waitForBoot(formerBootId = ''): Promise<string> {
     const readBootId = async () => {
       await guestAgent(this.file('qga'), 'guest-ping');
       const id = await runInGuest(this.file('qga'), 'cat /proc/sys/kernel/random/boot_id', 30);
       return id === formerBootId ? undefined : id;
     };
-    const id = await waitFor(() => readBootId().catch(() => undefined), {
+    return waitFor(() => readBootId().catch(() => undefined), {
       timeout: 600,
       every: 2000,
       what: `the boot of the ${this.name}`,
     });
-    await this.sh(`mountpoint -q /checkout && exit
+  }
+
+  /** Writes what the installer would: the network configuration and the initiator names. */
+  async configure(): Promise<void> {
+    const { name } = this;
+    const addresses = hosts[name].map((host) => ['ens10', `192.0.2.${host}`]);
+    if (name === 'node') addresses.push(['ens11', '10.0.2.15']);
+    const interfaces = addresses.map(
+      ([nic, ip]) => `auto ${nic}\niface ${nic} inet static\n address ${ip}/24\n`,
+    );
+    await this.sh(`[ -e /root/names-in-image ] && exit
       udevadm settle
-      for host in ${hosts[this.name].join(' ')}; do ip address replace 192.0.2.$host/24 dev ens10; done
-      ip link set ens10 up
-      # The journal would take a fifth of the emulated CPU.
-      systemctl stop systemd-journald{.socket,-dev-log.socket,.service}
-      # Each context switch empties the emulator's caches.
-      echo 30000000 >/sys/kernel/debug/sched/base_slice_ns
-      mount --mkdir -t 9p -o trans=virtio,msize=512000,cache=loose,ro checkout /checkout`);
-    return id;
+      grep -rlFf /root/generated-names /etc/{iscsi,nvme} >/root/names-in-image || true
+      echo InitiatorName=iqn.2003-01.org.example:${name} >/etc/iscsi/initiatorname.iscsi
+      echo nqn.2014-08.org.example:${name} >/etc/nvme/hostnqn
+      uuidgen >/etc/nvme/hostid
+      echo ${name} >/etc/hostname
+      echo 192.0.2.${hosts[name][0]} ${name} >>/etc/hosts
+      echo '${interfaces.join('')}' >/etc/network/interfaces.d/san
+      ifup --all`);
+  }
+
+  /** Runs a script that reboots or resets the machine, and waits for the next boot. */
+  async restart(script: string): Promise<void> {
+    const bootId = await this.waitForBoot();
+    await this.sh(script, 60).catch(() => {
+      // The restart may cut off the response.
+    });
+    await this.waitForBoot(bootId);
   }
 
   /** Runs a shell script that stops at the first error. Returns its output, and appends it to `commands.log`. */
