@@ -77,7 +77,9 @@ const rsyncSendArgs = [
   ...['--archive', '--hard-links', '--sparse', '--numeric-ids', '--delete'],
   ...rsyncAttributeOptions,
   // Compare times with nanosecond precision, because a file can change twice within a second.
-  ...['--modify-window=-1', '--info=progress2', `--rsh=${relay}`],
+  ...['--modify-window=-1', '--info=progress2'],
+  // Otherwise the relay's `cat` gets a non-blocking output, and fails when rsync reads it too slowly.
+  ...['--blocking-io', `--rsh=${relay}`],
 ];
 
 /** rsync exit codes for unreadable files (23) and vanished files (24). */
