@@ -6,9 +6,9 @@
  * ryokan-tunnel client ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the socket and connects to the TCP port
  * ryokan-tunnel memory-client ...: a client for the memory of a VM, which ends at the first failure; see drain.c
  *
- * The program reads a key of 32 bytes from stdin and prints one line once it listens. It exits when stdin is closed, so
- * it never outlives its task. A client also exits if it cannot establish a connection, because QEMU would regard a short
- * stream as sent while it still waits in the socket.
+ * The program reads a key of 32 bytes from stdin. It prints "listening" once it listens, and "lost" whenever an
+ * authenticated connection fails. It exits when stdin is closed, so it never outlives its task. A client also exits if it
+ * cannot establish a connection, because QEMU would regard a short stream as sent while it still waits in the socket.
  */
 #include "tunnel.h"
 
@@ -31,6 +31,8 @@
 /* Limits connecting and each step of the handshake. The task decides when an established connection is dead. */
 static const struct timeval setup_timeout = {.tv_sec = 60};
 
+enum { status_port_in_use = 3 };
+
 static bool is_server, is_for_memory;
 static struct addrinfo *tcp_address;
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
@@ -41,6 +43,11 @@ void report(const char *step) {
   fprintf(stderr, "%s: %s\n", step, reason != NULL ? reason : strerror(error));
 }
 
+static void print_event(const char *event) {
+  puts(event);
+  fflush(stdout);
+}
+
 static void set_option(int socket, int level, int name, int value) {
   setsockopt(socket, level, name, &value, sizeof value);
 }
@@ -49,6 +56,9 @@ static void tune_network(int network) {
   setsockopt(network, SOL_SOCKET, SO_RCVTIMEO, &setup_timeout, sizeof setup_timeout);
   setsockopt(network, SOL_SOCKET, SO_SNDTIMEO, &setup_timeout, sizeof setup_timeout);
   set_option(network, IPPROTO_TCP, TCP_NODELAY, 1);
+  /* A receiver would otherwise wait forever for a peer that is gone. The kernel's defaults outlast a switch's reboot. */
+  set_option(network, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(network, IPPROTO_TCP, TCP_KEEPIDLE, 60);
   /* QEMU counts queued data as sent, so a long queue would add to the guest's pause. */
   set_option(network, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 2 * BATCH_BYTES);
 }
@@ -80,8 +90,11 @@ static void *serve(void *argument) {
   int local = !is_server ? accepted : session == NULL ? -1 : connect_to(false);
   if (session != NULL && local >= 0) {
     set_option(local, SOL_SOCKET, SO_SNDBUF, 2 * BATCH_BYTES);
-    if (!relay(session, network, local) && is_for_memory)
-      end_tunnel(0);
+    if (!relay(session, network, local)) {
+      if (is_for_memory)
+        end_tunnel(0);
+      print_event("lost");
+    }
   }
   SSL_free(session);
   close(network);
@@ -146,11 +159,10 @@ int main(int argc, char **argv) {
     return fail("dropping privileges");
   int listener = start_listening();
   if (listener < 0)
-    return fail("listening");
+    return is_server && errno == EADDRINUSE ? status_port_in_use : fail("listening");
   if (is_for_memory)
     drain_on_exit(listener);
-  puts("listening");
-  fflush(stdout);
+  print_event("listening");
   accept_until_stdin_closes(listener);
   end_tunnel(0);
 }

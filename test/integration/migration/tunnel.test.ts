@@ -22,7 +22,7 @@ import {
 } from '../../../packages/server/src/guests/qemu/qmp/migration-job.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { commandLine } from '../../../packages/server/src/host/process/procfs.ts';
-import { newKey } from '../../../packages/server/src/migration/qemu/channel.ts';
+import { newKey, tunnelSocket } from '../../../packages/server/src/migration/qemu/channel.ts';
 import { connectMemory } from '../../../packages/server/src/migration/qemu/destination.ts';
 import { Listener, listenInQemu } from '../../../packages/server/src/migration/qemu/listener.ts';
 import {
@@ -31,7 +31,7 @@ import {
 } from '../../../packages/server/src/migration/qemu/memory-channels.ts';
 import { prepareSending } from '../../../packages/server/src/migration/qemu/send-running.ts';
 import { stopSending } from '../../../packages/server/src/migration/qemu/source-cleanup.ts';
-import { freePort } from '../../../packages/server/src/transfer/free-port.ts';
+import * as ports from '../../../packages/server/src/transfer/free-port.ts';
 import {
   parallelConnections,
   type Tunnels,
@@ -60,9 +60,9 @@ describe('tunnel', () => {
 
   /** Returns a connection that leads to `serve`. */
   async function connectThrough(tunnels: Tunnels, serve: (socket: Socket) => void, clientKey?: string) {
-    const address = { host, port: await freePort(host), key: newKey() };
-    const server = createServer({ allowHalfOpen: true }, serve);
-    server.listen(await tunnels.open('server', socketAt('server'), address)).unref();
+    const key = newKey();
+    const address = { host, key, port: await tunnels.listen(socketAt('server'), { host, key }) };
+    createServer({ allowHalfOpen: true }, serve).listen(socketAt('server').path).unref();
     const path = await tunnels.open('client', socketAt('client'), {
       ...address,
       key: clientKey ?? address.key,
@@ -85,6 +85,34 @@ describe('tunnel', () => {
         received += chunk.length;
       }
       expect(received).toBe(blocks * block.length);
+    });
+  });
+
+  test('takes another port if a second task was faster', async () => {
+    await withTunnels(task, async ({ listen }) => {
+      const taken = await listen(socketAt('first'), { host, key: newKey() });
+      const choice = vi.spyOn(ports, 'freePort').mockResolvedValueOnce(taken);
+      const port = await listen(socketAt('second'), { host, key: newKey() }).finally(() =>
+        choice.mockRestore(),
+      );
+      expect(port).not.toBe(taken);
+    });
+  });
+
+  test('tells the target that a connection for the memory was lost', async () => {
+    await withTunnels(task, async (tunnels) => {
+      const listener = new Listener(paths, 102, { encrypted: true, hasTunnel: true }, host, tunnels);
+      await listener.open(['memory']);
+      const qemu = createServer().listen({ ...tunnelSocket(paths, 102, 'memory'), writableAll: true });
+      const { port = 0, key = '' } = listener.endpoint;
+      await withTunnels(task, async ({ open }) => {
+        const accepted = once(qemu, 'connection');
+        connect(await open('client', socketAt('client'), { host, port, key })).on('error', () => {});
+        await accepted;
+      });
+      await vi.waitUntil(() => listener.memoryLost.aborted, waitOptions);
+      expect(listener.memoryLost.reason.message).toContain('memory was lost');
+      qemu.close();
     });
   });
 
@@ -223,6 +251,16 @@ describe('migration through the tunnel', () => {
       }).finally(() => process.kill(tunnelPid('memory-client'), 'SIGKILL'));
     });
     await expectRunningAfterCleanup();
+  });
+
+  test('stops waiting for a target that hangs when the task is aborted', async () => {
+    await withTarget(async (target) => {
+      target.process.kill('SIGSTOP');
+      const abort = new AbortController();
+      const waiting = waitForMigrationStatus(target.qmp, 'completed', abort);
+      abort.abort(new Error('the source is gone'));
+      await expect(waiting).rejects.toThrow('the source is gone');
+    });
   });
 
   test('delivers the memory after all these failures and a stall of the network', async () => {

@@ -8,10 +8,11 @@ import { PassThrough } from 'node:stream';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../host/install-layout.ts';
-import { run } from '../host/process/exec.ts';
+import { ExecError, run } from '../host/process/exec.ts';
 import { cpuInfo } from '../host/process/procfs.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { freePort } from './free-port.ts';
 
 /** A Unix socket, and the account that may use it and as which the tunnel runs. */
 export interface TunnelSocket {
@@ -24,16 +25,22 @@ export interface Tunnels {
   /** Aborts with the task, or when a tunnel has failed or cannot reach the other node. */
   readonly signal: AbortSignal;
   /**
-   * Starts one end of a tunnel and returns the path of its Unix socket. A server listens at `address` and connects to
-   * the socket. A client listens on the socket and connects to `address`. QEMU's memory needs a client of its own
-   * kind, which never breaks a multifd channel (packages/tunnel/drain.c).
+   * Starts the source's end of a tunnel, which listens on the socket and connects to `address`. Returns the socket's
+   * path. QEMU's memory needs a client of its own kind, which never breaks a multifd channel (packages/tunnel/drain.c).
    */
-  open(
-    role: 'server' | 'client' | 'memory-client',
-    socket: TunnelSocket,
-    address: StreamAddress,
-  ): Promise<string>;
+  open(role: ClientRole, socket: TunnelSocket, address: StreamAddress): Promise<string>;
+  /**
+   * Starts the target's end, which listens on a free port of `host` and connects to the socket. Returns the port.
+   * `onLost` is called when an authenticated connection fails.
+   */
+  listen(socket: TunnelSocket, address: Omit<StreamAddress, 'port'>, onLost?: () => void): Promise<number>;
 }
+
+type ClientRole = 'client' | 'memory-client';
+
+/** The exit status of a server whose port is taken. */
+const portInUseStatus = 3;
+const maxListenAttempts = 10;
 
 /** Returns the TLS 1.3 cipher suites, with the one that is faster on this CPU first. */
 function cipherSuites(): string {
@@ -61,8 +68,14 @@ export async function withTunnels<T>(
   const stop = AbortSignal.any([signal, closed.signal]);
   const exits: Promise<void>[] = [];
   const problems = new Set<string>();
-  const open: Tunnels['open'] = (role, { path: socket, uid, gid }, { host, port, key }) =>
-    new Promise((resolve, reject) => {
+  /** Returns false if the port is in use. */
+  const start = (
+    role: ClientRole | 'server',
+    { path: socket, uid, gid }: TunnelSocket,
+    { host, port, key }: StreamAddress,
+    onLost?: () => void,
+  ) =>
+    new Promise<boolean>((resolve, reject) => {
       stop.throwIfAborted();
       rmSync(socket, { force: true });
       // The input stays open, because the tunnel exits at its end.
@@ -76,21 +89,34 @@ export async function withTunnels<T>(
         ...(role === 'memory-client' ? { ownProcessGroup: true } : { signal: stop }),
         waitForExitOnAbort: true,
         onLine(line, stream) {
-          if (stream === 'stdout') resolve(socket);
+          if (stream === 'stdout' && line === 'lost') onLost?.();
+          else if (stream === 'stdout') resolve(true);
           else if (line !== '' && problems.size < maxLoggedProblems) problems.add(line);
         },
       });
       const onExit = (cause: unknown) => {
+        if (cause instanceof ExecError && cause.code === portInUseStatus) resolve(false);
         // After a lost connection, a memory client exits with status 0, and QEMU knows whether that matters.
-        if (cause !== undefined && !stop.aborted) broken.abort(tunnelError(host, port, cause));
+        else if (cause !== undefined && !stop.aborted) broken.abort(tunnelError(host, port, cause));
         reject(stop.reason);
         input.end();
         rmSync(socket, { force: true });
       };
       exits.push(exit.then(() => onExit(undefined), onExit));
     });
+  const open: Tunnels['open'] = (role, socket, address) =>
+    start(role, socket, address).then(() => socket.path);
+  const listen: Tunnels['listen'] = async (socket, address, onLost) => {
+    for (let attempt = 1; ; attempt++) {
+      // Another task can take the port before the tunnel binds it.
+      const port = await freePort(address.host);
+      if (await start('server', socket, { ...address, port }, onLost)) return port;
+      if (attempt === maxListenAttempts)
+        throw tunnelError(address.host, port, new Error('Address already in use'));
+    }
+  };
   try {
-    return await work({ signal, open });
+    return await work({ signal, open, listen });
   } catch (error) {
     // The error itself says only that a local socket was closed.
     if (!task.signal.aborted)

@@ -1,5 +1,7 @@
 /** Opens the ports on which the target node receives the memory and disks of a VM. */
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
@@ -15,9 +17,14 @@ type SocketAddress =
   | { readonly type: 'unix'; readonly path: string }
   | { readonly type: 'inet'; readonly host: string; readonly port: string };
 
+const completionGraceMs = 10_000;
+
 export class Listener {
   /** True if QEMU itself must encrypt, because the source node runs a release without the tunnel. */
   readonly usesQemuTls: boolean;
+  private readonly lost = new AbortController();
+  /** Aborts some time after a connection for the memory has failed. With multifd, QEMU may hang instead of exiting. */
+  readonly memoryLost = this.lost.signal;
   private readonly key: string | undefined;
   private readonly ports = new Map<TunnelUse, number>();
   private readonly sockets = new Map<TunnelUse, string>();
@@ -39,12 +46,19 @@ export class Listener {
     if (key === undefined) return;
     if (this.usesQemuTls) return writeKey(this.paths, this.vmid, key);
     for (const use of uses) {
-      const port = await this.choosePort(use);
-      this.sockets.set(
-        use,
-        await this.tunnels.open('server', tunnelSocket(this.paths, this.vmid, use), { host, port, key }),
-      );
+      const socket = tunnelSocket(this.paths, this.vmid, use);
+      const onLost = use === 'memory' ? () => this.onMemoryLost() : undefined;
+      this.ports.set(use, await this.tunnels.listen(socket, { host, key }, onLost));
+      this.sockets.set(use, socket.path);
     }
+  }
+
+  /** The connections also end when the migration is complete, so QEMU gets time to report that. */
+  private onMemoryLost(): void {
+    const reason = msg(
+      'migration.memoryConnectionLost',
+    )`The connection for the VM's memory was lost. Check the network between the nodes, and migrate again`;
+    setTimeout(() => this.lost.abort(new RyokanError('failed', reason)), completionGraceMs).unref();
   }
 
   /** Returns the address on which QEMU must listen. Without a tunnel, its port is free at this moment. */

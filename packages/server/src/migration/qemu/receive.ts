@@ -108,7 +108,9 @@ async function receiveRunning({
     const keepsReplica = await protection.begin(qmp, offer);
     announceTargetEndpoint(paths, vmid, { ...endpoint, ...(keepsReplica ? { keepsReplica } : {}) });
     await whileSourceResponds(services, offer, task, (watch) =>
-      waitForMigrationStatus(qmp, 'completed', watch),
+      waitForMigrationStatus(qmp, 'completed', {
+        signal: AbortSignal.any([watch.signal, listener.memoryLost]),
+      }),
     );
     await protection.end(qmp);
     // After the takeover, this node owns the guest, even if a later step fails.

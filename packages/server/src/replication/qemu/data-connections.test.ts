@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { stallTimeoutMs } from '../../storage/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import {
@@ -80,4 +82,28 @@ test('interrupts a transfer that the other node does not accept', async () => {
   await setTimeout(20);
   await source.close();
   await blocked;
+});
+
+test('fails a waiting receiver when the main connection closes', async () => {
+  const { source, target } = await connectedEnds(1);
+  const main = new Socket();
+  target.closeWith(main);
+  await source.transfer('send', Buffer.alloc(1));
+  const waiting = expect(target.transfer('recv', Buffer.alloc(2))).rejects.toThrow();
+  await setTimeout(20);
+  main.destroy();
+  await waiting;
+});
+
+test('gives up if the other node accepts no data for too long', async () => {
+  const { source } = await connectedEnds(1);
+  await source.transfer('send', Buffer.alloc(1));
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const stalled = expect(source.transfer('send', Buffer.alloc(32 * 1024 ** 2))).rejects.toThrow(
+    'accepted no data',
+  );
+  await vi.advanceTimersByTimeAsync(0);
+  await vi.advanceTimersByTimeAsync(stallTimeoutMs);
+  await stalled;
 });

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { callOnThreadPool, type NativeFunction, nativeLibrary } from '../../host/native/ffi.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { streamTruncatedError } from '../../storage/streams/format.ts';
+import { stallError, stallTimeoutMs } from '../../storage/streams/node-stream.ts';
 import type { TunnelSocket } from '../../transfer/tunnel.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 
@@ -58,10 +59,22 @@ class Connection {
   /** After a failure, all later transfers fail too. */
   transfer(call: 'send' | 'recv', data: Buffer): Promise<void> {
     this.last = this.last.then(async () => {
-      const work = (await libc())[call];
+      const { [call]: work, shutdown } = await libc();
+      let hasStalled = false;
+      const onStall = () => {
+        hasStalled = true;
+        shutdown(this.descriptor, bothDirections);
+      };
       for (let rest = data; rest.length > 0; ) {
         if (this.isClosed) throw streamTruncatedError();
-        const count = Number(await callOnThreadPool(work, this.descriptor, rest, rest.length, transferFlags));
+        // A receiver may wait for long, because the source can be busy with its disks.
+        const timer = call === 'send' ? setTimeout(onStall, stallTimeoutMs) : undefined;
+        const count = Number(
+          await callOnThreadPool(work, this.descriptor, rest, rest.length, transferFlags).finally(() =>
+            clearTimeout(timer),
+          ),
+        );
+        if (hasStalled) throw stallError();
         if (count <= 0) throw streamTruncatedError();
         rest = rest.subarray(count);
       }
@@ -82,6 +95,7 @@ export class DataConnections {
   private ordered: Promise<readonly Connection[]> | undefined;
   private readonly closed = new AbortController();
   private transfers = 0;
+  private closing: Promise<unknown> | undefined;
 
   private constructor(
     readonly count: number,
@@ -136,10 +150,19 @@ export class DataConnections {
     await connection.transfer(call, data);
   }
 
+  /** Fails the transfers when the main connection closes, which is how a node learns that the other one is gone. */
+  closeWith(main: Pick<Socket, 'once'>): void {
+    main.once('close', () => void this.close());
+  }
+
   /** Fails the transfers in progress. */
   async close(): Promise<void> {
     this.closed.abort();
-    await Promise.allSettled(this.opened.splice(0).map(async (connection) => (await connection).close()));
+    // A second caller must also wait until no thread uses its buffers.
+    this.closing ??= Promise.allSettled(
+      this.opened.splice(0).map(async (connection) => (await connection).close()),
+    );
+    await this.closing;
   }
 
   private adopt(socket: Socket): Promise<Connection> {

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import type { StreamAddress } from '../../storage/streams/node-stream.ts';
-import { freePort } from '../../transfer/free-port.ts';
 import { parallelConnections, withTunnels } from '../../transfer/tunnel.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { type IncrementPart, isMark, readRecords, readSplitRecords } from '../increment.ts';
@@ -29,10 +28,12 @@ export function receiveDisks(incoming: IncomingReplica): Promise<void> {
   return withSource(incoming, async (connection, _server, host) => {
     if (offer.connections === undefined) return receiveIncrement(incoming, connection);
     const count = Math.min(offer.connections, parallelConnections());
-    const address = { host, port: await freePort(host), key: randomBytes(32).toString('hex') };
-    await withTunnels(task, async ({ open, signal }) => {
-      const path = await open('server', dataSocket(services.paths, job), address);
-      const connections = await DataConnections.accept(count, path, signal);
+    const key = randomBytes(32).toString('hex');
+    await withTunnels(task, async ({ listen, signal }) => {
+      const socket = dataSocket(services.paths, job);
+      const address = { host, key, port: await listen(socket, { host, key }) };
+      const connections = await DataConnections.accept(count, socket.path, signal);
+      connections.closeWith(connection);
       await receiveIncrement(incoming, connection, { address, connections }).finally(() =>
         connections.close(),
       );

@@ -61,6 +61,7 @@ async function sendThrough(tunnels: Tunnels, outgoing: OutgoingReplica): Promise
     const socket = dataSocket(services.paths, outgoing.job.id);
     dataConnections =
       data && DataConnections.connect(data.connections, () => tunnels.open('client', socket, data));
+    dataConnections?.closeWith(connection);
     const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =
       unchanged !== undefined &&

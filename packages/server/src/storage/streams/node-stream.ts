@@ -22,7 +22,9 @@ const connectTimeoutMs = 10_000;
 /** Idle time before the kernel starts to probe the peer. Node.js then sends 10 probes, one per second. */
 const keepAliveDelayMs = 10_000;
 /** Maximum time without any traffic while data waits to be sent. */
-const stallTimeoutMs = 10 * 60_000;
+export const stallTimeoutMs = 10 * 60_000;
+export const stallError = (): Error =>
+  new Error(`the other node has accepted no data for ${stallTimeoutMs / 60_000} minutes`);
 
 export interface StreamAddress {
   readonly host: string;
@@ -151,7 +153,6 @@ function closeWhenPeerIsGone(socket: TLSSocket): void {
   socket.setKeepAlive(true, keepAliveDelayMs);
   socket.setTimeout(stallTimeoutMs);
   socket.on('timeout', () => {
-    if (socket.writableLength > 0)
-      socket.destroy(new Error(`the other node has accepted no data for ${stallTimeoutMs / 60_000} minutes`));
+    if (socket.writableLength > 0) socket.destroy(stallError());
   });
 }

@@ -63,7 +63,13 @@ export async function waitForMigrationStatus(
   for (;;) {
     task.signal.throwIfAborted();
     const changed = nextEvent(qmp, 'MIGRATION', pollIntervalMs, task.signal);
-    const now = await qmp.execute<Migration>('query-migrate');
+    // A receiving QEMU stops responding if a multifd channel ends while its main thread waits for that channel.
+    const now = await qmp
+      .execute<Migration>('query-migrate', {}, { signal: task.signal })
+      .catch((error: unknown) => {
+        task.signal.throwIfAborted();
+        throw error;
+      });
     if (now.status === wanted || isOver(now.status)) changed.cancel();
     if (now.status === wanted) return now;
     if (isOver(now.status)) throw new RyokanError('failed', reasonOf(now));

@@ -81,6 +81,8 @@ export const migration = {
   'migration.diskProgress': 'ディスク: {0} 転送済み、残り {1}',
   'migration.channels': '{0} 本の接続でメモリを送信します。',
   'migration.tunnelProblem': 'トンネル: {0}',
+  'migration.memoryConnectionLost':
+    'VM のメモリを転送する接続が切断されました。ノード間のネットワークを確認してから、もう一度マイグレーションしてください。',
   'migration.tunnelFailed':
     '{0} のポート {1} のトンネルでエラーが発生しました: {2}。ノード間のネットワークとファイアウォールを確認してください。',
   'migration.throttled': 'ゲストのメモリの変更に転送が追いつかないため、CPU を {0}% 減速します。',
