@@ -5,6 +5,7 @@
  */
 import { validateHeaderValue } from 'node:http';
 import type { Socket } from 'node:net';
+import { every } from '../../host/every.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { TlsAgent } from '../datastore/tls-agent.ts';
 
@@ -79,14 +80,14 @@ class Receiver {
 
   private async waitForData(socket: Socket, silenceTimeoutMs: number): Promise<void> {
     let { filled } = this;
-    const timer = setInterval(() => {
+    const timer = every('the timeout of a download', silenceTimeoutMs, () => {
       if (this.filled === filled) socket.destroy(new Error('ETIMEDOUT'));
       filled = this.filled;
-    }, silenceTimeoutMs);
+    });
     await new Promise<void>((resolve) => {
       this.wake = resolve;
     });
-    clearInterval(timer);
+    await timer.stop();
   }
 }
 
