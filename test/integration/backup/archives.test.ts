@@ -83,7 +83,7 @@ test('backs up a stopped VM and restores it as a new VM with identical disks', a
   const throttling = { ionice: 8, bwlimit: 20_000 };
   await Promise.all([
     backUp({ 'notes-template': '{{guestname}} of {{node}}', protected: 1, ...throttling }),
-    expectIdleIoPriority(admin, node.path, ['qemu-nbd', 'zstd']),
+    expectIdleIoPriority(admin, node.path, ['qemu-nbd', 'thread pool']),
   ]);
   const [backup] = await backups();
   expect(backup).toMatchObject({ notes: 'web of test1', protected: 1 });

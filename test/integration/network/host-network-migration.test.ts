@@ -89,7 +89,8 @@ test('rejects edits before the migration, and reverts to netplan if the migratio
       '+\tgateway 198.51.100.1',
     ]),
   );
-  await apply(6);
+  // The time includes loading the configuration, which takes several seconds on a busy machine.
+  await apply(20);
   expect(await service()).toEqual({ runs: false, enabled: true });
   await waitForPhase('reverted');
   await waitFor(async () => (await service()).runs, { timeout: 10, what: 'the service to run again' });

@@ -1,13 +1,15 @@
 /** Checks the I/O priority of backup processes, as reported by the kernel. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect } from 'vitest';
+import { readDirOrEmpty } from '../../../packages/server/src/host/files.ts';
+import { threadPoolSize } from '../../../packages/server/src/host/native/compute.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ApiSession } from '../node/api-session.ts';
 import { waitFor } from '../node/wait.ts';
 
 /**
  * Asserts that each of `programs` runs in the idle I/O class (backup option `ionice` 8). Watches the backup
- * that is running or about to start.
+ * that is running or about to start. `thread pool` names the threads with which the worker reads and writes files.
  */
 export async function expectIdleIoPriority(
   admin: ApiSession,
@@ -26,6 +28,12 @@ export async function expectIdleIoPriority(
       if (!programs.includes(name) || seen.has(name)) continue;
       const { stdout } = await run('ionice', ['-p', String(pid)]).catch(() => ({ stdout: '' }));
       if (stdout !== '') seen.set(name, stdout.trim());
+    }
+    if (worker && programs.includes('thread pool') && !seen.has('thread pool')) {
+      const threads = readDirOrEmpty(`/proc/${worker}/task`);
+      const { stdout } = await run('ionice', ['-p', ...threads]).catch(() => ({ stdout: '' }));
+      if (stdout.split('\n').filter((line) => line === 'idle').length >= threadPoolSize)
+        seen.set('thread pool', 'idle');
     }
     return programs.every((name) => seen.has(name));
   };
