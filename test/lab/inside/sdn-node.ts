@@ -37,7 +37,7 @@ async function apply(): Promise<void> {
   const reload = async (program: string, args: readonly string[]) => {
     const { code, stderr } = await run(program, args, { okCodes: [0, 1], timeout: 300_000 });
     process.stdout.write(withoutHarmlessErrors(stderr));
-    return code === 0 ? '' : stderr;
+    return { failure: code === 0 ? '' : stderr, errors: '' };
   };
   await trial.load(reload).finally(() => trial.keep());
 }

@@ -27,12 +27,14 @@ import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/s
 import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
 import {
   foreignInterfaces,
+  hostFiles,
   hostInterfaceNames,
   readHostFacts,
   storedStanzas,
 } from '../../network/sdn/runtime/host-facts.ts';
 import { changesHostLinks } from '../../network/sdn/runtime/host-links.ts';
 import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
+import { stackedInterfaceConflicts } from '../../network/sdn/runtime/stacked-interfaces.ts';
 import { plannedSide, stepsBetween, storedSide } from '../../network/sdn/runtime/trial.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
@@ -98,6 +100,7 @@ export async function planNodeChange(services: Services, config: RunningConfig):
       ...(problems.length > 0 ? problems : hostConflicts(plan, facts)),
       ...(needsTrial ? await shadowedAddresses(config, facts.node, nodeAddresses(services)) : []),
       ...removalsInUse(old.plan, plan),
+      ...stackedInterfaceConflicts(old.plan, plan, hostFiles()),
       ...(foreign.length > 0 ? [wouldOverwrite(foreign)] : []),
       ...(routingFailure === undefined ? [] : [routingFailure]),
     ],

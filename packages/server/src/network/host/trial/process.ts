@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
-import { ExecError, run } from '../../../host/process/exec.ts';
+import { run } from '../../../host/process/exec.ts';
 import { claimPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { uptime } from '../../../host/process/procfs.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
@@ -26,7 +26,7 @@ import {
   stopManager,
 } from '../migration/migration.ts';
 import { pinNames } from '../pinned-names.ts';
-import { ifupdownBusyExitCode } from '../syntax.ts';
+import { type IfupdownResult, runIfupdown } from './ifupdown.ts';
 import { compareConnectivity, lostTargets, probeConnectivity, removedGateways } from './reach.ts';
 import { autoconfiguredInterfaces, solicitRouters } from './router-addresses.ts';
 import {
@@ -42,8 +42,6 @@ import { waitForChange } from './wait.ts';
 /** Polling interval for the user's decision, and delay between attempts to restore the old config. */
 const pollIntervalMs = 250;
 const retryDelayMs = 1500;
-/** Delay before ifupdown2 is called again while another instance is running. */
-const busyDelayMs = 200;
 const revertAttempts = 5;
 /** Interval between connectivity checks. */
 const checkIntervalSeconds = 5;
@@ -220,47 +218,28 @@ class Trial {
     await this.unmountConfig();
     await run('mount', ['--bind', file, interfacesPath()]);
     this.mounted = true;
-    return this.ifupdown('ifreload', ['-a'], remainingMs);
+    return (await this.ifupdown('ifreload', ['-a'], remainingMs)).failure;
   }
 
   /**
-   * Runs ifupdown2 and resolves with its error message, or '' on success. An error is not necessarily fatal.
-   * ifupdown2 applies as much of the config as it can, and it reports an error even if an interface merely has no
-   * hardware.
+   * Runs ifupdown2. A failure is not necessarily fatal. ifupdown2 applies as much of the config as it can, and it
+   * reports an error even if an interface merely has no hardware.
    */
   private async ifupdown(
     program: string,
     args: readonly string[],
     remainingMs: () => number,
-  ): Promise<string> {
+  ): Promise<IfupdownResult> {
     for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);
-    const failure = await this.runWhenFree(program, args, remainingMs);
-    if (this.routed.size > 0) await solicitRouters(this.routed).catch(() => {});
-    return failure;
-  }
-
-  private async runWhenFree(
-    program: string,
-    args: readonly string[],
-    remainingMs: () => number,
-  ): Promise<string> {
     // ifreload fails without this directory, which Debian 13 no longer ships. It also reports a failure to create it.
     await mkdir(systemFile('iproute2/rt_tables.d'), { recursive: true }).catch(() => {});
-    while (remainingMs() > 0) {
-      try {
-        await run(program, args, { timeout: Math.max(1, Math.round(remainingMs())) });
-        return '';
-      } catch (error) {
-        if (!(error instanceof ExecError)) throw error;
-        if (error.code === ifupdownBusyExitCode) await sleep(busyDelayMs);
-        else {
-          const lines = error.stderr.split('\n').filter((line) => line !== '');
-          for (const line of lines.slice(0, 20)) await this.appendLog(line);
-          return (this.sdn ? lines.slice(-20).join('\n') : lines.at(-1)) || error.message;
-        }
-      }
-    }
-    return 'ifupdown2 took too long';
+    const result = await runIfupdown(program, args, {
+      remainingMs,
+      isSdn: this.sdn !== undefined,
+      log: (line) => this.appendLog(line),
+    });
+    if (this.routed.size > 0) await solicitRouters(this.routed).catch(() => {});
+    return result;
   }
 
   private async unmountConfig(): Promise<void> {

@@ -5,6 +5,7 @@ import { compileRouting } from '../routing/compile.ts';
 import { type HostFacts, mergeParts, type NodePlan, type PlanPart } from './plan.ts';
 import { compileSimpleZone } from './simple.ts';
 import { ownInterfaces, portsOf } from './stanzas.ts';
+import { devicesInUntaggedVlans } from './untagged-vlans.ts';
 import { compileVlanZone } from './vlan.ts';
 import { compileVxlanZone } from './vxlan.ts';
 import { skippedZone, type ZoneInput } from './zone.ts';
@@ -42,7 +43,7 @@ function compileZone(input: ZoneInput): PlanPart {
   }
 }
 
-/** Returns the reasons why loading the plan would damage the node's own network. */
+/** Returns the reasons why loading the plan would damage the node's own network or another VNet. */
 export function hostConflicts(plan: NodePlan, facts: HostFacts): Text[] {
   const links = new Map(facts.links.map((link) => [link.name, link]));
   const stanzas = ownInterfaces(plan);
@@ -75,5 +76,32 @@ export function hostConflicts(plan: NodePlan, facts: HostFacts): Text[] {
             'sdnNode.vlanInUse',
           )`The node itself uses '${port}', and a VNet in that VLAN would disconnect it. Choose another tag.`,
       ),
+    ...devicesInUntaggedVlans(plan, facts.links).map(
+      ({ parent, tag }) =>
+        msg(
+          'sdnNode.untaggedVlan',
+        )`VLAN ${tag} is the untagged VLAN (PVID) of the bridge '${parent}', and a VNet in that VLAN would disconnect the node. Connect these guests to the bridge itself, or choose another tag.`,
+    ),
+    ...portConflicts(plan),
   ];
+}
+
+/** A port can be in only one bridge, so the second bridge would take it from the first. */
+function portConflicts(plan: NodePlan): Text[] {
+  // The VNets of a QinQ zone share the port of the zone's bridge.
+  const vnetOf = (bridge: string) =>
+    plan.vnets.find(({ name, zone }) => name === bridge || `z_${zone}` === bridge)?.name ?? bridge;
+  const owners = new Map<string, string>();
+  return ownInterfaces(plan).flatMap((stanza) =>
+    portsOf(stanza).flatMap((port) => {
+      const owner = owners.get(port) ?? stanza.name;
+      owners.set(port, owner);
+      if (owner === stanza.name) return [];
+      return [
+        msg(
+          'sdnNode.portTaken',
+        )`The VNets '${vnetOf(owner)}' and '${vnetOf(stanza.name)}' both need the port '${port}', which can belong to only one of them. Choose another tag for one of them or for its zone.`,
+      ];
+    }),
+  );
 }

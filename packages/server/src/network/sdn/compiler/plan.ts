@@ -13,6 +13,8 @@ export interface HostLink {
   readonly addresses: readonly string[];
   /** The ports of a bridge that lead to the physical network. */
   readonly uplinks: readonly string[];
+  /** The VLANs in which a VLAN-aware bridge itself is untagged. */
+  readonly untaggedVlans?: readonly number[] | undefined;
 }
 
 export interface HostFacts {

@@ -6,7 +6,9 @@ import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { interfaces } from '../../bridge.ts';
+import type { HostLink } from '../compiler/plan.ts';
 import { findById, isOnNode, type SdnConfig, type Subnet, type Vnet } from '../model.ts';
+import { readUntaggedVlans } from '../runtime/host-facts.ts';
 import { readRunningOrPending } from './documents.ts';
 import { routingNodes } from './network-rules.ts';
 import { overlapping, type Problems, problemsOf } from './problem.ts';
@@ -14,16 +16,18 @@ import { overlapping, type Problems, problemsOf } from './problem.ts';
 /** A node with its interfaces other than VNets. Addresses are in CIDR notation. */
 export interface Host {
   readonly node: string;
-  readonly links: readonly { readonly name: string; readonly addresses: readonly string[] }[];
+  readonly links: readonly Pick<HostLink, 'name' | 'addresses' | 'untaggedVlans'>[];
 }
 
 export async function readHost(store: ConfigStore, node: string): Promise<Host> {
   const { vnets } = readRunningOrPending(store);
+  const untagged = await readUntaggedVlans();
   const links = (await interfaces())
     .filter(({ name }) => !findById(vnets, name))
     .map(({ name, addresses }) => ({
       name,
       addresses: addresses.map(({ address, prefix }) => `${address}/${prefix}`),
+      untaggedVlans: untagged.find((bridge) => bridge.name === name)?.untaggedVlans,
     }));
   return { node, links };
 }
@@ -41,7 +45,17 @@ export function* hostProblems(config: SdnConfig, { node, links }: Host): Problem
       );
     const zone = findById(config.zones, vnet.zone);
     if (!zone?.bridge || !isOnNode(zone, node)) continue;
-    const vlan = links.find(({ name }) => name === `${zone.bridge}.${zone.tag ?? vnet.tag}`);
+    const tag = zone.tag ?? vnet.tag ?? 0;
+    const bridge = links.find(({ name }) => name === zone.bridge);
+    // An 802.1ad zone usually bypasses the bridge. `hostConflicts` refuses the tag if it does not.
+    if (bridge?.untaggedVlans?.includes(tag) && zone['vlan-protocol'] !== '802.1ad')
+      yield error(
+        'tag',
+        msg(
+          'sdnConfig.untaggedVlan',
+        )`VLAN ${tag} is the untagged VLAN (PVID) of ${bridge.name} on node '${node}', and a VNet in that VLAN would disconnect the node. Connect these guests to the bridge itself, or choose another tag`,
+      );
+    const vlan = links.find(({ name }) => name === `${zone.bridge}.${tag}`);
     if (vlan?.addresses.some((address) => !address.startsWith('fe80:')))
       yield error(
         'tag',

@@ -65,20 +65,32 @@ function keepsOldPeer(stanza: PlannedInterface, successor: PlannedInterface): bo
   );
 }
 
+/** Returns the devices that both plans have, but that must be deleted and created again. */
+export function recreatedDevices(from: NodePlan, to: NodePlan): string[] {
+  const [old, next] = [ownInterfaces(from), ownInterfaces(to)];
+  return old.flatMap((stanza) => {
+    const { name } = stanza;
+    const successors = next.filter((other) => other.name === name);
+    const [successor] = successors;
+    if (!successor) return [];
+    const isChanged = fixedSettings(old.filter((other) => other.name === name)) !== fixedSettings(successors);
+    return isChanged || keepsOldPeer(stanza, successor) ? [name] : [];
+  });
+}
+
 /**
  * Runs before the reload. Removes the devices that must be recreated, the routes that ifupdown2 would keep, and the
  * ports that move to another bridge.
  */
 export async function removeOutdated(from: NodePlan, to: NodePlan): Promise<void> {
   const [old, next] = [ownInterfaces(from), ownInterfaces(to)];
+  const recreated = recreatedDevices(from, to);
   const lines = old.flatMap((stanza) => {
     const { name, options } = stanza;
     const successors = next.filter((other) => other.name === name);
     const [successor] = successors;
     if (!successor || !interfaceExists(name)) return [];
-    const isRecreated =
-      fixedSettings(old.filter((other) => other.name === name)) !== fixedSettings(successors);
-    if (isRecreated || keepsOldPeer(stanza, successor)) return [`link delete dev ${name}`];
+    if (recreated.includes(name)) return [`link delete dev ${name}`];
     const routes = options.filter(
       (line) => line.startsWith('up ip route replace ') && !successor.options.includes(line),
     );

@@ -1,6 +1,6 @@
 /** Collects what the SDN compiler needs to know about this node. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { interfaces, type NetworkInterface } from '../../bridge.ts';
 import { interfacesPath } from '../../host/draft.ts';
@@ -24,6 +24,7 @@ export async function readHostFacts(
   const [all, routes] = await Promise.all([interfaces(), Promise.all([...new Set(peers)].map(routeTo))]);
   const planned = ownInterfaces(applied).flatMap((stanza) => [stanza.name, ...portsOf(stanza)]);
   const generated = new Set([...planned, ...namesOnlyInSdnFile(all, applied)]);
+  const untagged = await readUntaggedVlans();
   const links = all
     .filter(({ name, master = '' }) => !generated.has(name) && !vlanBridgeOf(name) && !vlanBridgeOf(master))
     .map((link) => ({
@@ -37,6 +38,7 @@ export async function readHostFacts(
         .filter(({ name, master }) => master === link.name && isUplink(name) && !generated.has(name))
         .map(({ name }) => name)
         .sort(),
+      untaggedVlans: untagged.find(({ name }) => name === link.name)?.untaggedVlans,
     }));
   return { node, links, clusterPeers, routes: Object.fromEntries(routes.flat()) };
 }
@@ -44,6 +46,29 @@ export async function readHostFacts(
 function kindOf({ name, kind }: NetworkInterface): HostLink['kind'] {
   if (kind === 'bridge') return isVlanAware(name) ? 'vlan-aware-bridge' : 'bridge';
   return kind === 'openvswitch' ? 'ovs-bridge' : 'other';
+}
+
+interface PortVlans {
+  readonly ifname: string;
+  readonly vlans: readonly { vlan: number; vlanEnd?: number; flags?: readonly string[] }[];
+}
+
+/** Returns the VLAN-aware bridges with the VLANs in which they are untagged, in the kernel or by `bridge-pvid`. */
+export async function readUntaggedVlans(): Promise<Pick<HostLink, 'name' | 'untaggedVlans'>[]> {
+  const bridges = readDirOrEmpty('/sys/class/net').filter((name) => isVlanAware(name));
+  if (bridges.length === 0) return [];
+  const { stdout } = await run('bridge', ['-json', '-compressvlans', 'vlan', 'show']);
+  const ports = JSON.parse(stdout.trim() || '[]') as PortVlans[];
+  const files = hostFiles();
+  return bridges.map((name) => {
+    const configured = files.flatMap((file) =>
+      file.ifaces(name).flatMap((stanza) => file.values(stanza, 'bridge-pvid').map(Number)),
+    );
+    const active = (ports.find(({ ifname }) => ifname === name)?.vlans ?? [])
+      .filter(({ flags = [] }) => flags.includes('PVID') || flags.includes('Egress Untagged'))
+      .flatMap(({ vlan, vlanEnd = vlan }) => Array.from({ length: vlanEnd - vlan + 1 }, (_, i) => vlan + i));
+    return { name, untaggedVlans: [...new Set([...active, configured[0] ?? 1])] };
+  });
 }
 
 const parseFile = (path: string) => InterfacesFile.parse(readTextIfPresent(path) ?? '');

@@ -31,6 +31,7 @@ function steps(from: NodePlan, to: NodePlan, input: Partial<ReloadInput> = {}, h
     to: formatStanzas(to.interfaces),
     plans: [from, to],
     broken: [],
+    excluded: [],
     hostFiles: [InterfacesFile.parse(host)],
     membersOf: () => [],
     ...input,

@@ -23,6 +23,8 @@ export interface ReloadInput {
   readonly plans: readonly NodePlan[];
   /** Devices that must be brought up even if their stanzas are unchanged. */
   readonly broken: readonly string[];
+  /** Devices that must be neither brought up nor taken down. */
+  readonly excluded: readonly string[];
   /** The node's own interfaces files. A stanza there can give the node an address in a VNet. */
   readonly hostFiles: readonly InterfacesFile[];
   /** Returns the interfaces that the kernel has in a VRF. */
@@ -38,7 +40,7 @@ interface Device {
 
 type Devices = ReadonlyMap<string, Device>;
 
-const lowerKeys = ['bridge-ports', 'bridge_ports', 'vlan-raw-device', 'ovs-bridge', 'ovs_bridge', 'vrf'];
+const lowerKeys = ['bridge-ports', 'vlan-raw-device', 'ovs-bridge', 'vrf', 'bond-slaves', 'vxlan-physdev'];
 
 /** ifupdown2 derives the parent of a VLAN device from its name. */
 const parentsByName = (name: string): string[] => /^(.+)\.\d+$/.exec(name)?.slice(1) ?? [];
@@ -53,7 +55,9 @@ function devicesIn(files: readonly InterfacesFile[], names: ReadonlySet<string>)
         isVrf = false,
       } = devices.get(stanza.name) ?? {};
       const options = file.options(stanza);
-      const named = options.flatMap(({ key, value }) => (lowerKeys.includes(key) ? value.split(/\s+/) : []));
+      const named = options.flatMap(({ key, value }) =>
+        lowerKeys.includes(key.replaceAll('_', '-')) ? value.split(/\s+/) : [],
+      );
       devices.set(stanza.name, {
         text: `${text}${file.textOf(stanza).trimEnd()}\n`,
         lowers: [...lowers, ...named.filter((name) => name !== 'none')],
@@ -98,7 +102,8 @@ function fileFor(devices: Devices, additions: Devices, membersOf: ReloadInput['m
   ].join('\n');
 }
 
-export function reloadSteps({ from, to, plans, broken, hostFiles, membersOf }: ReloadInput): ReloadStep[] {
+export function reloadSteps(input: ReloadInput): ReloadStep[] {
+  const { from, to, plans, broken, excluded, hostFiles, membersOf } = input;
   const stanzas = plans.flatMap(ownInterfaces);
   const created = new Set(stanzas.map(({ name }) => name));
   const own = new Set([...created, ...stanzas.flatMap(portsOf)]);
@@ -113,10 +118,23 @@ export function reloadSteps({ from, to, plans, broken, hostFiles, membersOf }: R
     if (text !== old.get(name)?.text || broken.includes(name) || lowers.some((lower) => up.has(lower)))
       up.add(name);
   }
-  const step = (program: ReloadStep['program'], devices: string[], of: Devices) =>
-    devices.length > 0 ? [{ program, devices, text: fileFor(of, additions, membersOf) }] : [];
+  const step = (program: ReloadStep['program'], names: string[], of: Devices) => {
+    const devices = names.filter((name) => !excluded.includes(name));
+    return devices.length > 0 ? [{ program, devices, text: fileFor(of, additions, membersOf) }] : [];
+  };
   // ifdown processes its arguments from last to first.
   return [...step('ifdown', down, old), ...step('ifup', [...up], next)];
+}
+
+/** Returns each interface of the files with the devices that it is directly stacked on. */
+export function lowerDevices(files: readonly InterfacesFile[]): Map<string, string[]> {
+  const names = new Set(files.flatMap((file) => file.ifaces().map(({ name }) => name)));
+  // A VLAN device needs no stanza, as in `bridge-ports trunk.50`.
+  const withParents = (name: string): string[] =>
+    names.has(name) ? [name] : [name, ...parentsByName(name).flatMap(withParents)];
+  return new Map(
+    [...devicesIn(files, names)].map(([name, { lowers }]) => [name, lowers.flatMap(withParents)]),
+  );
 }
 
 export const reloadArguments = ({ program, devices }: ReloadStep, file: string): string[] => [

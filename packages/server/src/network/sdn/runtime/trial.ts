@@ -8,20 +8,21 @@ import { listOf } from '../../../host/health-check.ts';
 import { type DataPaths, dataPaths } from '../../../host/paths.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
 import { interfaces } from '../../bridge.ts';
+import type { IfupdownResult } from '../../host/trial/ifupdown.ts';
 import type { NodePlan } from '../compiler/plan.ts';
 import { formatStanzas } from '../compiler/stanzas.ts';
+import { devicesInUntaggedVlans } from '../compiler/untagged-vlans.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
-import { hostFiles, namesInSdnFile, storedStanzas } from './host-facts.ts';
+import { hostFiles, namesInSdnFile, readUntaggedVlans, storedStanzas } from './host-facts.ts';
 import { extendHostLinks, releaseHostLinks } from './host-links.ts';
 import { failedDevices, type ReloadStep, reloadArguments, reloadSteps } from './reload.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
   `#version:${version}\n${formatStanzas(plan.interfaces)}`;
 
-/** Runs ifupdown2 and resolves with its error messages, or with '' on success. */
-export type Ifupdown = (program: string, args: readonly string[]) => Promise<string>;
+export type Ifupdown = (program: string, args: readonly string[]) => Promise<IfupdownResult>;
 
 interface Side {
   readonly plan: NodePlan;
@@ -32,12 +33,13 @@ interface Side {
 const vrfMembers = (vrf: string): string[] =>
   readDirOrEmpty(`/sys/class/net/${vrf}`).flatMap((entry) => /^lower_(.+)/.exec(entry)?.slice(1) ?? []);
 
-export const stepsBetween = (from: Side, to: Side): ReloadStep[] =>
+export const stepsBetween = (from: Side, to: Side, excluded: readonly string[] = []): ReloadStep[] =>
   reloadSteps({
     from: from.stanzas,
     to: to.stanzas,
     plans: [from.plan, to.plan],
     broken: brokenDevices(to.plan),
+    excluded,
     hostFiles: hostFiles(),
     membersOf: vrfMembers,
   });
@@ -68,7 +70,7 @@ export class SdnTrial {
     // The rules come first, so that a new gateway is never open to guests.
     await loadRuleset(paths, next);
     await removeOutdated(old.plan, next.plan);
-    const failure = await this.switchDevices(this.stored, plannedSide(next), ifupdown);
+    const { failure, errors } = await this.switchDevices(this.stored, plannedSide(next), ifupdown);
     await removeLeftovers(old.plan, next.plan);
     await activatePlan(paths, next);
     const broken = [
@@ -81,7 +83,7 @@ export class SdnTrial {
     if (broken.length > 0)
       throw new RyokanError(
         'failed',
-        msg('sdnNode.notCreated')`These interfaces did not come up: ${listOf(broken)}. ${failure}`,
+        msg('sdnNode.notCreated')`These interfaces did not come up: ${listOf(broken)}. ${errors || failure}`,
       );
   }
 
@@ -90,7 +92,10 @@ export class SdnTrial {
     const { old, next, paths } = this;
     const failures = [
       await removeOutdated(next.plan, old.plan).catch(messageOf),
-      await this.switchDevices(plannedSide(next), this.stored, ifupdown).catch(messageOf),
+      await this.switchDevices(plannedSide(next), this.stored, ifupdown).then(
+        ({ failure }) => failure,
+        messageOf,
+      ),
       await removeLeftovers(next.plan, old.plan, namesInSdnFile()).catch(messageOf),
       isAppliedDamaged(paths.root) ? '' : await activatePlan(paths, old).catch(messageOf),
     ];
@@ -102,17 +107,22 @@ export class SdnTrial {
     await appliedFile.write(this.paths.root, this.next);
   }
 
-  /** Resolves with the errors of ifup. `removeLeftovers` makes up for those of ifdown. */
-  private async switchDevices(from: Side, to: Side, ifupdown: Ifupdown): Promise<string> {
+  /** Resolves with the result of ifup. `removeLeftovers` makes up for the errors of ifdown. */
+  private async switchDevices(from: Side, to: Side, ifupdown: Ifupdown): Promise<IfupdownResult> {
     const file = join(this.folder, 'sdn');
-    let failure = '';
+    let result: IfupdownResult = { failure: '', errors: '' };
+    // A new plan with such a device is refused, but the old plan can have one, and removing its VNet must be safe.
+    const bridges = await readUntaggedVlans();
+    const excluded = [from, to].flatMap(({ plan }) =>
+      devicesInUntaggedVlans(plan, bridges).map(({ name }) => name),
+    );
     await releaseHostLinks(from.plan, to.plan);
-    for (const step of stepsBetween(from, to)) {
+    for (const step of stepsBetween(from, to, excluded)) {
       await writeFile(file, step.text);
-      const errors = await ifupdown(step.program, reloadArguments(step, file));
-      if (step.program === 'ifup') failure = errors;
+      const stepResult = await ifupdown(step.program, reloadArguments(step, file));
+      if (step.program === 'ifup') result = stepResult;
     }
     await extendHostLinks(to.plan);
-    return failure;
+    return result;
   }
 }

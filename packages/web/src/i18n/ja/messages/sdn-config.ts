@@ -36,6 +36,8 @@ export const sdnConfig = {
     'ノード「{0}」にはすでにインターフェース「{1}」があります。別の名前を指定してください',
   'sdnConfig.hostVlan':
     'ノード「{0}」は {1} にアドレスを持っており、この VNet を作成すると接続できなくなります。別の VLAN を指定してください',
+  'sdnConfig.untaggedVlan':
+    'VLAN {0} はノード「{2}」の {1} のタグなし VLAN (PVID) のため、この VLAN に VNet を作成するとノードが通信できなくなります。ゲストをブリッジに直接接続するか、別のタグを指定してください',
   'sdnConfig.usedByGuests':
     'ゲスト {0} がこのネットワークを使えなくなります。先に別のネットワークに接続してください',
   'sdnConfig.unknownType': '種類「{0}」には対応していません',
