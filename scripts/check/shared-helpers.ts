@@ -39,6 +39,7 @@ const rules: readonly Rule[] = [
       'config-store/etcd/',
       'config-store/sqlite/store.ts',
       // The deadline of a trial is shared between processes, and its probes pause between sending and reading.
+      'network/host/trial/ifupdown.ts',
       'network/host/trial/process.ts',
       'network/host/trial/reach.ts',
       // After an abort, the takeover needs one more attempt to learn its outcome.

@@ -1,50 +1,50 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
+import * as files from '../../host/files.ts';
 import { dataPaths } from '../../host/paths.ts';
+import * as exec from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
+import * as bridge from '../../network/bridge.ts';
 import { hostProblems, readHost } from '../../network/sdn/config/cluster-rules.ts';
 import { emptySdnConfig, type SdnConfig, type Vnet, type Zone } from '../../network/sdn/model.ts';
+import * as activation from '../../network/sdn/runtime/activate.ts';
 import { appliedFile, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
 import { SdnTrial, sdnFileText } from '../../network/sdn/runtime/trial.ts';
+import * as tap from '../../network/tap.ts';
 import type { Services } from '../services.ts';
 import { planNodeChange } from './node-change.ts';
 
-// The mocks simulate a host with the bridge `vmbr0`, and keep the tests from changing the real network.
-const kernel = vi.hoisted(() => ({ isVlanAware: true, pvid: 1 }));
+const kernel = { isVlanAware: true, pvid: 1 };
+const { readDirOrEmpty } = files;
 
-vi.mock('../../host/process/exec.ts', async (original) => ({
-  ...(await original<object>()),
-  run: async (program: string) => {
+// The spies simulate a host with the bridge `vmbr0`, and keep the tests from changing the real network.
+beforeEach(() => {
+  vi.spyOn(exec, 'run').mockImplementation(async (program) => {
     const vlans = [{ vlan: kernel.pvid, flags: ['PVID', 'Egress Untagged'] }, { vlan: 10 }];
     return {
       code: 0,
       stderr: '',
       stdout: JSON.stringify(program === 'bridge' ? [{ ifname: 'vmbr0', vlans }] : []),
     };
-  },
-}));
-vi.mock('../../host/files.ts', async (original) => {
-  const files = await original<typeof import('../../host/files.ts')>();
-  return {
-    ...files,
-    readDirOrEmpty: (path: string) => (path === '/sys/class/net' ? ['vmbr0'] : files.readDirOrEmpty(path)),
-  };
+  });
+  vi.spyOn(files, 'readDirOrEmpty').mockImplementation((path) =>
+    path === '/sys/class/net' ? ['vmbr0'] : readDirOrEmpty(path),
+  );
+  vi.spyOn(tap, 'isVlanAware').mockImplementation(() => kernel.isVlanAware);
+  vi.spyOn(bridge, 'interfaces').mockImplementation(async () =>
+    partial<bridge.NetworkInterface[]>([
+      { name: 'vmbr0', kind: 'bridge', mtu: 1500, addresses: [] },
+      ...(kernel.isVlanAware ? [] : [{ name: 'eno1', master: 'vmbr0', mtu: 1500, addresses: [] }]),
+    ]),
+  );
+  vi.spyOn(activation, 'activatePlan').mockResolvedValue();
+  vi.spyOn(activation, 'loadRuleset').mockResolvedValue();
 });
-vi.mock('../../network/tap.ts', () => ({ isVlanAware: () => kernel.isVlanAware }));
-vi.mock('../../network/bridge.ts', async (original) => ({
-  ...(await original<object>()),
-  interfaces: async () => [
-    { name: 'vmbr0', kind: 'bridge', mtu: 1500, addresses: [] },
-    ...(kernel.isVlanAware ? [] : [{ name: 'eno1', master: 'vmbr0', mtu: 1500, addresses: [] }]),
-  ],
-}));
-vi.mock('../../network/sdn/runtime/activate.ts', () => ({
-  activatePlan: async () => {},
-  loadRuleset: async () => {},
-}));
+afterEach(() => void vi.restoreAllMocks());
 
 const vlan: Zone = { id: 'vl', type: 'vlan', bridge: 'vmbr0' };
 const qinq: Zone = { id: 'qq', type: 'qinq', bridge: 'vmbr0', tag: 10 };
@@ -67,8 +67,7 @@ async function testNode(hostText = '', state: Partial<typeof kernel> = {}) {
   await writeSystemFile(systemFile('network/interfaces'), `iface vmbr0\n${hostText}\n`);
   const store = new MemoryStore();
   const services = { store, paths: dataPaths(root), settings: { node: 'pve1' }, membership: {} };
-  const plan = (config: SdnConfig) =>
-    planNodeChange(services as unknown as Services, { ...config, version: 1 });
+  const plan = (config: SdnConfig) => planNodeChange(partial<Services>(services), { ...config, version: 1 });
   return {
     store,
     conflicts: async (config: SdnConfig) => (await plan(config)).conflicts.join(' '),
