@@ -178,8 +178,12 @@ export interface AllocateRequest {
 /** QEMU blockdev options for the protocol (file driver) node of a volume. See the QMP reference. */
 export interface QemuBlockSource {
   readonly driver: 'file' | 'host_device' | 'host_cdrom' | 'rbd' | 'iscsi' | 'nfs' | 'nbd';
-  readonly [option: string]: string | number | boolean | { readonly type: 'inet'; readonly host: string };
+  readonly [option: string]: string | number | boolean | QemuSocketAddress;
 }
+
+export type QemuSocketAddress =
+  | { readonly type: 'inet'; readonly host: string; readonly port?: string }
+  | { readonly type: 'unix'; readonly path: string };
 
 /** Path of a key file that only root can read, and the ID of the key in QEMU options. */
 export interface KeyFile {

@@ -1,6 +1,7 @@
 /** Connects the source node's QEMU and qemu-img to the endpoint of the target node. */
 import { urlHost } from '@ryokan/api/host-port.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import type { QemuSocketAddress } from '../../storage/driver.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
 import { credentialsFor, keyUseFor, tunnelSocket } from './channel.ts';
@@ -28,7 +29,7 @@ export async function connectMemory(
 
 /** Returns the options of QEMU's `nbd` block driver that lead to the target, for a disk of `size` bytes. */
 export type DiskConnection = (size: number) => {
-  readonly server: Readonly<Record<string, string>>;
+  readonly server: QemuSocketAddress;
   readonly 'tls-creds'?: string;
 };
 

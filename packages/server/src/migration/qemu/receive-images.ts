@@ -99,13 +99,14 @@ async function bypassesCache(
 ): Promise<boolean> {
   const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
   const isLocal = image.source.driver === 'file' || image.source.driver === 'host_device';
-  if (!isLocal || !capabilities.directIo) return false;
+  const { format } = image;
+  if (!isLocal || !capabilities.directIo || format === 'subvol') return false;
   // A storage's folder can be on a file system without direct I/O.
   const file = await open(String(image.source.filename), constants.O_RDONLY | constants.O_DIRECT).catch(
     () => undefined,
   );
   await file?.close();
-  return file !== undefined && !(await isMisalignedForDirectIo(image));
+  return file !== undefined && !(await isMisalignedForDirectIo({ source: image.source, format }));
 }
 
 /** A source with a tunnel relies on this flush. Neither qemu-img nor the storage daemon reports a failure of its own last one. */

@@ -120,10 +120,11 @@ async function applyUpToMark(
   const writes: { readonly record: IncrementRecord; readonly done: Promise<void> }[] = [];
   try {
     for (;;) {
-      const { done: hasEnded, value: part } = await parts.next();
-      if (hasEnded || isMark(part)) {
+      const next = await parts.next();
+      const part = next.done ? undefined : next.value;
+      if (!part || isMark(part)) {
         await Promise.all(writes.map(({ done }) => done));
-        return hasEnded ? undefined : part;
+        return part;
       }
       while (writes.length >= maxConcurrentWrites || writes.some(({ record }) => overlap(record, part)))
         await writes.shift()?.done;
