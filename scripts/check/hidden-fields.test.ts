@@ -74,7 +74,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/guest/vm/dialogs/pci-dialog.tsx': [2, cleared],
   'pages/guest/vm/dialogs/reassign-dialog.tsx': [1, dropped],
   'pages/guest/vm/dialogs/remove-device-dialog.tsx': [1, fixed],
-  'pages/import/assistant/adoption-dialog.tsx': [1, steps],
+  'pages/import/assistant/adoption-dialog.tsx': [2, steps],
   'pages/import/assistant/connect-dialog.tsx': [6, dropped],
   'pages/import/assistant/page.tsx': [2, filter],
   'pages/import/choice-fields.tsx': [4, 'importParams'],
