@@ -19,7 +19,10 @@ const maxAddresses = 8;
 export function clusterMembers({ files }: ConfigDb): OldMember[] {
   const nodes = (files.get('corosync.conf') ?? '').match(/^[ \t]*node[ \t]*\{[^{}]*/gm) ?? [];
   return nodes.flatMap((node) => {
-    const addresses = node.match(/(?<=^[ \t]*ring\d_addr:[ \t]*)\S+/gm)?.slice(0, maxAddresses) ?? [];
+    const addresses = Array.from(
+      node.matchAll(/^[ \t]*ring\d_addr:[ \t]*(\S+)/gm),
+      ([, address = '']) => address,
+    ).slice(0, maxAddresses);
     const name = /^[ \t]*name:[ \t]*(\S+)/m.exec(node)?.[1] ?? addresses[0];
     return name === undefined ? [] : { name, addresses };
   });

@@ -81,7 +81,8 @@ async function backingOf({ properties: { vgname, pool, path } }: StorageConfig):
 
 async function poolBacking(dataset: string): Promise<Backing> {
   const pool = dataset.replace(/\/.*/, '');
-  return { pool, devices: (await zfs('zpool', ['status', '-P', pool])).match(/(?<=^\s+)\/dev\/\S+/gm) ?? [] };
+  const status = await zfs('zpool', ['status', '-P', pool]);
+  return { pool, devices: Array.from(status.matchAll(/^[ \t]+(\/dev\/\S+)/gm), ([, device = '']) => device) };
 }
 
 /** A client watches every image that it has open. Its watch expires 30 s after it is cut off, but its lock remains. */

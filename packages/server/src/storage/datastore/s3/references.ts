@@ -73,7 +73,8 @@ export async function referencedChunks(
 function groupBySeries(indexes: readonly StoredObject[]): Map<string, StoredObject[]> {
   const allSeries = new Map<string, StoredObject[]>();
   for (const object of indexes) {
-    const name = object.key.replace(/[^/]*\/([^/]*)$/, '$1');
+    // Omit the directory of the backup, which is its time.
+    const name = object.key.split('/').toSpliced(-2, 1).join('/');
     const objects = allSeries.get(name) ?? [];
     objects.push(object);
     allSeries.set(name, objects);
