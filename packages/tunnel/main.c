@@ -34,6 +34,8 @@ static const struct timeval setup_timeout = {.tv_sec = 60};
 enum { status_port_in_use = 3 };
 
 static bool is_server, is_for_memory;
+static unsigned char key[KEY_BYTES];
+static const char *cipher_suites;
 static struct addrinfo *tcp_address;
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 
@@ -83,7 +85,9 @@ static void *serve(void *argument) {
   if (is_server)
     tune_network(accepted);
   int network = is_server ? accepted : connect_to(true);
-  SSL *session = network < 0 ? NULL : open_session(network);
+  SSL *session = network < 0 ? NULL : tls_open(network, is_server, key, cipher_suites);
+  if (session == NULL && network >= 0)
+    report("TLS handshake");
   if (session == NULL && !is_server)
     end_tunnel(1);
   /* The server's local socket never sees a peer that lacks the key. */
@@ -130,6 +134,16 @@ static void accept_until_stdin_closes(int listener) {
   }
 }
 
+static bool read_key(void) {
+  for (size_t done = 0; done < sizeof key;) {
+    ssize_t count = read(STDIN_FILENO, key + done, sizeof key - done);
+    if (count <= 0)
+      return false;
+    done += (size_t)count;
+  }
+  return true;
+}
+
 static int fail(const char *step) {
   report(step);
   return 1;
@@ -153,8 +167,9 @@ int main(int argc, char **argv) {
   if (strlen(argv[4]) >= sizeof socket_address.sun_path)
     return fail(argv[4]);
   strcpy(socket_address.sun_path, argv[4]);
-  if (!set_up_tls(is_server, argv[5]))
-    return fail("setting up TLS");
+  cipher_suites = argv[5];
+  if (!read_key())
+    return fail("reading the key");
   if (setgroups(0, NULL) != 0 || setgid((gid_t)atol(argv[7])) != 0 || setuid((uid_t)atol(argv[6])) != 0)
     return fail("dropping privileges");
   int listener = start_listening();

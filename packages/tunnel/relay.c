@@ -11,9 +11,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* An AES-GCM key may protect 2^24.5 records (RFC 8446, section 5.5). Renewing it much earlier costs nothing. */
-#define RECORDS_PER_KEY (1 << 14)
-
 enum step { FAILED, WAITING, ADVANCED };
 
 struct connection {
@@ -23,7 +20,7 @@ struct connection {
   short network_events, local_events;
   /* From the local socket to the network. */
   enum { READING, ENCRYPTING, FLUSHING, CLOSING, FLUSHING_CLOSE, CLOSED } sending;
-  int outgoing_bytes, records;
+  int outgoing_bytes;
   char outgoing[BATCH_BYTES];
   /* From the network to the local socket. */
   bool has_peer_closed, has_received_all;
@@ -54,11 +51,7 @@ static enum step read_local(struct connection *c) {
     return errno == EAGAIN ? wait_for(&c->local_events, POLLIN) : failed("reading from the local socket");
   c->outgoing_bytes = (int)count;
   c->sending = count == 0 ? CLOSING : ENCRYPTING;
-  c->records += c->outgoing_bytes / SSL3_RT_MAX_PLAIN_LENGTH + 1;
-  if (c->records < RECORDS_PER_KEY || count == 0)
-    return ADVANCED;
-  c->records = 0;
-  return SSL_key_update(c->session, SSL_KEY_UPDATE_NOT_REQUESTED) ? ADVANCED : failed("renewing the key");
+  return count == 0 || tls_limit_key_use(c->session, (size_t)count) ? ADVANCED : failed("renewing the key");
 }
 
 static enum step send_some(struct connection *c) {

@@ -83,24 +83,29 @@ const webSources = [
   'package-lock.json',
 ];
 
+const opensslFlags = ['-l:libssl.so.3', '-l:libcrypto.so.3'] as const;
+
 const nativeLibrary = {
   name: 'library',
   file: 'libryokan.so',
-  folder: 'packages/native-library',
-  linkFlags: ['-shared', '-fPIC'],
+  sources: ['packages/native-library'],
+  linkFlags: ['-shared', '-fPIC', ...opensslFlags],
 } as const;
 
-/** C programs in dist/, with their source folders and linker flags. */
+/** C programs in dist/, with their sources and linker flags. */
 const nativePrograms = [
   // Linked statically, so that it does not have to read any file while the rest of the system hangs.
-  { name: 'guard', file: 'ryokan-guard', folder: 'packages/guard', linkFlags: ['-static'] },
+  { name: 'guard', file: 'ryokan-guard', sources: ['packages/guard'], linkFlags: ['-static'] },
   // Linked dynamically, so that security updates of the host's crypt(3) apply.
-  { name: 'helper', file: 'ryokan-helper', folder: 'packages/native-helper', linkFlags: ['-lcrypt'] },
+  { name: 'helper', file: 'ryokan-helper', sources: ['packages/native-helper'], linkFlags: ['-lcrypt'] },
   {
     name: 'tunnel',
     file: 'ryokan-tunnel',
-    folder: 'packages/tunnel',
-    linkFlags: ['-l:libssl.so.3', '-l:libcrypto.so.3'],
+    sources: [
+      'packages/tunnel',
+      ...['tls.c', 'tls.h', 'libssl.h'].map((name) => `packages/native-library/${name}`),
+    ],
+    linkFlags: opensslFlags,
   },
   nativeLibrary,
 ] as const;
@@ -135,7 +140,7 @@ const adminPart: Part = { name: 'admin', sources: adminSources, make: buildAdmin
 
 const nativePart = (program: (typeof nativePrograms)[number], packages?: Promise<unknown>): Part => ({
   name: program.name,
-  sources: [program.folder],
+  sources: program.sources,
   make: () => buildNative(program, packages),
 });
 
@@ -314,15 +319,15 @@ async function describeFailure(error: unknown): Promise<never> {
 }
 
 async function buildNative(
-  { name, file, folder, linkFlags }: (typeof nativePrograms)[number],
+  { name, file, sources, linkFlags }: (typeof nativePrograms)[number],
   packages: Promise<unknown> = Promise.resolve(),
 ): Promise<void> {
   await packages;
   const target = inProject('dist', file);
   const fresh = `${target}.${process.pid}`;
-  const sources = filesBelow(inProject(folder)).filter((path) => path.endsWith('.c'));
+  const files = sources.flatMap((path) => filesBelow(inProject(path))).filter((path) => path.endsWith('.c'));
   try {
-    await run('gcc', ['-O2', '-Wall', '-Wextra', '-o', fresh, ...sources, ...linkFlags]);
+    await run('gcc', ['-O2', '-Wall', '-Wextra', '-o', fresh, ...files, ...linkFlags]);
     renameSync(fresh, target);
   } catch (error) {
     const text = error instanceof ExecError ? error.stderr.trim() || error.message : String(error);

@@ -31,12 +31,9 @@ import {
 } from '../../../packages/server/src/migration/qemu/memory-channels.ts';
 import { prepareSending } from '../../../packages/server/src/migration/qemu/send-running.ts';
 import { stopSending } from '../../../packages/server/src/migration/qemu/source-cleanup.ts';
+import { parallelConnections } from '../../../packages/server/src/transfer/connection-settings.ts';
 import * as ports from '../../../packages/server/src/transfer/free-port.ts';
-import {
-  parallelConnections,
-  type Tunnels,
-  withTunnels,
-} from '../../../packages/server/src/transfer/tunnel.ts';
+import { type Tunnels, withTunnels } from '../../../packages/server/src/transfer/tunnel.ts';
 import { startNode } from '../../support/node/node.ts';
 import { sleep } from '../../support/node/wait.ts';
 

@@ -8,13 +8,16 @@
 import type { NbdClient } from '../storage/nbd/client.ts';
 import { streamTruncatedError } from '../storage/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
-import { maxRecordBytes, takeRecordBuffer } from './record-buffers.ts';
+import { takeRecordBuffer } from './record-buffers.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
 const headerBytes = 15;
 
-export { maxRecordBytes };
+/** Maximum data size of a record that every release accepts. */
+export const maxRecordBytes = 1024 ** 2;
+/** Maximum data size of a record for a node with data connections. Fewer records mean less work for the main thread. */
+export const maxLargeRecordBytes = 4 * 1024 ** 2;
 
 export interface IncrementRecord {
   /** Index of the disk in the offer. */
@@ -72,10 +75,10 @@ export async function* readRecords(
     yield hasData ? await withData(part, (data) => input.fillExactly(data, truncated)) : part;
 }
 
-/** The receiving end of qemu/data-connections.ts. */
+/** The receiving end of transfer/data-connections.ts. */
 interface DataSource {
   readonly count: number;
-  transfer(call: 'recv', data: Buffer): Promise<void>;
+  transfer(call: 'receive', data: Buffer): Promise<void>;
 }
 
 /** Like `readRecords`, for a stream whose records have their data on other connections. Reads ahead on all of them. */
@@ -88,7 +91,7 @@ export async function* readSplitRecords(
     // The transfers must begin in the order of the records.
     const data = hasData ? await takeRecordBuffer(part.length) : undefined;
     const complete = data
-      ? connections.transfer('recv', data).then(() => ({ ...part, data }))
+      ? connections.transfer('receive', data).then(() => ({ ...part, data }))
       : Promise.resolve(part);
     // The error is thrown when this part is awaited in order.
     complete.catch(() => {});
@@ -111,7 +114,7 @@ async function* readHeads(input: ByteReader, truncated: () => Error): AsyncGener
     const length = bytes.readUInt32BE(11);
     const part = { disk: bytes.readUInt16BE(1), offset: Number(bytes.readBigUInt64BE(3)), length };
     if (kind === kinds.zeros) yield { part, hasData: false };
-    else if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
+    else if ((kind !== kinds.data && kind !== kinds.mark) || length > maxLargeRecordBytes)
       throw new Error('the increment is damaged');
     else if (kind === kinds.data) yield { part, hasData: true };
     else {

@@ -1,31 +1,34 @@
-/**
- * Reuses the buffers that hold the data of records, because allocating one per record keeps the garbage collector
- * busy. They are aligned for direct I/O.
- */
-import { addressOf } from '../host/native/ffi.ts';
+/** Lends pooled buffers for the data of records, because allocating one per record keeps the garbage collector busy. */
+import { releasePooledBuffer, takePooledBuffer } from '../host/native/buffer-pool.ts';
 
-/** Maximum data size of one record. */
-export const maxRecordBytes = 1024 ** 2;
-const alignment = 4096;
-
-const free: Buffer[] = [];
-const lent = new WeakMap<Buffer, Buffer>();
-
-async function allocate(): Promise<Buffer> {
-  const padded = Buffer.allocUnsafeSlow(maxRecordBytes + alignment);
-  return padded.subarray(Number(-(await addressOf(padded)) & BigInt(alignment - 1)));
+interface Loan {
+  readonly memory: Buffer;
+  /** Number of records whose data is in `memory`. */
+  users: number;
 }
 
-/** Returns a buffer of at most `maxRecordBytes`, with arbitrary contents. */
+const loans = new WeakMap<Buffer, Loan>();
+
+/** Returns a buffer of at most 4 MiB, with arbitrary contents. */
 export async function takeRecordBuffer(length: number): Promise<Buffer> {
-  const memory = free.pop() ?? (await allocate());
+  const memory = await takePooledBuffer();
   const data = memory.subarray(0, length);
-  lent.set(data, memory);
+  loans.set(data, { memory, users: 1 });
   return data;
 }
 
-/** Call this once the data has been written. Other buffers are ignored, and one that is never released is collected. */
+/** Returns a part of `data`, which must be released separately. */
+export function shareRecordBuffer(data: Buffer, begin: number, end: number): Buffer {
+  const [part, loan] = [data.subarray(begin, end), loans.get(data)];
+  if (loan) {
+    loan.users++;
+    loans.set(part, loan);
+  }
+  return part;
+}
+
+/** Call this once the data has been written. Other buffers are ignored. */
 export function releaseRecordBuffer(data: Buffer | undefined): void {
-  const memory = data && lent.get(data);
-  if (memory && lent.delete(data)) free.push(memory);
+  const loan = data && loans.get(data);
+  if (loan && loans.delete(data) && --loan.users === 0) releasePooledBuffer(loan.memory);
 }

@@ -11,7 +11,7 @@ import type { StreamAddress } from '../storage/streams/node-stream.ts';
 /** Sent by the target node as soon as it is listening. */
 export interface TargetEndpoint {
   readonly host: string;
-  /** Port for streams, or for the memory of a VM. Undefined for a stopped VM. */
+  /** Port for streams, or for the memory of a VM. For a stopped VM, only if the offer has `connections`. */
   readonly port?: number;
   /** Port of the NBD server, which has one export per disk, named after its config key. */
   readonly diskPort?: number;

@@ -1,17 +1,16 @@
 /**
- * Runs ryokan-tunnel (packages/tunnel), which encrypts the connections of a transfer. QEMU, its tools and the workers
- * use plain Unix sockets on both nodes. See docs/decisions/0019-migration-tunnel.md.
+ * Runs ryokan-tunnel (packages/tunnel), which encrypts the connections of a live migration. QEMU
+ * uses plain Unix sockets on both nodes. See docs/decisions/0019-migration-tunnel.md.
  */
 import { rmSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { PassThrough } from 'node:stream';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../host/install-layout.ts';
 import { ExecError, run } from '../host/process/exec.ts';
-import { cpuInfo } from '../host/process/procfs.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { cipherSuites } from './connection-settings.ts';
 import { freePort } from './free-port.ts';
 
 /** A Unix socket, and the account that may use it and as which the tunnel runs. */
@@ -41,20 +40,6 @@ type ClientRole = 'client' | 'memory-client';
 /** The exit status of a server whose port is taken. */
 const portInUseStatus = 3;
 const maxListenAttempts = 10;
-
-/** Returns the TLS 1.3 cipher suites, with the one that is faster on this CPU first. */
-function cipherSuites(): string {
-  const suites = ['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'];
-  return (cpuInfo().flags.includes('aes') ? suites : suites.reverse()).join(':');
-}
-
-/** A connection keeps up to one and a half cores busy, so most cores are left to the guests. */
-const coresPerConnection = 4;
-const [minConnections, maxConnections] = [2, 8];
-
-/** Returns the number of parallel connections that a transfer may use on this node. */
-export const parallelConnections = (cores = availableParallelism()): number =>
-  Math.min(maxConnections, Math.max(minConnections, Math.floor(cores / coresPerConnection)));
 
 const maxLoggedProblems = 5;
 

@@ -25,13 +25,19 @@ async function allocate(): Promise<Buffer> {
   return memory;
 }
 
+/** Returns a buffer of a little over 4 MiB, with arbitrary contents. One that is never released is garbage collected. */
+export const takePooledBuffer = async (): Promise<Buffer> => free.pop() ?? allocate();
+
+/** Call this only when no operation uses the buffer any longer. */
+export const releasePooledBuffer = (memory: Buffer): void => void free.push(memory);
+
 /**
- * Lends `work` a buffer of a little over 4 MiB. If `work` fails, the buffer is not returned to the pool, because an
+ * Lends `work` a buffer. If `work` fails, the buffer is not returned to the pool, because an
  * operation may still be writing to it.
  */
 export async function withPooledBuffer<T>(work: (memory: Buffer) => Promise<T>): Promise<T> {
-  const memory = free.pop() ?? (await allocate());
+  const memory = await takePooledBuffer();
   const result = await work(memory);
-  free.push(memory);
+  releasePooledBuffer(memory);
   return result;
 }

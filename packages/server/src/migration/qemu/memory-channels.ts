@@ -1,7 +1,7 @@
 /** Chooses the number of parallel connections for a guest's memory, which QEMU calls multifd channels. */
 
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { parallelConnections } from '../../transfer/tunnel.ts';
+import { parallelConnections } from '../../transfer/connection-settings.ts';
 
 /** Earlier versions can crash when a migration is canceled while its channels connect. */
 const minQemuMajor = 10;

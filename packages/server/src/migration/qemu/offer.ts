@@ -69,6 +69,11 @@ export interface VmOffer extends MigrationOffer {
   readonly key?: string;
   /** True if the source can encrypt with a tunnel. Older nodes omit it, and leave the encryption to QEMU. */
   readonly hasTunnel?: boolean;
+  /**
+   * Maximum number of parallel connections for the disks of a stopped guest. Without it, the source uses qemu-img, which
+   * older nodes and unencrypted migrations do.
+   */
+  readonly connections?: number;
   readonly replication?: ReversedReplication;
   /** Addresses from which the target node fetches volumes, by volume ID. */
   readonly streams?: Readonly<Record<string, StreamAddress>>;

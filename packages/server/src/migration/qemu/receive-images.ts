@@ -1,22 +1,20 @@
 /**
- * Receives the disks of a stopped guest. qemu-storage-daemon exports them over NBD, and the source node's
- * qemu-img writes to them.
+ * Receives the disks of a stopped guest from an older node, or without encryption. qemu-storage-daemon exports them
+ * over NBD, and the source node's qemu-img writes to them.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, lchownSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { isMisalignedForDirectIo } from '../../guests/qemu/lifecycle/direct-io.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import type { ImageSource } from '../../storage/driver.ts';
 import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
-import { NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -77,11 +75,8 @@ export async function receiveImages(
   try {
     // The storage daemon writes its pid file once it is listening.
     await waitFor(() => existsSync(ready));
-    // The tunnel does not run as root.
-    if (addr.type === 'unix') lchownSync(addr.path, guestAccount().uid, guestAccount().gid);
     announceTargetEndpoint(services.paths, vmid, listener.endpoint);
     await waitFor(() => isSent(services.paths, vmid));
-    if (addr.type === 'unix') for (const name of volumes.keys()) await flushExport(addr.path, name);
   } finally {
     // SIGTERM makes the storage daemon flush its data before it exits.
     if (server.exitCode === null) server.kill('SIGTERM');
@@ -107,10 +102,4 @@ async function bypassesCache(
   );
   await file?.close();
   return file !== undefined && !(await isMisalignedForDirectIo({ source: image.source, format }));
-}
-
-/** A source with a tunnel relies on this flush. Neither qemu-img nor the storage daemon reports a failure of its own last one. */
-async function flushExport(socket: string, name: string): Promise<void> {
-  const disk = await NbdClient.connect(socket, name);
-  await disk.flush().finally(() => disk.close());
 }

@@ -21,8 +21,10 @@ import {
   removeReplicaMetadata,
   replicaLock,
 } from '../../replication/target/replica.ts';
+import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import { withSourceConnection } from '../../transfer/source-connection.ts';
 import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
@@ -33,6 +35,7 @@ import { isWritten, isWrittenReplica, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
 import { ReplicaProtection } from './replica-protection.ts';
+import { receiveStoppedDisks } from './stopped-disks.ts';
 import { resumeDelayText } from './summary.ts';
 import { createTargetVolumes, type TargetVolumes } from './target-volumes.ts';
 
@@ -173,10 +176,17 @@ async function receiveStopped({
 }: IncomingVm): Promise<void> {
   if (empty.size > 0) {
     const host = await migrationAddress(services, offer.source, offer.network);
-    const listener = new Listener(services.paths, vmid, offer, host, tunnels);
-    await whileSourceResponds(services, offer, task, (watch) =>
-      receiveImages(services, vmid, empty, listener, watch),
-    );
+    const { paths } = services;
+    await whileSourceResponds(services, offer, task, ({ signal }) => {
+      if (offer.connections === undefined)
+        return receiveImages(services, vmid, empty, new Listener(paths, vmid, offer, host, tunnels), {
+          signal,
+        });
+      const connections = Math.min(offer.connections, parallelConnections());
+      return withSourceConnection({ paths, name: vmid, host, signal }, (connection) =>
+        receiveStoppedDisks(services, { connection, host, connections, volumes: empty }, { ...task, signal }),
+      );
+    });
   }
   await takeOver(services, 'qemu', origin, file, task.user, task.signal);
   task.keep();

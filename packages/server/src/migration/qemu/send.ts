@@ -13,7 +13,8 @@ import { fillImage } from '../../storage/images/qemu-img.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { offerStream, type StreamOffer } from '../../storage/streams/node-stream.ts';
 import { sendVolume } from '../../storage/streams/volume-streams.ts';
-import { migrationAddress } from '../../transfer/endpoint.ts';
+import { parallelConnections } from '../../transfer/connection-settings.ts';
+import { migrationAddress, streamAddressOf } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
   cancelTargetTask,
@@ -40,6 +41,7 @@ import { findDifferences } from './replica-difference.ts';
 import { defaultDowntimeMs, isVmExecuting } from './send-running.ts';
 import { withSendingQmp } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
+import { sendStoppedDisks } from './stopped-disks.ts';
 import { readResumeDelayMs, summaryText } from './summary.ts';
 
 export function sendVm(migration: OutgoingMigration): Promise<void> {
@@ -81,8 +83,8 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
     digest: lock.digest,
     volumes,
     encrypted,
-    hasTunnel: true,
-    ...(running ? { running } : {}),
+    ...(running ? { running, hasTunnel: true } : {}),
+    ...(!running && encrypted ? { connections: parallelConnections() } : {}),
     ...(running && encrypted ? { key: newKey() } : {}),
     ...(network === undefined ? {} : { network }),
     ...(replica ? { replication: reversedReplication(replica, moment, keepsReplica) } : {}),
@@ -216,12 +218,17 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
   const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length === 0) return;
   const endpoint = await waitForTargetEndpoint(sourceState, upid);
-  if (usesQemuTls(endpoint)) writeKey(services.paths, vmid, endpoint.key);
-  const diskConnection = await connectDisks(sourceState, endpoint);
   const mustWait = targetMustWait(
     sourceState,
     images.map(({ storage }) => storage),
   );
+  if (endpoint.diskPort === undefined) {
+    const waitForTarget = () => waitForTargetTask(sourceState, upid);
+    const sent = { volumes: images, rateLimit: options.rateLimit, mustWait, waitForTarget };
+    return sendStoppedDisks(services, { ...sent, address: streamAddressOf(endpoint) }, task);
+  }
+  if (usesQemuTls(endpoint)) writeKey(services.paths, vmid, endpoint.key);
+  const diskConnection = await connectDisks(sourceState, endpoint);
   for (const [index, { key, volid, size }] of images.entries()) {
     await fillImage({
       from: await services.storage.imageSource(volid),
@@ -232,7 +239,6 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
       },
       ...(usesQemuTls(endpoint) ? { object: credentialsOption(services.paths, vmid, keyUseFor(size)) } : {}),
       zeroed: false,
-      isFlushedByServer: endpoint.isTunnel === true,
       signal: task.signal,
       onProgress: (fraction) =>
         task.progress((index + fraction) / images.length, msg('task.copyingVolume')`copying '${volid}'`),

@@ -1,36 +1,29 @@
-import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { stallTimeoutMs } from '../../storage/streams/node-stream.ts';
+import { DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import {
   endRecord,
   type IncrementPart,
   isMark,
-  maxRecordBytes,
+  maxLargeRecordBytes,
   readSplitRecords,
   recordHead,
 } from '../increment.ts';
-import { DataConnections } from './data-connections.ts';
 import { IncrementWriter } from './increment-writer.ts';
 
 const { signal } = new AbortController();
 
 async function connectedEnds(count: number) {
-  const folder = mkdtempSync(join(tmpdir(), 'rydata-'));
-  const path = join(folder, 'socket');
-  const target = await DataConnections.accept(count, path, signal);
-  const source = DataConnections.connect(count, async () => path);
-  onTestFinished(async () => {
-    await Promise.all([source.close(), target.close()]);
-    rmSync(folder, { recursive: true });
-  });
+  const { connections: target, address } = await DataConnections.accept(count, '127.0.0.1');
+  const source = DataConnections.connect(address, stallTimeoutMs);
+  onTestFinished(async () => void (await Promise.all([source.close(), target.close()])));
   const main = new PassThrough();
   const writer = new IncrementWriter(
     main,
@@ -44,16 +37,16 @@ async function connectedEnds(count: number) {
     for await (const part of readSplitRecords(new ByteReader(main), target)) parts.push(part);
     return parts;
   };
-  return { source, target, writer, receive };
+  return { address, source, target, writer, receive };
 }
 
 const comparable = (part: IncrementPart) =>
-  isMark(part) ? part : { ...part, data: part.data?.toString('base64') };
+  isMark(part) ? part : { ...part, data: part.data && createHash('sha256').update(part.data).digest('hex') };
 
 test('delivers data, zeros and marks in their order', async () => {
   const { writer, receive } = await connectedEnds(2);
   const parts = Array.from({ length: 40 }, (_, offset): IncrementPart => {
-    const length = offset % 5 === 0 ? maxRecordBytes : offset + 1;
+    const length = offset % 5 === 0 ? maxLargeRecordBytes : offset + 1;
     if (offset === 20) return { snapshot: { name: 'first', time: 1, disks: [] }, sizes: [1] };
     return { disk: 0, offset, length, ...(offset % 7 === 0 ? {} : { data: randomBytes(length) }) };
   });
@@ -89,7 +82,7 @@ test('fails a waiting receiver when the main connection closes', async () => {
   const main = new Socket();
   target.closeWith(main);
   await source.transfer('send', Buffer.alloc(1));
-  const waiting = expect(target.transfer('recv', Buffer.alloc(2))).rejects.toThrow();
+  const waiting = expect(target.transfer('receive', Buffer.alloc(2))).rejects.toThrow();
   await setTimeout(20);
   main.destroy();
   await waiting;
@@ -106,4 +99,57 @@ test('gives up if the other node accepts no data for too long', async () => {
   await vi.advanceTimersByTimeAsync(0);
   await vi.advanceTimersByTimeAsync(stallTimeoutMs);
   await stalled;
+});
+
+test('accepts no data from a peer without the key, and still waits for the source', async () => {
+  const { address, source, target } = await connectedEnds(1);
+  const silent = connect(address).on('error', () => {});
+  onTestFinished(() => void silent.destroy());
+  await once(silent, 'connect');
+  const stranger = DataConnections.connect({ ...address, key: randomBytes(32).toString('hex') });
+  await expect(stranger.transfer('send', Buffer.from('bad'))).rejects.toThrow('TLS handshake');
+  await stranger.close();
+  const received = Buffer.alloc(3);
+  await Promise.all([source.transfer('send', Buffer.from('yes')), target.transfer('receive', received)]);
+  expect(received.toString()).toBe('yes');
+});
+
+test('keeps the data intact across a renewal of the key', async () => {
+  const { source, target } = await connectedEnds(1);
+  const [sent, received] = [Buffer.alloc(1), Buffer.alloc(1)];
+  // Each transfer counts as at least one TLS record, and a key protects 16,384 of them.
+  for (let index = 0; index < 17_000; index++) {
+    sent.writeUInt8(index % 251);
+    await Promise.all([source.transfer('send', sent), target.transfer('receive', received)]);
+    if (!received.equals(sent)) expect.fail(`transfer ${index} differs`);
+  }
+  expect(received).toEqual(sent);
+}, 120_000);
+
+test('names the address if the target does not listen', async () => {
+  const { address, source, target } = await connectedEnds(1);
+  await target.close();
+  await expect(source.transfer('send', Buffer.alloc(1))).rejects.toThrow(
+    `does not respond on port ${address.port}`,
+  );
+});
+
+test('sends the all-zero blocks of allocated ranges as holes', async () => {
+  const { writer, receive } = await connectedEnds(2);
+  const block = 64 * 1024;
+  const image = Buffer.alloc(maxLargeRecordBytes + 3 * block + 512);
+  for (const at of [block - 1, 5 * block, 6 * block, image.length - 1]) image[at] = 1;
+  const disk = {
+    size: image.length,
+    extents: async (_offset: number, length: number) => [{ length, zero: false }],
+    read: async (offset: number, target: Buffer) => void image.copy(target, 0, offset),
+  };
+  const received = receive();
+  const bytes = await writer.sendDisk({ number: 0, disk, mode: 'all', changes: undefined, onProgress() {} });
+  await writer.end();
+  const copy = Buffer.alloc(image.length, 0xff);
+  for (const part of await received)
+    if (!isMark(part)) copy.fill(part.data ?? 0, part.offset, part.offset + part.length);
+  expect(bytes).toBe(3 * block + 512);
+  expect(copy.equals(image)).toBe(true);
 });

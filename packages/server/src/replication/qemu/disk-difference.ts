@@ -5,6 +5,7 @@
 
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
+import { releaseRecordBuffer, shareRecordBuffer } from '../record-buffers.ts';
 import type { ReadDisk } from './compared-disk.ts';
 
 export interface Range {
@@ -31,13 +32,14 @@ export async function* rangesIn(
 export async function* piecesIn(
   disk: Pick<NbdClient, 'extents'>,
   range: Range,
+  recordBytes = maxRecordBytes,
 ): AsyncGenerator<Range & { readonly zero: boolean }> {
   const last = range.offset + range.length;
   for (let offset = range.offset; offset < last; ) {
     for (const extent of await disk.extents(offset, Math.min(maxNbdRangeBytes, last - offset))) {
       const end = Math.min(last, offset + extent.length);
       while (offset < end) {
-        const length = Math.min(extent.zero ? maxNbdRangeBytes : maxRecordBytes, end - offset);
+        const length = Math.min(extent.zero ? maxNbdRangeBytes : recordBytes, end - offset);
         yield { offset, length, zero: extent.zero };
         offset += length;
       }
@@ -47,6 +49,30 @@ export async function* piecesIn(
 
 /** Granularity of the comparison, and the smallest range that is sent (bytes). */
 const blockSize = 64 * 1024;
+
+const zeros = Buffer.alloc(blockSize);
+
+/**
+ * Splits a record at its all-zero blocks, so that these stay holes on the target. Thick storage reports them as data.
+ * The records take over the buffer of `record`.
+ */
+export function withoutZeroBlocks(record: IncrementRecord): IncrementRecord[] {
+  const { disk, offset, length, data } = record;
+  if (!data) return [record];
+  const blockEnd = (at: number) => Math.min(length, at + blockSize - ((offset + at) % blockSize));
+  const isZero = (at: number) => zeros.compare(data, at, blockEnd(at), 0, blockEnd(at) - at) === 0;
+  const records: IncrementRecord[] = [];
+  for (let begin = 0; begin < length; ) {
+    const zero = isZero(begin);
+    let end = blockEnd(begin);
+    while (end < length && isZero(end) === zero) end = blockEnd(end);
+    const range = { disk, offset: offset + begin, length: end - begin };
+    records.push(zero ? range : { ...range, data: shareRecordBuffer(data, begin, end) });
+    begin = end;
+  }
+  releaseRecordBuffer(data);
+  return records;
+}
 
 /**
  * Yields the records that turn `before` into `after`. If `changes` is given, only its ranges are compared.

@@ -2,6 +2,7 @@
 import type { Writable } from 'node:stream';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import { streamTruncatedError } from '../../storage/streams/format.ts';
+import type { DataConnections } from '../../transfer/data-connections.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
 import {
@@ -10,13 +11,14 @@ import {
   type IncrementPart,
   type IncrementRecord,
   isMark,
+  maxLargeRecordBytes,
+  maxRecordBytes,
   recordHead,
   withData,
 } from '../increment.ts';
 import { releaseRecordBuffer } from '../record-buffers.ts';
 import { digestedParts, digestSize, type ReadDisk } from './compared-disk.ts';
-import type { DataConnections } from './data-connections.ts';
-import { differences, piecesIn, rangesIn } from './disk-difference.ts';
+import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
 import type { SendMode } from './protocol.ts';
 
 export interface SentDisk {
@@ -44,7 +46,7 @@ export class IncrementWriter {
     private readonly connection: Pick<Writable, 'write' | 'destroyed' | 'destroy'>,
     /** Stream from the target, which carries the digests of the disks in `compare` mode. */
     private readonly input: ByteReader,
-    private readonly limit: RateLimit,
+    private readonly limit: Pick<RateLimit, 'rate' | 'throttle'>,
     private readonly signal: AbortSignal,
     /** Absent if the target runs an older release, which expects the data on the main connection. */
     private readonly dataConnections?: DataConnections,
@@ -108,18 +110,22 @@ export class IncrementWriter {
 
   private async *changed({ number, disk, changes, mode }: SentDisk): AsyncGenerator<IncrementRecord> {
     if (mode === 'changes' && !changes) throw new Error('QEMU no longer knows what has changed');
+    // Small records keep to a rate limit more evenly.
+    const recordBytes =
+      this.dataConnections && this.limit.rate === undefined ? maxLargeRecordBytes : maxRecordBytes;
     const reading: Promise<IncrementRecord>[] = [];
     for await (const range of rangesIn(mode === 'changes' ? changes : undefined, disk.size)) {
-      for await (const { offset, length, zero } of piecesIn(disk, range)) {
+      for await (const { offset, length, zero } of piecesIn(disk, range, recordBytes)) {
         const record = zero
           ? Promise.resolve({ disk: number, offset, length })
           : withData({ disk: number, offset, length }, (data) => disk.read(offset, data));
         // The error is handled when this read is awaited in order.
         record.catch(() => {});
         reading.push(record);
-        if (reading.length >= maxConcurrentReads) yield (await reading.shift()) as IncrementRecord;
+        if (reading.length >= maxConcurrentReads)
+          yield* withoutZeroBlocks((await reading.shift()) as IncrementRecord);
       }
     }
-    for (const record of reading) yield await record;
+    for (const record of reading) yield* withoutZeroBlocks(await record);
   }
 }

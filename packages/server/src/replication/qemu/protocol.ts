@@ -1,5 +1,5 @@
 /** The lines that the two nodes exchange before the disks of a VM are sent. */
-import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import type { DataAddress } from '../../transfer/data-connections.ts';
 import type { ReplicaSnapshot } from '../target/snapshots.ts';
 
 /** The first line that the target sends, describing its replica. */
@@ -15,8 +15,8 @@ export interface ReplicaGreeting {
   readonly unfinished?: readonly string[];
   /** Omitted by older nodes, which do not replicate snapshots. */
   readonly snapshots?: readonly ReplicaSnapshot[];
-  /** The tunnel that takes the data of the records, if the offer has `connections`. Older nodes omit this. */
-  readonly data?: StreamAddress & { readonly connections: number };
+  /** The port that takes the data of the records, if the offer has `connections`. Older nodes omit this. */
+  readonly data?: DataAddress;
 }
 
 /**

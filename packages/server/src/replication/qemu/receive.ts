@@ -1,10 +1,9 @@
 /** Target side of VM replication. Receives the changed blocks of the disks. */
 
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
-import type { StreamAddress } from '../../storage/streams/node-stream.ts';
-import { parallelConnections, withTunnels } from '../../transfer/tunnel.ts';
+import { parallelConnections } from '../../transfer/connection-settings.ts';
+import { type DataAddress, DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { type IncrementPart, isMark, readRecords, readSplitRecords } from '../increment.ts';
 import { readLine } from '../lines.ts';
@@ -19,32 +18,24 @@ import {
 } from '../target/replica.ts';
 import { withSource } from '../target/source-connection.ts';
 import { digestedParts, withSize } from './compared-disk.ts';
-import { DataConnections, dataSocket } from './data-connections.ts';
 import { IncrementFile } from './increment-file.ts';
 import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
 export function receiveDisks(incoming: IncomingReplica): Promise<void> {
-  const { services, job, offer, task } = incoming;
+  const { offer } = incoming;
   return withSource(incoming, async (connection, _server, host) => {
     if (offer.connections === undefined) return receiveIncrement(incoming, connection);
     const count = Math.min(offer.connections, parallelConnections());
-    const key = randomBytes(32).toString('hex');
-    await withTunnels(task, async ({ listen, signal }) => {
-      const socket = dataSocket(services.paths, job);
-      const address = { host, key, port: await listen(socket, { host, key }) };
-      const connections = await DataConnections.accept(count, socket.path, signal);
-      connections.closeWith(connection);
-      await receiveIncrement(incoming, connection, { address, connections }).finally(() =>
-        connections.close(),
-      );
-    });
+    const data = await DataConnections.accept(count, host);
+    data.connections.closeWith(connection);
+    await receiveIncrement(incoming, connection, data).finally(() => data.connections.close());
   });
 }
 
 async function receiveIncrement(
   { services, job, offer, replica, fresh, task }: IncomingReplica,
   connection: TLSSocket,
-  data?: { readonly address: StreamAddress; readonly connections: DataConnections },
+  data?: { readonly address: DataAddress; readonly connections: DataConnections },
 ): Promise<void> {
   const { moments, snapshots = [], unfinished = [] } = replica;
   const volids = offer.volumes.map(({ volid }) => volid);
@@ -53,7 +44,7 @@ async function receiveIncrement(
     fresh,
     snapshots,
     unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
-    ...(data && { data: { ...data.address, connections: data.connections.count } }),
+    ...(data && { data: data.address }),
   };
   connection.write(`${JSON.stringify(greeting)}\n`);
   const input = new ByteReader(connection);

@@ -14,9 +14,9 @@ import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { advanceSavedBitmaps } from '../../guests/qemu/saved-bitmaps/records.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import { openStream } from '../../storage/streams/node-stream.ts';
+import { openStream, stallTimeoutMs } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
+import { DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
@@ -26,7 +26,6 @@ import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
 import { isSameReplicaSnapshot, type ReplicaSnapshot, type SnapshotDisk } from '../target/snapshots.ts';
 import type { ReadDisk } from './compared-disk.ts';
-import { DataConnections, dataSocket } from './data-connections.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 import { momentPrefix, newMoment, usableMoments } from './moments.ts';
@@ -38,14 +37,7 @@ const granularity = 64 * 1024;
 /** Returns the name that takes the place of the storage in the names of a job's dirty bitmaps. */
 const seriesOf = ({ id }: ReplicationJob): string => `replication-${id}`;
 
-export function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
-  const { task } = outgoing;
-  return withTunnels(task, (tunnels) =>
-    sendThrough(tunnels, { ...outgoing, task: { ...task, signal: tunnels.signal } }),
-  );
-}
-
-async function sendThrough(tunnels: Tunnels, outgoing: OutgoingReplica): Promise<SyncResult> {
+export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
   const { services, guest, previous, task } = outgoing;
   const unchanged = guest.isRunning() ? undefined : await changeTimes(services, outgoing);
   const lastSync = Math.floor(Date.now() / 1000);
@@ -58,9 +50,7 @@ async function sendThrough(tunnels: Tunnels, outgoing: OutgoingReplica): Promise
     const { rate } = outgoing.job;
     const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
     const { data } = greeting;
-    const socket = dataSocket(services.paths, outgoing.job.id);
-    dataConnections =
-      data && DataConnections.connect(data.connections, () => tunnels.open('client', socket, data));
+    dataConnections = data && DataConnections.connect(data, stallTimeoutMs);
     dataConnections?.closeWith(connection);
     const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =

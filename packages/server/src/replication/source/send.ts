@@ -8,6 +8,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { streamAddressOf } from '../../transfer/endpoint.ts';
 import { clusterPeer, withPeerWatch } from '../../transfer/peer-watch.ts';
 import {
@@ -16,7 +17,6 @@ import {
   waitForTargetEndpoint,
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
-import { parallelConnections } from '../../transfer/tunnel.ts';
 import { isFirstRun, type ReplicationJob, type ReplicationState } from '../jobs.ts';
 import { offerFieldFor, type ReplicaOffer } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';

@@ -104,6 +104,7 @@ export async function* partsForVolumes(
     const volid = all[part.disk];
     if (volid === undefined) throw new Error('the increment names a disk that does not exist');
     if (kept.includes(volid)) yield { ...part, disk: kept.indexOf(volid) };
+    else releaseRecordBuffer(part.data);
   }
 }
 

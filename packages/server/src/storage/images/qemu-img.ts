@@ -216,8 +216,6 @@ export interface FillImage {
   readonly object?: string;
   /** Flushes every write. Use it for a small image, so that this process does not open a file on a slow storage. */
   readonly writeThrough?: boolean;
-  /** True if the target is an NBD server that flushes the image afterward, and reports a failure. */
-  readonly isFlushedByServer?: boolean;
   readonly signal?: AbortSignal;
   /** Reports progress from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
@@ -234,7 +232,6 @@ export interface FillImage {
  */
 export async function fillImage(request: FillImage): Promise<void> {
   const { driver, filename } = request.to.source;
-  if (request.isFlushedByServer) return convert(request, ['-t', 'writeback', '-W', '-S', '64k']);
   if (request.writeThrough || (driver !== 'file' && driver !== 'host_device'))
     // Parallel writes that are not split at small holes make up for the flushes.
     return convert(request, ['-t', 'writethrough', '-W', '-S', '64k']);

@@ -3,7 +3,8 @@
  * read has a connection of its own. packages/native-library/nbd-read.c exchanges the requests and replies.
  */
 import type { Socket } from 'node:net';
-import { callOnThreadPool, nativeLibrary, ownLibrary } from '../../host/native/ffi.ts';
+import { callOnThreadPool, ownLibrary } from '../../host/native/ffi.ts';
+import { descriptorOf, socketCalls } from '../../host/native/socket-descriptor.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { errorChunkText } from './errors.ts';
 
@@ -13,15 +14,12 @@ const maxConnections = 8;
 const maxErrorBytes = 6 + 4096;
 /** `enum result` in nbd-read.c */
 const [completed, disconnected, serverError] = [0, 1, 3];
-/** SHUT_RDWR */
-const bothDirections = 2;
 
 const nbdRead = ownLibrary((library) =>
   library.func(
     'int nbd_read(int socket, uint64_t offset, void *target, size_t length, void *error, size_t errorCapacity)',
   ),
 );
-const shutdown = nativeLibrary('libc.so.6', (library) => library.func('int shutdown(int socket, int how)'));
 
 export class ThreadReader {
   private readonly limit = new ConcurrencyLimit(maxConnections, Number.POSITIVE_INFINITY);
@@ -35,17 +33,18 @@ export class ThreadReader {
 
   read(offset: number, target: Buffer): Promise<void> {
     return this.limit.run(async () => {
-      const [read, shutDown] = [await nbdRead(), await shutdown()];
+      const [read, calls] = [await nbdRead(), await socketCalls()];
       if (this.isClosed) throw closedError();
       const socket = this.idle.pop() ?? (await this.connect());
-      // Closing the socket would not wake the thread, which could then use another file's descriptor.
-      const interrupt = () => void shutDown(descriptorOf(socket), bothDirections);
+      const descriptor = descriptorOf(socket);
+      if (descriptor === undefined) throw closedError();
+      const interrupt = () => calls.interrupt(descriptor);
       this.interrupts.add(interrupt);
       let result: unknown;
       const error = Buffer.alloc(maxErrorBytes);
       try {
         if (this.isClosed) throw closedError();
-        const args = [descriptorOf(socket), offset, target, target.length, error, error.length];
+        const args = [descriptor, offset, target, target.length, error, error.length];
         result = await callOnThreadPool(read, ...args);
       } finally {
         this.interrupts.delete(interrupt);
@@ -67,10 +66,3 @@ export class ThreadReader {
 }
 
 const closedError = () => new Error('the NBD server has closed the connection');
-
-/** Node.js has no public API for the descriptor of a socket. */
-function descriptorOf(socket: Socket): number {
-  const descriptor = (socket as { _handle?: { fd?: number } | null })._handle?.fd;
-  if (descriptor === undefined || descriptor < 0) throw closedError();
-  return descriptor;
-}

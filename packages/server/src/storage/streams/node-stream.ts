@@ -5,6 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import type { Server as TcpServer } from 'node:net';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -49,7 +50,7 @@ export async function listenForNode(
   const pskCallback = (_socket: TLSSocket, name: string) => (name === identity ? key : null);
   const server = createServer({ ...cipher, pskCallback });
   server.on('secureConnection', closeWhenPeerIsGone);
-  const port = await listen(server, host);
+  const port = await listenOnFreePort(server, host);
   // A failed handshake by an unknown client must not fail the transfer.
   server.on('tlsClientError', () => {});
   return { server, address: { host, port, key: key.toString('hex') } };
@@ -95,7 +96,8 @@ export async function offerStream(host: string): Promise<StreamOffer> {
   };
 }
 
-async function listen(server: Server, host: string): Promise<number> {
+/** Returns the migration port on which `server` listens. */
+export async function listenOnFreePort(server: TcpServer, host: string): Promise<number> {
   for (let port = ports.first; port <= ports.last; port++) {
     server.listen(port, host);
     try {
@@ -107,6 +109,15 @@ async function listen(server: Server, host: string): Promise<number> {
   }
   throw new Error(`all ports from ${ports.first} to ${ports.last} are in use`);
 }
+
+export const noResponseError = (host: string, port: number, cause?: unknown): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'storage.streamNoResponse',
+    )`The node at ${host} does not respond on port ${port}. Check the network and the firewall between the nodes.`,
+    { cause },
+  );
 
 /** Connects to a stream that another node offers. */
 export async function openStream(
@@ -124,15 +135,7 @@ export async function openStream(
     // The pre-shared key already authenticates the server.
     checkServerIdentity: () => undefined,
   });
-  const giveUp = () =>
-    socket.destroy(
-      new RyokanError(
-        'failed',
-        msg(
-          'storage.streamNoResponse',
-        )`The node at ${host} does not respond on port ${port}. Check the network and the firewall between the nodes.`,
-      ),
-    );
+  const giveUp = () => socket.destroy(noResponseError(host, port));
   socket.once('timeout', giveUp);
   const abort = () => socket.destroy();
   signal.addEventListener('abort', abort);

@@ -1,5 +1,5 @@
 /*
- * The part of the stable ABI of libssl.so.3 and libcrypto.so.3 that the tunnel uses. Every node has these libraries, but
+ * The part of the stable ABI of libssl.so.3 and libcrypto.so.3 that Ryokan uses. Every node has these libraries, but
  * a node that builds Ryokan from a checkout need not have their headers.
  */
 #include <stddef.h>
@@ -32,6 +32,7 @@ enum {
 const SSL_METHOD *TLS_server_method(void);
 const SSL_METHOD *TLS_client_method(void);
 SSL_CTX *SSL_CTX_new(const SSL_METHOD *method);
+void SSL_CTX_free(SSL_CTX *context);
 long SSL_CTX_ctrl(SSL_CTX *context, int command, long value, void *pointer);
 uint64_t SSL_CTX_set_options(SSL_CTX *context, uint64_t options);
 int SSL_CTX_set_ciphersuites(SSL_CTX *context, const char *names);
@@ -48,7 +49,8 @@ void SSL_set0_rbio(SSL *session, BIO *bio);
 void SSL_set0_wbio(SSL *session, BIO *bio);
 BIO *SSL_get_rbio(const SSL *session);
 BIO *SSL_get_wbio(const SSL *session);
-int SSL_is_server(const SSL *session);
+void *SSL_get_ex_data(const SSL *session, int index);
+int SSL_set_ex_data(SSL *session, int index, void *data);
 int SSL_accept(SSL *session);
 int SSL_connect(SSL *session);
 int SSL_session_reused(const SSL *session);
@@ -66,5 +68,6 @@ BIO *BIO_next(BIO *filter);
 long BIO_ctrl(BIO *bio, int command, long value, void *pointer);
 int BIO_test_flags(const BIO *bio, int flags);
 
+void ERR_clear_error(void);
 unsigned long ERR_peek_error(void);
 const char *ERR_reason_error_string(unsigned long error);

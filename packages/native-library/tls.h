@@ -1,0 +1,13 @@
+/* TLS sessions between nodes. Both the library and ryokan-tunnel contain tls.c. */
+#include "libssl.h"
+
+#include <stdbool.h>
+
+/* Bytes that are encrypted and sent at once. The buffers of one direction still fit into a core's cache. */
+#define BATCH_BYTES (256 * 1024)
+#define KEY_BYTES 32
+
+/* Performs the handshake on a blocking socket. Returns NULL unless the peer has the key. */
+SSL *tls_open(int socket, bool is_server, const unsigned char key[KEY_BYTES], const char *cipher_suites);
+/* Call this before `bytes` are written. Renews the sending key if it has been used for long. */
+bool tls_limit_key_use(SSL *session, size_t bytes);

@@ -1,0 +1,132 @@
+/**
+ * Carries the data of an increment's records over parallel TLS connections, while their headers stay on the main
+ * connection. The n-th record with data uses connection n modulo their number.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+import { streamTruncatedError } from '../storage/streams/format.ts';
+import { listenOnFreePort, noResponseError, type StreamAddress } from '../storage/streams/node-stream.ts';
+import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
+import { withTimeLimit } from '../util/timeout.ts';
+import { handshakeTimeoutMs, TlsConnection } from './tls-connection.ts';
+
+export interface DataAddress extends StreamAddress {
+  readonly connections: number;
+}
+
+/** A handshake occupies a thread, even with a peer that lacks the key. */
+const maxHandshakes = 4;
+
+export class DataConnections {
+  /** Includes those whose handshake has not finished. */
+  private readonly opened: Promise<TlsConnection>[] = [];
+  private ordered: Promise<readonly TlsConnection[]> | undefined;
+  private readonly closed = new AbortController();
+  private transfers = 0;
+  private closing: Promise<unknown> | undefined;
+
+  private constructor(
+    readonly count: number,
+    /** Returns the connections in their order. It is called for the first record with data, which many runs lack. */
+    private readonly establish: (self: DataConnections) => Promise<readonly TlsConnection[]>,
+    private readonly sendTimeoutMs?: number,
+  ) {}
+
+  /** For the source. A record that the target does not accept within `sendTimeoutMs` fails the transfer. */
+  static connect({ connections, ...address }: DataAddress, sendTimeoutMs?: number): DataConnections {
+    const establish = async (self: DataConnections) => {
+      const ordered: TlsConnection[] = [];
+      for (let number = 0; number < connections; number++) {
+        const connection = await self.adopt(await connectTo(address, self.closed.signal));
+        await connection.handshake('client', address.key);
+        // The target may finish the handshakes in another order.
+        await connection.transfer('send', Buffer.of(number), sendTimeoutMs);
+        ordered.push(connection);
+      }
+      return ordered;
+    };
+    return new DataConnections(connections, establish, sendTimeoutMs);
+  }
+
+  /** For the target. Listens on a free migration port of `host`. */
+  static async accept(
+    count: number,
+    host: string,
+  ): Promise<{ connections: DataConnections; address: DataAddress }> {
+    const key = randomBytes(32).toString('hex');
+    const server = createServer({ pauseOnConnect: true });
+    const port = await listenOnFreePort(server, host);
+    const handshakes = new ConcurrencyLimit(maxHandshakes, Number.POSITIVE_INFINITY);
+    const numbered = new Map<number, TlsConnection>();
+    const authenticate = async (connection: TlsConnection) => {
+      const number = Buffer.alloc(1);
+      try {
+        await handshakes.run(() => connection.handshake('server', key));
+        await connection.transfer('receive', number);
+      } catch {
+        // Anyone can connect to the port, which must not fail the transfer.
+        return connection.close();
+      }
+      if (numbered.set(number.readUInt8(), connection).size === count) server.close().emit('complete');
+    };
+    // The source gives up if it cannot connect, and its main connection then closes.
+    const connections = new DataConnections(count, async ({ closed }) => {
+      if (numbered.size < count)
+        await once(server, 'complete', closed).catch(() => Promise.reject(streamTruncatedError()));
+      return Array.from({ length: count }, (_, number) => numbered.get(number) ?? []).flat();
+    });
+    server.on('connection', (socket) => void connections.adopt(socket).then(authenticate, () => {}));
+    server.on('error', () => {});
+    connections.closed.signal.addEventListener('abort', () => server.close());
+    return { connections, address: { host, port, key, connections: count } };
+  }
+
+  /** Sends or fills the data of the next record. Calls may be concurrent. */
+  async transfer(call: 'send' | 'receive', data: Buffer): Promise<void> {
+    const number = this.transfers++ % this.count;
+    this.ordered ??= this.establish(this);
+    const connection = (await this.ordered)[number];
+    if (!connection) throw streamTruncatedError();
+    // A receiver may wait for long, because the source can be busy with its disks.
+    await connection.transfer(call, data, this.sendTimeoutMs);
+  }
+
+  /** Fails the transfers when the main connection closes, which is how a node learns that the other one is gone. */
+  closeWith(main: Pick<Socket, 'once' | 'closed'>): void {
+    if (main.closed) void this.close();
+    else main.once('close', () => void this.close());
+  }
+
+  /** Fails the transfers in progress. */
+  async close(): Promise<void> {
+    this.closed.abort();
+    // A second caller must also wait until no thread uses its buffers.
+    this.closing ??= Promise.allSettled(
+      this.opened.splice(0).map(async (connection) => (await connection).close()),
+    );
+    await this.closing;
+  }
+
+  private adopt(socket: Socket): Promise<TlsConnection> {
+    socket.on('error', () => {});
+    if (this.closed.signal.aborted) {
+      socket.destroy();
+      return Promise.reject(streamTruncatedError());
+    }
+    const connection = TlsConnection.from(socket);
+    this.opened.push(connection);
+    return connection;
+  }
+}
+
+async function connectTo({ host, port }: StreamAddress, closed: AbortSignal): Promise<Socket> {
+  const socket = connect({ host, port });
+  try {
+    await once(socket, 'connect', { signal: withTimeLimit(closed, handshakeTimeoutMs) });
+    return socket;
+  } catch (cause) {
+    socket.destroy();
+    throw closed.aborted ? streamTruncatedError() : noResponseError(host, port, cause);
+  }
+}
