@@ -3,8 +3,8 @@
 
 #include <stdbool.h>
 
-/* Bytes that are encrypted and sent at once. The buffers of one direction still fit into a core's cache. */
-#define BATCH_BYTES (256 * 1024)
+/* Bytes that are encrypted and sent at once. With larger batches, the buffers no longer stay in the cache. */
+#define BATCH_BYTES (64 * 1024)
 #define KEY_BYTES 32
 
 /* Performs the handshake on a blocking socket. Returns NULL unless the peer has the key. */

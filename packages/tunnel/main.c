@@ -31,7 +31,7 @@
 /* Limits connecting and each step of the handshake. The task decides when an established connection is dead. */
 static const struct timeval setup_timeout = {.tv_sec = 60};
 
-enum { status_port_in_use = 3 };
+enum { status_port_in_use = 3, socket_queue_bytes = 512 * 1024 };
 
 static bool is_server, is_for_memory;
 static unsigned char key[KEY_BYTES];
@@ -62,7 +62,7 @@ static void tune_network(int network) {
   set_option(network, SOL_SOCKET, SO_KEEPALIVE, 1);
   set_option(network, IPPROTO_TCP, TCP_KEEPIDLE, 60);
   /* QEMU counts queued data as sent, so a long queue would add to the guest's pause. */
-  set_option(network, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 2 * BATCH_BYTES);
+  set_option(network, IPPROTO_TCP, TCP_NOTSENT_LOWAT, socket_queue_bytes);
 }
 
 static int new_socket(bool is_tcp) { return socket(is_tcp ? tcp_address->ai_family : AF_UNIX, SOCK_STREAM, 0); }
@@ -93,7 +93,7 @@ static void *serve(void *argument) {
   /* The server's local socket never sees a peer that lacks the key. */
   int local = !is_server ? accepted : session == NULL ? -1 : connect_to(false);
   if (session != NULL && local >= 0) {
-    set_option(local, SOL_SOCKET, SO_SNDBUF, 2 * BATCH_BYTES);
+    set_option(local, SOL_SOCKET, SO_SNDBUF, socket_queue_bytes);
     if (!relay(session, network, local)) {
       if (is_for_memory)
         end_tunnel(0);
