@@ -25,7 +25,7 @@ export interface RunTaskOptions {
 }
 
 /** Minimum interval between progress messages to the daemon. */
-const progressIntervalMs = 100;
+const progressIntervalMs = 250;
 
 /**
  * Runs a task and resolves to true if it succeeded. A failure is recorded in the task's status instead of

@@ -84,6 +84,18 @@ test('flushes a new chunk, and a reused one that has no stamp', async () => {
   }
 });
 
+test('flushes the replacement of a chunk on a local file system too, but not a new chunk', async () => {
+  vi.mocked(ChunkStore.prototype.isLocal).mockResolvedValue(true);
+  const store = new ChunkStore(root);
+  const [first, second] = ['a'.repeat(64), 'b'.repeat(64)] as const;
+  // The first chunk also creates the directory of all chunks.
+  for (const digest of [first, second]) await store.write(digest, [Buffer.from('head'), Buffer.from('old')]);
+  expect([flushed, readFileSync(store.path(second), 'utf8')]).toEqual([[], 'headold']);
+  await store.write(second, [Buffer.from('head'), Buffer.from('new')]);
+  expect(flushed).toEqual([expect.stringContaining(`${second}.tmp_`)]);
+  expect(readFileSync(store.path(second), 'utf8')).toBe('headnew');
+});
+
 test('flushes the protection of a backup', async () => {
   const { backup } = await startBackup();
   await backup.finish();

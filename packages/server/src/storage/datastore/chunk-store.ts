@@ -15,7 +15,15 @@ import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { run } from '../../host/process/exec.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
-import { canOpen, isLocalFileSystem, readWhole, syncChunkFile, syncFile, writeNew } from './chunk-files.ts';
+import {
+  canOpen,
+  isLocalFileSystem,
+  readWhole,
+  syncChunkFile,
+  syncFile,
+  tryStageChunk,
+  writeNew,
+} from './chunk-files.ts';
 import { isStamped, stamp } from './chunk-stamp.ts';
 import { corruptChunk, damagedFolder, ignoreMissing, missingChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
@@ -123,19 +131,12 @@ export class ChunkStore {
   async write(digest: string, parts: readonly Buffer[]): Promise<number> {
     const path = this.path(digest);
     const staged = `${path}.tmp_${randomBytes(3).toString('hex')}`;
-    // Finished backups may rely on an existing file, so its replacement must be durable before the rename.
-    const isReplacement = (await stat(path).catch(ignoreMissing)) !== undefined;
-    const mustSync = isReplacement || !(await this.isLocal());
-    const write = () => writeNew(staged, parts, mustSync);
     const size = parts.reduce((sum, part) => sum + part.length, 0);
     await this.guard(size, async () => {
       try {
-        await write().catch(async (error: unknown) => {
-          ignoreMissing(error);
-          await makeFolders(dirname(path), 0o750);
-          await write();
-        });
-        await chown(staged, datastoreOwner.uid, datastoreOwner.gid).catch(() => {});
+        const isLocal = await this.isLocal();
+        if (!isLocal || !(await tryStageChunk(path, staged, parts, datastoreOwner)))
+          await stageChunk(path, staged, parts, isLocal);
         await rename(staged, path);
       } catch (error) {
         if (errorCode(error) !== 'EEXIST') await rm(staged).catch(() => {});
@@ -315,6 +316,22 @@ export class ChunkStore {
     }
     return false;
   }
+}
+
+async function stageChunk(
+  path: string,
+  staged: string,
+  parts: readonly Buffer[],
+  isLocal: boolean,
+): Promise<void> {
+  // Finished backups may rely on an existing file, so its replacement must be durable before the rename.
+  const mustSync = !isLocal || (await stat(path).catch(ignoreMissing)) !== undefined;
+  await writeNew(staged, parts, mustSync).catch(async (error: unknown) => {
+    ignoreMissing(error);
+    await makeFolders(dirname(path), 0o750);
+    await writeNew(staged, parts, mustSync);
+  });
+  await chown(staged, datastoreOwner.uid, datastoreOwner.gid).catch(() => {});
 }
 
 /** Decodes a chunk with the key of its backup. Rejects if the content does not match the digest. */

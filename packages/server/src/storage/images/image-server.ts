@@ -92,7 +92,9 @@ export async function withImage<T>(
 
 /** Describes an I/O error on an image. `end` is the error with which qemu-nbd has exited, if any. */
 export function imageFailure(name: string, error: unknown, end?: unknown): RyokanError {
-  const stderrLine = end instanceof ExecError ? end.stderr.trim().split('\n').at(-1) : undefined;
+  const lines = end instanceof ExecError ? end.stderr.trim().split('\n') : [];
+  // The connection that checks whether qemu-nbd is ready makes it print this.
+  const stderrLine = lines.findLast((line) => !line.includes('option negotiation failed'));
   const reason = stderrLine || messageOf(error);
   if (/No space left on device|ENOSPC/.test(`${reason} ${messageOf(error)}`))
     return new RyokanError('no-space', msg('storage.imageFull')`The storage of '${name}' is full.`, {
