@@ -249,7 +249,12 @@ async function buildAdmin(): Promise<void> {
 async function buildPrograms(): Promise<void> {
   const dist = inProject('dist');
   await bundle(singleFilePrograms.map(entry), dist);
-  const parts = await bundle(splitPrograms.map(entry), dist, { splitting: true, chunkNames: 'part-[hash]' });
+  const split = { splitting: true, chunkNames: 'part-[hash]' };
+  // The daemon keeps the chunks that it shares with the worker. After parsing one large module, glibc often cannot
+  // return 20 MB of freed memory.
+  const shared = await bundle(splitPrograms.map(entry), dist, split);
+  // On its own, the worker omits the daemon's code and loads a quarter as many files.
+  const parts = [...shared, ...(await bundle([entry('worker')], dist, split))];
   removeOldChunks(dist, new Set(parts));
 }
 
@@ -284,6 +289,7 @@ export async function bundle(
     // Minify because V8 keeps the source text in memory. Limit the line length to keep positions in stack
     // traces useful.
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 160,
     absWorkingDir: projectRoot,
     logLevel: 'silent',
