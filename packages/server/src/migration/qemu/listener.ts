@@ -8,6 +8,7 @@ import type { DataPaths } from '../../host/paths.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { freePort } from '../../transfer/free-port.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import { addCredentials, credentials, newKey, type TunnelUse, tunnelSocket, writeKey } from './channel.ts';
 import { memoryChannels, setMemoryChannels } from './memory-channels.ts';
 import { isWritten, type VmOffer } from './offer.ts';
@@ -58,7 +59,10 @@ export class Listener {
     const reason = msg(
       'migration.memoryConnectionLost',
     )`The connection for the VM's memory was lost. Check the network between the nodes, and migrate again`;
-    setTimeout(() => this.lost.abort(new RyokanError('failed', reason)), completionGraceMs).unref();
+    setTimeout(
+      () => this.lost.abort(new RyokanError('failed', reason)),
+      completionGraceMs * cpuSlowdown(),
+    ).unref();
   }
 
   /** Returns the address on which QEMU must listen. Without a tunnel, its port is free at this moment. */
