@@ -133,6 +133,8 @@ scenario(
   reaches 111 10.10.0.112; reaches 141 10.31.0.142 1496`,
 );
 
+const staysConnected = `on 2 ping -c1 -w10 198.51.100.1 >/dev/null || echo 'the node is disconnected'`;
+
 const leftovers = `on $n ls /sys/class/net | grep -vxE 'lo|eno1|eno1.10|vmbr0|vmbr0v10|veth.*|(left|right).*|bonding_masters'
   on $n nft list tables`;
 
@@ -140,6 +142,19 @@ scenario(
   'removes the switched networks without interrupting tagged guests',
   emptySdnConfig,
   `for n in 1 2; do lossless 101 10.10.0.102 product $n apply; ${leftovers}; done`,
+);
+
+scenario(
+  'reports a VNet in the untagged VLAN of a bridge, and stays connected even if it is loaded',
+  { ...emptySdnConfig, zones: [{ id: 'vl', type: 'vlan', bridge: 'vmbr0' }], vnets: [vnet('one', 'vl', 1)] },
+  `product 2 apply | grep -q 'untagged VLAN' || echo 'the tag was not reported'
+  ${staysConnected}`,
+);
+
+scenario(
+  'stays connected when that VNet is removed',
+  emptySdnConfig,
+  `n=2; product $n apply; ${leftovers}; ${staysConnected}`,
 );
 
 const subnets = (name: string, zone: string, number: number): Subnet[] =>
@@ -247,5 +262,5 @@ scenario(
   on $n ip -brief address | grep 172.20
   on $n ip route show table all | grep -E '^(10|172)[.]|^unreachable|^blackhole'
   pgrep --list-name --ns $(</lab/n$n/pid) --nslist net --uid frr
-  on $n ping -c1 -w10 198.51.100.1 >/dev/null || echo 'the node is disconnected'`,
+  ${staysConnected}`,
 );

@@ -207,6 +207,7 @@ describe.sequential('NAT bridge', () => {
 
   test.each([
     ['flushed rules', 'nft flush ruleset'],
+    ['a flushed chain', 'nft flush chain ip ryokan_nat_vmbr0 forward'],
     ['disabled forwarding', 'echo 0 > /proc/sys/net/ipv4/conf/uplink/forwarding'],
   ])('detects and repairs %s', async (_what, damage) => {
     expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(false);

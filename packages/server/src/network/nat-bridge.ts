@@ -32,6 +32,7 @@ import {
 } from './dhcp-server.ts';
 import { loadPortRules } from './nat-ports.ts';
 import * as nat from './nat-rules.ts';
+import { isTableLoaded, loadTables, type Table } from './nft-tables.ts';
 import { forwardingFile } from './sdn/runtime/forwarding-state.ts';
 
 export interface NatBridge {
@@ -154,7 +155,7 @@ export async function natBridgeNeedsRepair(host: NatHost): Promise<boolean> {
   if (!bridge) return false;
   if (dhcpServerPid(serverOf(host, bridge)) === undefined) return true;
   if (![bridge.name, ...(await uplinks())].every(nat.isForwarding)) return true;
-  return !(await nat.rulesAreLoaded(rulesOf(bridge)));
+  return !(await isTableLoaded(tableOf(bridge)));
 }
 
 /** Returns the node's NAT bridge, if it has one. Throws 'not-found' if `name` is given and does not match. */
@@ -258,7 +259,7 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
       msg('network.bridgeCreated')`created bridge ${wanted.name} with ${wanted.address}/${wanted.prefix}`,
     );
   const bridge = await ensureForwarding(host, wanted);
-  await nat.applyRules(rulesOf(bridge));
+  await loadTables(tableOf(bridge));
   report?.log(msg('network.natEnabled')`enabled NAT`);
   const server = serverOf(host, bridge);
   // A dnsmasq left over from an earlier bridge is not listening on the new one, so restart it.
@@ -270,11 +271,12 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   return { bridge, created, warnings };
 }
 
-const rulesOf = (bridge: NatBridge): nat.NatRules => ({
-  bridge: bridge.name,
-  subnet: `${subnetBase(bridge)}/${bridge.prefix}`,
-  guarded: nat.isForwarding('all') ? [] : bridge.forwardingEnabled,
-});
+const tableOf = (bridge: NatBridge): Table =>
+  nat.natTable({
+    bridge: bridge.name,
+    subnet: `${subnetBase(bridge)}/${bridge.prefix}`,
+    guarded: nat.isForwarding('all') ? [] : bridge.forwardingEnabled,
+  });
 
 /** Returns the interfaces that have a default route. */
 export const uplinks = async (): Promise<string[]> =>

@@ -3,11 +3,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
+import { loadTables, setOf, sourceNatChain, type Table } from './nft-tables.ts';
 import { vnetGroups } from './sdn/runtime/vnet-group.ts';
 
 const tablePrefix = 'ryokan_nat_';
 
-const tableOf = (bridge: string) => `${tablePrefix}${bridge}`;
+const tableOf = (bridge: string) => `ip ${tablePrefix}${bridge}`;
 
 export interface NatRules {
   readonly bridge: string;
@@ -21,53 +22,25 @@ export interface NatRules {
   readonly guarded: readonly string[];
 }
 
-/** Loads the table in one transaction, replacing any previous version. */
-export async function applyRules(rules: NatRules): Promise<void> {
-  await run('nft', ['-f', '-'], { input: rulesText(rules) });
+export function natTable({ bridge, subnet, guarded }: NatRules): Table {
+  const forward = [
+    `iifname "${bridge}" oifname "${bridge}" accept`,
+    'ct state established,related accept',
+    `iifname "${bridge}" ip saddr != ${subnet} drop`,
+    `oifname "${bridge}" ct status dnat accept`,
+    `oifname "${bridge}" iifname != "${bridge}" drop`,
+    `oifgroup ${setOf(Object.values(vnetGroups))} accept`,
+    ...guarded.map(
+      (uplink) => `iifname "${uplink}" oifname != "${bridge}" ct state new ct status & dnat == 0 drop`,
+    ),
+  ];
+  return {
+    id: tableOf(bridge),
+    chains: [sourceNatChain([subnet], [bridge]), ['forward', 'filter hook forward priority filter', forward]],
+  };
 }
 
-/**
- * Returns the nft(8) script for the table. It declares the table before deleting it, so that the deletion
- * cannot fail on the first run.
- */
-export function rulesText({ bridge, subnet, guarded }: NatRules): string {
-  const table = `table ip ${tableOf(bridge)}`;
-  const guards = guarded.map(
-    (uplink) => `iifname "${uplink}" oifname != "${bridge}" ct state new ct status & dnat == 0 drop`,
-  );
-  return `${table} {}
-delete ${table}
-${table} {
-  chain postrouting {
-    type nat hook postrouting priority srcnat; policy accept;
-    ip saddr ${subnet} oifname != "${bridge}" masquerade
-  }
-  chain forward {
-    type filter hook forward priority filter; policy accept;
-    iifname "${bridge}" oifname "${bridge}" accept
-    ct state established,related accept
-    iifname "${bridge}" ip saddr != ${subnet} drop
-    oifname "${bridge}" ct status dnat accept
-    oifname "${bridge}" iifname != "${bridge}" drop
-    oifgroup { ${Object.values(vnetGroups).join(', ')} } accept
-    ${guards.join('\n    ')}
-  }
-}
-`;
-}
-
-/** Returns true if the table still translates addresses and guards exactly the wanted uplinks. */
-export async function rulesAreLoaded({ bridge, guarded }: NatRules): Promise<boolean> {
-  // nft exits with 1 if the table does not exist.
-  const { stdout } = await run('nft', ['list', 'table', 'ip', tableOf(bridge)], { okCodes: [0, 1] });
-  const loaded = [...stdout.matchAll(/iifname "([^"]+)" oifname != .* drop/g)].map(([, uplink]) => uplink);
-  return stdout.includes('masquerade') && loaded.join() === guarded.join();
-}
-
-export async function removeRules(bridge: string): Promise<void> {
-  const table = `table ip ${tableOf(bridge)}`;
-  await run('nft', ['-f', '-'], { input: `${table} {}\ndelete ${table}\n` });
-}
+export const removeRules = (bridge: string): Promise<void> => loadTables({ id: tableOf(bridge), chains: [] });
 
 /** Returns true if another node's NAT table exists in this network namespace. */
 export async function otherRulesExist(): Promise<boolean> {

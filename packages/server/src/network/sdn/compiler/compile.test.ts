@@ -26,7 +26,9 @@ function compile(zone: Zone, links = [vmbr0], subnets: Subnet[] = []) {
 }
 
 const rulesOf = (plan: NodePlan) =>
-  compileRuleset({ plan, nodeAddresses: [], joined: [], guarded: { ipv4: [], ipv6: [] } });
+  compileRuleset({ plan, nodeAddresses: [], joined: [], guarded: { ipv4: [], ipv6: [] } })
+    .flatMap(([, , rules]) => rules)
+    .join('\n');
 
 test.each<[string, Zone, HostLink, string[]]>([
   ['VLAN on a plain bridge', vlan, vmbr0, ['vmbr0v10: eno1.10', 'vmbr0v10: pr_net', 'net: ln_net']],

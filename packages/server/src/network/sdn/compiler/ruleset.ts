@@ -2,6 +2,7 @@
  * Compiles the nftables rules that translate addresses and separate the zones from each other and from the nodes.
  * They are in effect even if the firewall is disabled. A firewall rule lifts the separation with `allowedMark`.
  */
+import { addressMatches, type Chain, namesOf, setOf, sourceNatChain } from '../../nft-tables.ts';
 import type { NodePlan, PeerTraffic, PlannedVnet } from './plan.ts';
 
 /** Marks a packet that a rule of the firewall has accepted. */
@@ -18,19 +19,9 @@ export interface RulesetInput {
   readonly guarded: { readonly ipv4: readonly string[]; readonly ipv6: readonly string[] };
 }
 
-const setOf = (items: readonly (string | number)[]) => `{ ${[...new Set(items)].join(', ')} }`;
-const namesOf = (devices: readonly string[]) => setOf(devices.map((name) => `"${name}"`));
-const familyOf = (address: string) => (address.includes(':') ? 'ip6' : 'ip');
-
 /** nft rejects an empty set, so this returns no rules without devices. */
 const forDevices = (devices: readonly string[], rules: (set: string) => string[]): string[] =>
   devices.length === 0 ? [] : rules(namesOf(devices));
-
-const addressMatches = (field: 'saddr' | 'daddr', addresses: readonly string[]): string[] =>
-  ['ip', 'ip6'].flatMap((family) => {
-    const own = addresses.filter((address) => familyOf(address) === family);
-    return own.length === 0 ? [] : [`${family} ${field} ${setOf(own)}`];
-  });
 
 const devicesOf = (vnets: readonly PlannedVnet[]): string[] =>
   vnets.flatMap(({ name, vrf }) => [name, ...(vrf ? [vrf.name, ...vrf.devices] : [])]);
@@ -45,44 +36,34 @@ export const guestDevices = (plan: NodePlan): string[] => [
     .map(({ name }) => name),
 ];
 
-/** Returns the chains of the table, or '' if the plan needs none. */
-export function compileRuleset(input: RulesetInput): string {
-  if (input.plan.vnets.length === 0) return '';
+/** Returns the chains of the inet table. */
+export function compileRuleset(input: RulesetInput): Chain[] {
+  if (input.plan.vnets.length === 0) return [];
   const separated = guestDevices(input.plan).filter((name) => !input.joined.includes(name));
   // Priority 10 is after the chains of the firewall.
-  const chains = [
+  return [
     ['input', 'filter hook input priority 10', inputRules(input.plan, separated)],
     ['forward', 'filter hook forward priority 10', forwardRules(input, separated)],
     ['output', 'filter hook output priority 10', outputRules(input.plan)],
-    ['postrouting', 'nat hook postrouting priority srcnat', natRules(input.plan)],
-  ] as const;
-  return formatChains(chains);
+    sourceNatChain(
+      routedZones(input.plan).flatMap(({ translated }) => translated),
+      guestDevices(input.plan),
+    ),
+  ];
 }
 
 /**
  * Returns the chains of the bridge table. They hide each anycast gateway and its DHCP server from the other nodes.
  * Frames between guests pass neither hook, and the frames of a probe have another EtherType.
  */
-export function compileBridgeRuleset({ vnets }: NodePlan): string {
+export function compileBridgeRuleset({ vnets }: NodePlan): Chain[] {
   const tunnels = vnets.flatMap(({ anycastTunnel }) => anycastTunnel ?? []);
   const drop = (port: string) =>
     forDevices(tunnels, (set) => [`${port} ${set} ether type { arp, ip, ip6 } drop`]);
-  return formatChains([
+  return [
     ['input', 'filter hook input priority 10', drop('iifname')],
     ['output', 'filter hook output priority 10', drop('oifname')],
-  ]);
-}
-
-function formatChains(
-  chains: readonly (readonly [name: string, hook: string, rules: readonly string[]])[],
-): string {
-  return chains
-    .filter(([, , rules]) => rules.length > 0)
-    .map(
-      ([name, hook, rules]) =>
-        `chain ${name} {\n${[`type ${hook}; policy accept;`, ...rules].join('\n')}\n}\n`,
-    )
-    .join('');
+  ];
 }
 
 const acceptAllowed = `meta mark & ${allowedMark} != 0 ${clearAllowedMark} accept`;
@@ -196,13 +177,6 @@ function forwardRules(
     ]),
   ];
 }
-
-const natRules = (plan: NodePlan): string[] =>
-  routedZones(plan).flatMap(({ translated }) =>
-    addressMatches('saddr', translated).map(
-      (match) => `${match} oifname != ${namesOf(['lo', ...guestDevices(plan)])} masquerade`,
-    ),
-  );
 
 /** Returns the statements with which the node's firewall lets DHCP, DNS and the traffic between peers pass. */
 export function firewallOpenings(plan: NodePlan, direction: 'in' | 'out'): string[] {

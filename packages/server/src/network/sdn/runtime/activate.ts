@@ -1,7 +1,6 @@
 /** Brings everything in a plan into effect that ifupdown2 does not set up. It needs no config store. */
-import { createHash } from 'node:crypto';
 import type { DataPaths } from '../../../host/paths.ts';
-import { run } from '../../../host/process/exec.ts';
+import { loadTables, shortHash } from '../../nft-tables.ts';
 import { compileBridgeRuleset, compileRuleset } from '../compiler/ruleset.ts';
 import { applyRouting } from '../routing/apply.ts';
 import type { AppliedSdn } from './applied.ts';
@@ -22,8 +21,6 @@ export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promi
   limitArpReplies(applied.plan);
 }
 
-const shortHash = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 12);
-
 export function loadRuleset(paths: DataPaths, applied: AppliedSdn): Promise<void> {
   const { plan, hostAddresses = [] } = applied;
   const nodeAddresses = [...applied.nodeAddresses, ...hostAddresses];
@@ -31,21 +28,11 @@ export function loadRuleset(paths: DataPaths, applied: AppliedSdn): Promise<void
     const own = hostInterfaceNames();
     const unrelated = own.filter((name) => !plan.interfaces.some((stanza) => stanza.name === name));
     const guarded = { ipv4, ipv6: ipv6 ? unrelated : [] };
-    const families = {
-      inet: compileRuleset({ plan, nodeAddresses, joined: own, guarded }),
-      bridge: compileBridgeRuleset(plan),
-    };
-    const tables = (await run('nft', ['list', 'chains'])).stdout.split(/^(?=table )/m);
-    const scripts = Object.entries(families).flatMap(([family, chains]) => {
-      // Nodes can share a network namespace.
-      const table = `table ${family} ryokan_sdn_${shortHash(paths.root)}`;
-      // The name of this empty chain identifies the loaded rules. Reloading nftables.service removes it with them.
-      const stamp = `rules_${shortHash(chains)}`;
-      const loaded = tables.find((text) => text.startsWith(table));
-      if (chains === '' ? loaded === undefined : loaded?.includes(stamp)) return [];
-      const content = chains && `${table} {\nchain ${stamp} {\n}\n${chains}}\n`;
-      return [`${table} {}\ndelete ${table}\n${content}`];
-    });
-    if (scripts.length > 0) await run('nft', ['-f', '-'], { input: scripts.join('') });
+    // Nodes can share a network namespace.
+    const name = `ryokan_sdn_${shortHash(paths.root)}`;
+    await loadTables(
+      { id: `inet ${name}`, chains: compileRuleset({ plan, nodeAddresses, joined: own, guarded }) },
+      { id: `bridge ${name}`, chains: compileBridgeRuleset(plan) },
+    );
   });
 }
