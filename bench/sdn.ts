@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
 import { SdnLab } from '../test/support/network/sdn-lab.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { TaskEnds } from './lib/task-ends.ts';
 import { startTraffic } from './network.ts';
 
 const trafficRounds = 120;
@@ -53,7 +54,8 @@ async function durationMs(work: () => Promise<unknown>): Promise<number> {
 }
 
 async function measureApply(lab: SdnLab, count: number, rounds: number): Promise<Measured[]> {
-  const apply = () => lab.admin.run('PUT', '/cluster/sdn', {}, 400);
+  const ends = await TaskEnds.open(lab.admin, lab.node('pve1').url ?? '');
+  const apply = () => ends.run('PUT', '/cluster/sdn');
   const reload = () =>
     Promise.all(lab.cluster.nodes.map((node) => node.ownNetwork.run('ifreload', ['-a'], 400_000)));
   await apply();
@@ -67,6 +69,7 @@ async function measureApply(lab: SdnLab, count: number, rounds: number): Promise
     changes.all.push(await durationMs(apply));
     raw.push(await durationMs(reload));
   }
+  ends.close();
   return Object.entries(changes).map(([changed, ours]) => {
     const ratio = pairwise(ours, raw, (a, b) => a / b);
     return {
