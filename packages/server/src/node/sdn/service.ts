@@ -64,22 +64,31 @@ function startRounds(services: Services, resources: ResourceTable, isNew: boolea
   const recordConflicts = async () =>
     usesSdn(services) &&
     (await import('../../network/sdn/runtime/name-conflicts.ts')).recordNameConflicts(services);
-  const rounds = [
-    every('the check for bridges named like VNets', checkIntervalMs, recordConflicts, {
-      log,
-      immediately: true,
-    }),
-    every('the restoring of the SDN state', checkIntervalMs, () => restoreState(services)),
+  const conflicts = every('the check for bridges named like VNets', checkIntervalMs, recordConflicts, {
+    log,
+    immediately: true,
+  });
+  const restoring = every('the restoring of the SDN state', checkIntervalMs, () => restoreState(services));
+  const followers = [
     every('the catch-up with the SDN configuration', checkIntervalMs, catchUp, { immediately: isNew }),
     every('the sharing of the host addresses', checkIntervalMs, shareAddresses, { log, immediately: isNew }),
     every('the status of the SDN zones', checkIntervalMs, publish, { log, immediately: true }),
   ];
-  const unwatch = store.watch('sdn/', () => {
-    for (const round of rounds) round.trigger();
-  });
+  // An apply and a catch-up restore the state themselves, and a pending change affects no node.
+  const triggers = [
+    [catalog.sdnVnets, [conflicts]],
+    [catalog.sdnRunning, [conflicts, ...followers]],
+    [catalog.sdnAllocations, [restoring]],
+    [catalog.sdnHostAddresses, [restoring, ...followers]],
+  ] as const;
+  const unwatches = triggers.map(([{ prefix }, rounds]) =>
+    store.watch(prefix, () => {
+      for (const round of rounds) round.trigger();
+    }),
+  );
   return async () => {
-    unwatch();
-    await Promise.all(rounds.map((round) => round.stop()));
+    for (const unwatch of unwatches) unwatch();
+    await Promise.all([conflicts, restoring, ...followers].map((round) => round.stop()));
   };
 }
 

@@ -93,9 +93,11 @@ export async function startTrial(
   convertFromIfupdown(old);
   keepGuestPorts(old);
   const next = sdn ? withSdnSource(old.toString()) : await completeDraft(host, pending ?? old.toString());
-  if (sdn) await appliedFile.write(folder, sdn.next);
-  await writeFileAtomic(files.next, next);
-  await writeFileAtomic(files.old, old.toString());
+  await Promise.all([
+    sdn && appliedFile.write(folder, sdn.next),
+    writeFileAtomic(files.next, next),
+    writeFileAtomic(files.old, old.toString()),
+  ]);
   await writeTrial(folder, {
     phase: 'applying',
     boot: bootId(),
