@@ -14,7 +14,8 @@ import { waitForQmpReady } from './lib/qmp-ready.ts';
 import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
 import { compared, forBoth, type Side, type SideBySide, takeTurns, withNodes } from './lib/side-by-side.ts';
 
-const rounds = 15;
+/** Single starts vary by a third, so a difference of a tenth needs many. */
+const rounds = 40;
 const vmid = 100;
 const qmpTimeoutMs = 30_000;
 /** Maximum overhead over the raw start, in ms. */

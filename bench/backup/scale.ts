@@ -19,16 +19,18 @@ import {
   writeSampleData,
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, CannotMeasure, type Measured, single } from '../lib/figure.ts';
-import { childrenNamed, trackPeakMemory } from '../lib/processes.ts';
-import { serialThreadFigure, type ThreadCpu, trackThreadCpu } from '../lib/thread-cpu.ts';
+import { trackPeakMemory } from '../lib/processes.ts';
+import { serialThreadFigure, type ThreadTime, threadTimes } from '../lib/thread-times.ts';
 
 const factor = 10;
 
 interface Cost {
   readonly ms: number;
   readonly peakMb: number;
-  readonly worker: ThreadCpu;
-  readonly qemu: ThreadCpu;
+  /** CPU times in seconds. */
+  readonly mainThread: number;
+  readonly worker: number;
+  readonly qemu: number;
 }
 
 export function backupScale(context: BenchContext): Promise<Measured[]> {
@@ -61,11 +63,12 @@ function figures(name: string, small: Cost, large: Cost, addedGib: number): Meas
   return [
     growth('time', 'ms', ({ ms }) => ms, factor * 1.1),
     growth('peak memory', 'MB', ({ peakMb }) => peakMb, 1.2),
-    serialThreadFigure(`${name}: CPU time of the worker's main thread`, [
-      perGib(({ worker }) => worker.main),
-    ]),
-    cpu('the worker', ({ worker }) => worker.total),
-    ...(name === 'restore' ? [] : [cpu('QEMU', ({ qemu }) => qemu.total)]),
+    serialThreadFigure(
+      `${name}: CPU time of the worker's main thread`,
+      perGib(({ mainThread }) => mainThread),
+    ),
+    cpu('the worker', ({ worker }) => worker),
+    ...(name === 'restore' ? [] : [cpu('QEMU', ({ qemu }) => qemu)]),
   ];
 }
 
@@ -81,15 +84,22 @@ async function measure(bench: DataBench, vmid: number, sample: string, copies: n
   const costs = new Map<string, Cost>();
   const record = async (name: string, path: string, params: Record<string, string | number>) => {
     note(name);
-    let cost: Omit<Cost, 'ms'> | undefined;
+    let [threads, peakMb] = [[] as ThreadTime[], 0];
     const ms = await timed(async () => {
       const memory = trackPeakMemory(daemon, 'ryokan-worker');
-      const worker = trackThreadCpu(() => childrenNamed(daemon, 'ryokan-worker'));
-      const qemu = trackThreadCpu(() => [pid]);
-      await ends.run('POST', `${node.path}/${path}`, params);
-      cost = { worker: worker(), qemu: qemu(), peakMb: memory.stop() / 1e6 };
+      threads = await threadTimes([daemon, pid], () => ends.run('POST', `${node.path}/${path}`, params), 500);
+      peakMb = memory.stop() / 1e6;
     });
-    if (cost) costs.set(name, { ...cost, ms });
+    const sum = (filter: (thread: ThreadTime) => boolean) =>
+      threads.filter(filter).reduce((all, { seconds }) => all + seconds, 0);
+    const isWorker = ({ program }: ThreadTime) => program === 'ryokan-worker';
+    costs.set(name, {
+      ms,
+      peakMb,
+      mainThread: sum((thread) => isWorker(thread) && thread.isMain),
+      worker: sum(isWorker),
+      qemu: sum(({ program }) => program === `vm-${vmid}`),
+    });
   };
   const [storage, path] = [`store${vmid}`, join(folder, `store${vmid}`)];
   await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });

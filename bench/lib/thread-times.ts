@@ -1,7 +1,8 @@
 /** Measures the CPU time of each thread below a process, including threads that exit during the measurement. */
 import { readdirSync, readFileSync } from 'node:fs';
+import { type Measured, single } from './figure.ts';
 
-const sampleIntervalMs = 50;
+const maxSerialSecondsPerGib = 0.5;
 
 export interface ThreadTime {
   /** Name of the thread's process. */
@@ -27,6 +28,7 @@ const procFile = (path: string): string => orIfExited(() => readFileSync(`/proc/
 export async function threadTimes(
   roots: readonly number[],
   work: () => Promise<unknown>,
+  sampleIntervalMs = 50,
 ): Promise<ThreadTime[]> {
   const threads = new Map<string, ThreadTime>();
   const visit = (pid: string) => {
@@ -53,3 +55,14 @@ export async function threadTimes(
   sample();
   return [...threads].map(([id, now]) => ({ ...now, seconds: now.seconds - (before.get(id)?.seconds ?? 0) }));
 }
+
+/** A serial thread limits its pipeline on a machine with many cores. */
+export const serialThreadFigure = (name: string, secondsPerGib: number): Measured => ({
+  name,
+  unit: 'ms/GiB',
+  ours: single(1000 * secondsPerGib),
+  target: {
+    text: `below ${1000 * maxSerialSecondsPerGib} ms/GiB`,
+    met: secondsPerGib < maxSerialSecondsPerGib,
+  },
+});

@@ -14,16 +14,15 @@ import { assertSameImage, longRun, numberFromEnv, roundCount } from '../lib/data
 import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from '../lib/figure.ts';
 import { diskPath, vmPath, writeBootSector } from '../lib/idle-vm.ts';
 import { sharedStorage, withLab } from '../lib/lab.ts';
-import { type ThreadTime, threadTimes } from '../lib/thread-times.ts';
+import { serialThreadFigure, type ThreadTime, threadTimes } from '../lib/thread-times.ts';
 import { copyManually, migrateManually, type Transport } from './by-hand.ts';
 import { type Bench, migrateByApi, placeOf, settleMs, timedTask, vmid, withGuest } from './guest.ts';
 
 const mib = 1024 ** 2;
 const memoryGib = numberFromEnv('RYOKAN_BENCH_MEMORY_GIB', 2);
-const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 1);
+const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 4);
 /** Maximum time relative to each baseline. */
 const maxRatios = { tls: 1.1, ssh: 1 } as const;
-const maxSerialSecondsPerGib = 0.5;
 
 export const transfer = ({ note }: BenchContext): Promise<Measured[]> =>
   withLab(2, async (lab) => {
@@ -68,7 +67,6 @@ function disks(bench: Bench): Promise<Measured[]> {
         name: `first replication of a disk of ${diskGib} GiB`,
         ours,
         raw: async (transport) => copyManually(bench, transport, await disk(), false),
-        isParallel: (thread) => isTunnel(thread) || isPoolThread(thread),
       }),
     );
     await root.run('POST', `${vmPath(placeOf(bench))}/status/stop`);
@@ -173,15 +171,7 @@ function cpuFigures({ note }: Bench, { gib, isParallel }: Series, threads: Threa
   const total = threads.reduce((sum, { seconds }) => sum + seconds, 0);
   const peaks = threads.flatMap(({ program, peakBytes }) => (program === 'ryokan-worker' ? [peakBytes] : []));
   return [
-    {
-      name: `  CPU time of the busiest serial thread (${label(serial)})`,
-      unit: 'ms/GiB',
-      ours: single((1000 * serial.seconds) / gib),
-      target: {
-        text: `below ${1000 * maxSerialSecondsPerGib} ms/GiB`,
-        met: serial.seconds / gib < maxSerialSecondsPerGib,
-      },
-    },
+    serialThreadFigure(`  CPU time of the busiest serial thread (${label(serial)})`, serial.seconds / gib),
     { name: '  CPU time of both nodes', unit: 'ms/GiB', ours: single((1000 * total) / gib) },
     { name: '  peak memory of a worker', unit: 'MB', ours: single(Math.max(...peaks) / 1e6) },
   ];
