@@ -1,7 +1,9 @@
 /** @module-tag safety */
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { createFillableFileSystem, type FillableFileSystem } from '../../support/storage/full-file-system.ts';
@@ -118,6 +120,19 @@ test.each(['source', 'target'] as const)(
     await expectRolledBack();
   },
 );
+
+test('refuses to copy a raw disk that another program is writing to', async () => {
+  const writer = spawn('qemu-io', ['-f', 'raw', await diskPath(first, 'scsi0')]);
+  onTestFinished(() => void writer.kill());
+  // The prompt appears once the image is open.
+  await once(writer.stdout, 'data');
+  await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow(
+    /vm-100-disk-0.*(lock|another process)/,
+  );
+  writer.stdin.end();
+  await once(writer, 'exit');
+  await expectRolledBack();
+});
 
 test('copies all disks, and leaves their zeros unallocated', async () => {
   await first.cli('qm', 'migrate', '100', 'pve2');

@@ -30,23 +30,22 @@ export class DataConnections {
     readonly count: number,
     /** Returns the connections in their order. It is called for the first record with data, which many runs lack. */
     private readonly establish: (self: DataConnections) => Promise<readonly TlsConnection[]>,
-    private readonly sendTimeoutMs?: number,
   ) {}
 
-  /** For the source. A record that the target does not accept within `sendTimeoutMs` fails the transfer. */
-  static connect({ connections, ...address }: DataAddress, sendTimeoutMs?: number): DataConnections {
+  /** For the source. */
+  static connect({ connections, ...address }: DataAddress): DataConnections {
     const establish = async (self: DataConnections) => {
       const ordered: TlsConnection[] = [];
       for (let number = 0; number < connections; number++) {
         const connection = await self.adopt(await connectTo(address, self.closed.signal));
         await connection.handshake('client', address.key);
         // The target may finish the handshakes in another order.
-        await connection.transfer('send', Buffer.of(number), sendTimeoutMs);
+        await connection.transfer('send', Buffer.of(number));
         ordered.push(connection);
       }
       return ordered;
     };
-    return new DataConnections(connections, establish, sendTimeoutMs);
+    return new DataConnections(connections, establish);
   }
 
   /** For the target. Listens on a free migration port of `host`. */
@@ -82,14 +81,16 @@ export class DataConnections {
     return { connections, address: { host, port, key, connections: count } };
   }
 
-  /** Sends or fills the data of the next record. Calls may be concurrent. */
+  /**
+   * Sends or fills the data of the next record. Calls may be concurrent. There is no time limit, because either node can
+   * be busy with its disks or wait for free space. A peer that is gone closes the main connection.
+   */
   async transfer(call: 'send' | 'receive', data: Buffer): Promise<void> {
     const number = this.transfers++ % this.count;
     this.ordered ??= this.establish(this);
     const connection = (await this.ordered)[number];
     if (!connection) throw streamTruncatedError();
-    // A receiver may wait for long, because the source can be busy with its disks.
-    await connection.transfer(call, data, this.sendTimeoutMs);
+    await connection.transfer(call, data);
   }
 
   /** Fails the transfers when the main connection closes, which is how a node learns that the other one is gone. */

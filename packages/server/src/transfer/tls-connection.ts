@@ -7,7 +7,6 @@ import type { Socket } from 'node:net';
 import { callOnThreadPool, type NativeFunction, ownLibrary } from '../host/native/ffi.ts';
 import { socketCalls } from '../host/native/socket-descriptor.ts';
 import { streamTruncatedError } from '../storage/streams/format.ts';
-import { stallError } from '../storage/streams/node-stream.ts';
 import { cipherSuites } from './connection-settings.ts';
 
 /** Long enough for a switch to reboot during the handshake. */
@@ -26,7 +25,6 @@ const tls = ownLibrary((library) => ({
 export class TlsConnection {
   private last: Promise<void> = Promise.resolve();
   private session: unknown;
-  private hasTimedOut = false;
   private closing: Promise<void> | undefined;
 
   private constructor(
@@ -44,19 +42,20 @@ export class TlsConnection {
 
   /** Rejects unless the peer has the same hex key. */
   handshake(role: 'client' | 'server', key: string): Promise<void> {
-    return this.enqueue(handshakeTimeoutMs, async ({ begin }) => {
+    return this.enqueue(async ({ begin }) => {
       const args = [this.descriptor, role === 'server', Buffer.from(key, 'hex'), cipherSuites()];
-      this.session = await callOnThreadPool(begin, ...args);
+      const timer = setTimeout(this.interrupt, handshakeTimeoutMs);
+      this.session = await callOnThreadPool(begin, ...args).finally(() => clearTimeout(timer));
       if (!this.session) throw new Error('the TLS handshake with the other node has failed');
     });
   }
 
-  /** Sends or fills `data`. Without `timeoutMs`, it waits until the connection is closed. */
-  transfer(call: 'send' | 'receive', data: Buffer, timeoutMs?: number): Promise<void> {
-    return this.enqueue(timeoutMs, async (calls) => {
+  /** Sends or fills `data`. */
+  transfer(call: 'send' | 'receive', data: Buffer): Promise<void> {
+    return this.enqueue(async (calls) => {
       if (!this.session) throw streamTruncatedError();
       if (data.length > 0 && !(await callOnThreadPool(calls[call], this.session, data, data.length)))
-        throw this.hasTimedOut ? stallError() : streamTruncatedError();
+        throw streamTruncatedError();
     });
   }
 
@@ -71,19 +70,11 @@ export class TlsConnection {
     return this.closing;
   }
 
-  private enqueue(
-    timeoutMs: number | undefined,
-    call: (calls: Awaited<ReturnType<typeof tls>>) => Promise<void>,
-  ): Promise<void> {
-    const onTimeout = () => {
-      this.hasTimedOut = true;
-      this.interrupt();
-    };
+  private enqueue(call: (calls: Awaited<ReturnType<typeof tls>>) => Promise<void>): Promise<void> {
     this.last = this.last.then(async () => {
       const calls = await tls();
       if (this.closing) throw streamTruncatedError();
-      const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
-      await call(calls).finally(() => clearTimeout(timer));
+      await call(calls);
     });
     return this.last;
   }

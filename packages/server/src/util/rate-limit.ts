@@ -8,9 +8,12 @@ export interface ReadLimits {
   readonly workers: number;
 }
 
+/** Unused time makes up for short hiccups. Any more would let a stream burst after a pause. */
+const maxCreditMs = 1000;
+
 export class RateLimit {
-  private readonly begin = performance.now();
-  private done = 0;
+  /** The time by which the limit allows all bytes so far. */
+  private dueAtMs = performance.now();
 
   /** `rate` is in bytes per second, or undefined for no limit. */
   constructor(readonly rate: number | undefined) {}
@@ -18,8 +21,9 @@ export class RateLimit {
   /** Waits until the rate limit allows another `bytes` bytes. */
   async throttle(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.rate === undefined) return;
-    this.done += bytes;
-    const wait = (this.done / this.rate) * 1000 - (performance.now() - this.begin);
+    const now = performance.now();
+    this.dueAtMs = Math.max(this.dueAtMs, now - maxCreditMs) + (bytes / this.rate) * 1000;
+    const wait = this.dueAtMs - now;
     if (wait > 1) await sleep(wait, undefined, { signal });
   }
 }

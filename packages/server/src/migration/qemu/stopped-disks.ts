@@ -5,7 +5,7 @@
 import type { TLSSocket } from 'node:tls';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { type MustWait, spaceWaiter } from '../../host/process/pause-when-full.ts';
+import { type MustWait, pauseWriterWhile } from '../../host/process/pause-when-full.ts';
 import { readSplitRecords } from '../../replication/increment.ts';
 import { readLine } from '../../replication/lines.ts';
 import { IncrementWriter } from '../../replication/qemu/increment-writer.ts';
@@ -39,21 +39,20 @@ export async function sendStoppedDisks(
   task: TaskContext,
 ): Promise<void> {
   const connection = await openStream(address, task.signal);
+  // The target pauses by itself. Asking it makes this task report the wait too.
+  const stopAsking = pauseWriterWhile(mustWait, () => {});
   let data: DataConnections | undefined;
   try {
     const input = new ByteReader(connection);
-    // There is no time limit, because the target waits for free space. The peer watch notices if it is gone.
     data = DataConnections.connect(JSON.parse(await readLine(input)) as DataAddress);
     data.closeWith(connection);
-    const [limit, waitForSpace] = [new RateLimit(rateLimit), spaceWaiter(mustWait, task.signal)];
-    const throttle = (bytes: number) => waitForSpace().then(() => limit.throttle(bytes, task.signal));
-    const writer = new IncrementWriter(connection, input, { rate: rateLimit, throttle }, task.signal, data);
+    const writer = new IncrementWriter(connection, input, new RateLimit(rateLimit), task.signal, data);
     await writer.write(lineOf(volumes.map(({ key, size }) => ({ key, size }))));
     for (const [number, { volid }] of volumes.entries()) {
       const onProgress = (fraction: number) =>
         task.progress((number + fraction) / volumes.length, msg('task.copyingVolume')`copying '${volid}'`);
       const options = { name: volid, run: paths.run, signal: task.signal, undo: task.undo.bind(task) };
-      await withImage(await storage.imageSource(volid), options, (disk) =>
+      await withImage(await storage.imageSource(volid), { ...options, excludesWriters: true }, (disk) =>
         writer.sendDisk({ number, disk, mode: 'all', changes: undefined, onProgress }),
       );
       task.log(msg('migration.copied')`copied '${volid}'`);
@@ -65,6 +64,7 @@ export async function sendStoppedDisks(
     if (!task.signal.aborted && connection.destroyed) await waitForTarget();
     throw error;
   } finally {
+    stopAsking();
     connection.destroy();
     await data?.close();
   }

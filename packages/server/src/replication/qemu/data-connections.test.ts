@@ -3,8 +3,7 @@ import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { stallTimeoutMs } from '../../storage/streams/node-stream.ts';
+import { expect, onTestFinished, test } from 'vitest';
 import { DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -22,7 +21,7 @@ const { signal } = new AbortController();
 
 async function connectedEnds(count: number) {
   const { connections: target, address } = await DataConnections.accept(count, '127.0.0.1');
-  const source = DataConnections.connect(address, stallTimeoutMs);
+  const source = DataConnections.connect(address);
   onTestFinished(async () => void (await Promise.all([source.close(), target.close()])));
   const main = new PassThrough();
   const writer = new IncrementWriter(
@@ -88,19 +87,6 @@ test('fails a waiting receiver when the main connection closes', async () => {
   await waiting;
 });
 
-test('gives up if the other node accepts no data for too long', async () => {
-  const { source } = await connectedEnds(1);
-  await source.transfer('send', Buffer.alloc(1));
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  onTestFinished(() => void vi.useRealTimers());
-  const stalled = expect(source.transfer('send', Buffer.alloc(32 * 1024 ** 2))).rejects.toThrow(
-    'accepted no data',
-  );
-  await vi.advanceTimersByTimeAsync(0);
-  await vi.advanceTimersByTimeAsync(stallTimeoutMs);
-  await stalled;
-});
-
 test('accepts no data from a peer without the key, and still waits for the source', async () => {
   const { address, source, target } = await connectedEnds(1);
   const silent = connect(address).on('error', () => {});
@@ -152,4 +138,18 @@ test('sends the all-zero blocks of allocated ranges as holes', async () => {
     if (!isMark(part)) copy.fill(part.data ?? 0, part.offset, part.offset + part.length);
   expect(bytes).toBe(3 * block + 512);
   expect(copy.equals(image)).toBe(true);
+});
+
+test('merges a long run of zeros into few records, which cannot fill the connection while the target zeroes', async () => {
+  const { writer, receive } = await connectedEnds(1);
+  const size = 5 * maxLargeRecordBytes;
+  const disk = {
+    size,
+    extents: async (_offset: number, length: number) => [{ length, zero: false }],
+    read: async (_offset: number, target: Buffer) => void target.fill(0),
+  };
+  const received = receive();
+  await writer.sendDisk({ number: 0, disk, mode: 'all', changes: undefined, onProgress() {} });
+  await writer.end();
+  expect(await received).toEqual([{ disk: 0, offset: 0, length: size }]);
 });

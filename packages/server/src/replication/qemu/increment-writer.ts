@@ -1,6 +1,6 @@
 /** Sends the parts of a disk that the target does not have yet. */
 import type { Writable } from 'node:stream';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { DataConnections } from '../../transfer/data-connections.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
@@ -38,6 +38,9 @@ export interface SentDisk {
 /** Maximum number of concurrent reads. */
 const maxConcurrentReads = 4;
 
+const isContinuedBy = (zeros: IncrementRecord, next: IncrementRecord): boolean =>
+  !next.data && zeros.offset + zeros.length === next.offset && zeros.length + next.length <= maxNbdRangeBytes;
+
 export class IncrementWriter {
   /** Transfers on the data connections, oldest first. */
   private readonly sending: Promise<void>[] = [];
@@ -46,7 +49,7 @@ export class IncrementWriter {
     private readonly connection: Pick<Writable, 'write' | 'destroyed' | 'destroy'>,
     /** Stream from the target, which carries the digests of the disks in `compare` mode. */
     private readonly input: ByteReader,
-    private readonly limit: Pick<RateLimit, 'rate' | 'throttle'>,
+    private readonly limit: RateLimit,
     private readonly signal: AbortSignal,
     /** Absent if the target runs an older release, which expects the data on the main connection. */
     private readonly dataConnections?: DataConnections,
@@ -61,13 +64,21 @@ export class IncrementWriter {
       : mode === 'compare'
         ? this.differing(number, disk)
         : this.changed(sent);
+    // Zeros cause no backpressure. Unmerged, their records would fill the connection while the target writes the first ones.
+    let zeros: IncrementRecord | undefined;
     for await (const record of records) {
       this.signal.throwIfAborted();
       await this.limit.throttle(record.data?.length ?? 0, this.signal);
-      await this.add(record);
+      if (zeros && isContinuedBy(zeros, record)) zeros = { ...zeros, length: zeros.length + record.length };
+      else {
+        if (zeros) await this.add(zeros);
+        zeros = record.data ? undefined : record;
+        if (record.data) await this.add(record);
+      }
       bytes += record.data?.length ?? 0;
       onProgress(record.offset / disk.size);
     }
+    if (zeros) await this.add(zeros);
     return bytes;
   }
 

@@ -14,7 +14,7 @@ import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { advanceSavedBitmaps } from '../../guests/qemu/saved-bitmaps/records.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import { openStream, stallTimeoutMs } from '../../storage/streams/node-stream.ts';
+import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -50,7 +50,7 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     const { rate } = outgoing.job;
     const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
     const { data } = greeting;
-    dataConnections = data && DataConnections.connect(data, stallTimeoutMs);
+    dataConnections = data && DataConnections.connect(data);
     dataConnections?.closeWith(connection);
     const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =

@@ -28,6 +28,8 @@ export interface ServeOptions {
    * running TPM.
    */
   readonly inUse?: boolean;
+  /** Fails if another program has the image open for writing, and keeps one from opening it. Only for a read-only image. */
+  readonly excludesWriters?: boolean;
   /** I/O priority. See host/process/ionice.ts. */
   readonly ionice?: number | undefined;
   readonly signal: AbortSignal;
@@ -47,7 +49,11 @@ export async function withImage<T>(
   const done = new AbortController();
   const access = options.writable ? ['--discard=unmap', '--cache=writeback'] : ['--read-only', '--shared=0'];
   const view = await snapshotViewOptions(image, folder);
-  const opened = `${view ?? imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
+  // qemu-nbd has no option for this lock. Without rules, blkdebug passes all requests through.
+  const own = options.excludesWriters
+    ? `driver=blkdebug,unshare-child-perms.0=write,${imageOptions(image, 'image.')}`
+    : imageOptions(image);
+  const opened = `${view ?? own}${options.inUse ? ',force-share=on' : ''}`;
   // `--load-snapshot` implies read-only access.
   const state =
     image.snapshot === undefined || view !== undefined

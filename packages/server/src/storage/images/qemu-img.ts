@@ -279,9 +279,9 @@ async function convert(
 
 /**
  * Formats an image for --image-opts, with commas in values doubled:
- * `driver=qcow2,file.driver=file,file.filename=/a,,b`.
+ * `driver=qcow2,file.driver=file,file.filename=/a,,b`. `prefix` makes it the child of another node.
  */
-export function imageOptions({ source, format, key }: ImageSource): string {
+export function imageOptions({ source, format, key }: ImageSource, prefix = ''): string {
   const text = (value: string | number | boolean) =>
     value === true ? 'on' : value === false ? 'off' : String(value).replaceAll(',', ',,');
   const file = Object.entries(source).flatMap(([option, value]) =>
@@ -290,7 +290,7 @@ export function imageOptions({ source, format, key }: ImageSource): string {
       : `file.${option}=${text(value)}`,
   );
   const secret = key ? [`key-secret=${key.id}`] : [];
-  return [`driver=${format}`, ...secret, ...file].join(',');
+  return [`driver=${format}`, ...secret, ...file].map((option) => prefix + option).join(',');
 }
 
 /** Returns the `--object` value that passes an encryption key to a QEMU tool. */
