@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type {
@@ -96,6 +96,11 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     );
     const inspect = 'busybox md5sum /data/file; stat -c %u:%g /data/file';
     const expected = await source.inside(200, inspect);
+    const { pid } = await source.admin.get<{ pid: number }>(`${source.node.path}/lxc/200/status/current`);
+    const ofHost = `/proc/${pid}/root/data/of-host`;
+    await writeFile(ofHost, '', { mode: 0o600 });
+    await expect(runImport('cutover', 200)).rejects.toThrow("cannot read its file '/data/of-host'");
+    await rm(ofHost);
     // Only the copy transfers this much over one connection.
     pve.ssh.link.cutAt = 48 * mib;
     const before = pve.ssh.link.received;

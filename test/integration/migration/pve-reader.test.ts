@@ -222,6 +222,8 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
     const isDetached = async () => (await run('losetup', ['-j', image('tree.raw')])).stdout === '';
     await waitFor(isDetached, { timeout: 60, what: 'the removal of the loop device' });
     await writeFile(image('tree.subvol/of-host'), 'x', { mode: 0o600 });
-    await expect(collect(reader.readFiles(volume('tree.subvol'), unprivileged))).rejects.toThrow('of-host');
+    await expect(collect(reader.readFiles(volume('tree.subvol'), unprivileged))).rejects.toThrow(
+      "cannot read its file '/of-host'",
+    );
   });
 });

@@ -4,6 +4,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { canFitDisk } from '../../storage/images/image-names.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
+import { usableBytes } from '../../storage/usable-space.ts';
 import { canSkipZeros } from '../../storage/volumes.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { PlannedVolume } from '../strategy.ts';
@@ -20,7 +21,7 @@ export async function findShortage(
     const driver = await storages.driver(id);
     const status = await driver.status();
     const { thin } = driver.capabilities;
-    const { preallocation = '', 'fill-limit': percent = '90' } = storages.config(id).properties;
+    const { preallocation = '' } = storages.config(id).properties;
     const isSparse = (await canSkipZeros(driver)) && !['falloc', 'full'].includes(preallocation);
     const needed = sum(
       planned
@@ -34,11 +35,7 @@ export async function findShortage(
         .filter(({ volid }) => parseVolumeId(volid).storage === id)
         .map(({ size, used, format }) => (thin || format === 'subvol' ? used : size)),
     );
-    // A pool accepts new volumes up to its fill limit, and pauses tasks halfway between that limit and its size.
-    const limit = driver.isNearlyFull ? Number(percent) / 100 : 1;
-    const accepts =
-      !status.readOnly && status.used - freed <= status.total * limit && (status.metadata ?? 0) <= limit;
-    const usable = accepts ? Math.max(0, status.available + freed - (status.total * (1 - limit)) / 2) : 0;
+    const usable = await usableBytes(storages, id, status, freed);
     if (needed > usable)
       return new RyokanError(
         'no-space',

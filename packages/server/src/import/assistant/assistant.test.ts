@@ -238,6 +238,27 @@ test('a revert keeps the guest running if the source cannot be started, until th
   expectReverted(id);
 });
 
+test("a revert keeps the guest running if the source's disk is gone", async () => {
+  const id = await world.enqueue();
+  await world.run(id);
+  world.source.probe = () => Promise.reject(new RyokanError('failed', 'no such volume'));
+  await requestRevert(id);
+  await world.run(id);
+  expect(world.entry(id).problem).toContain('no such volume');
+  expect(world.isCopyRunning).toBe(true);
+});
+
+test('a revert leaves the autostart of a source disabled that fails to start', async () => {
+  const id = await world.enqueue();
+  await world.run(id);
+  await requestRevert(id);
+  await world.run(id, failAt('before start source', new RyokanError('failed', 'out of memory')));
+  expect(world.entry(id).problem).toMatch(/qm unlock 120.*out of memory/);
+  expect(world.hasAutostart).toBe(false);
+  await resume(id);
+  expectReverted(id);
+});
+
 test('a revert of a running guest starts a source that the user had shut down', async () => {
   world.power = 'off';
   const id = await world.enqueue();
@@ -312,6 +333,28 @@ describe('the plan', () => {
       blockers: keysOf('blocker'),
     };
   }
+
+  test('warns of a mapping that matches nothing', async () => {
+    const warnings = async (pair: string) =>
+      (await plan({ 'storage-map': [pair] })).notes.filter(({ key }) => key === 'storage-map');
+    expect(await warnings('local=local')).toEqual([]);
+    expect(await warnings('locl=local')).toMatchObject([{ level: 'warning' }]);
+  });
+
+  test('blocks an import to a pool that is above its fill limit', async () => {
+    const { storage } = world.services;
+    vi.spyOn(storage, 'driver').mockResolvedValue(
+      partial({
+        capabilities: (await storage.driver('local')).capabilities,
+        isNearlyFull: async () => false,
+        status: async () => ({ total: 100e9, used: 91e9, available: 9e9, active: true }),
+      }),
+    );
+    expect(await plan()).toMatchObject({
+      ready: 0,
+      notes: [{ message: expect.stringContaining('can be used') }],
+    });
+  });
 
   test('omits and reports everything in a VM config that reaches the node', async () => {
     const unsafe = {

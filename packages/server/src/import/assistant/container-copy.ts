@@ -29,8 +29,34 @@ const ownerOf = ({ services, vmid, guest }: Destination) => ({
   ids: idRanges({ unprivileged: guest.config.unprivileged === '1' }),
 });
 
-const mounted = <T>(destination: Destination, { key, text }: Copy, work: (root: string) => Promise<T>) =>
-  withVolume(ownerOf(destination), { key, value: parseVolume(key, text) }, destination.task, work);
+/** Below this, a write to the storage has probably failed. */
+const minFreeBytes = 16 * 1024 ** 2;
+
+async function mounted<T>(
+  destination: Destination,
+  { key, text, storage }: Copy,
+  work: (root: string) => Promise<T>,
+): Promise<T> {
+  const { services, task } = destination;
+  try {
+    return await withVolume(ownerOf(destination), { key, value: parseVolume(key, text) }, task, work);
+  } catch (cause) {
+    task.signal.throwIfAborted();
+    // The file system in an image reports a full storage as an I/O error, or becomes read-only.
+    const status = await services.storage
+      .driver(storage)
+      .then((driver) => driver.status())
+      .catch(() => undefined);
+    if (!status?.active || status.total === 0 || status.available >= minFreeBytes) throw cause;
+    throw new RyokanError(
+      'no-space',
+      msg(
+        'assistant.storageFull',
+      )`${key}: the storage '${storage}' is full. Free up space, and resume the import.`,
+      { cause },
+    );
+  }
+}
 
 function filesOf(view: SourceView, { key }: MappedVolume): FileReader {
   if (!view.openFiles) throw new Error('the source lists a container, but cannot read files');

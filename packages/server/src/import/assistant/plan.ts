@@ -16,10 +16,13 @@ import { authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { hasQuotas } from '../../guests/core/quota/quotas.ts';
 import { reserveConfig } from '../../guests/core/quota/reserve.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
+import { readQemuConfig } from '../../guests/qemu/config.ts';
+import { warnIfSecureBootIsOff } from '../../guests/qemu/firmware/secure-boot.ts';
 import { bridges } from '../../network/bridge.ts';
 import { documentProblems, parseDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall } from '../../network/firewall/documents.ts';
 import { startChecks } from '../../placement/start-checks.ts';
+import { usableBytes } from '../../storage/usable-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { listEntries } from './queue.ts';
 import type { ImportSource, SourceNote } from './source.ts';
@@ -108,7 +111,34 @@ export async function planImport(context: PlanContext, selection: Selection): Pr
     const plan = await checkGuest(context, await translate(services, description, targets), vmid, reserved);
     plans.push(fixed && !isFree ? { ...plan, notes: [...plan.notes, blocker(vmidTaken(vmid))] } : plan);
   }
-  return plans;
+  const unused = unusedMappingNotes(targets, selection, plans);
+  return plans.map((plan, index) => (index === 0 ? { ...plan, notes: [...plan.notes, ...unused] } : plan));
+}
+
+/** A mistyped name would otherwise send the guest to the default storage, bridge or VMID without notice. */
+function unusedMappingNotes(
+  targets: ImportTargets,
+  selection: Selection,
+  plans: readonly GuestPlan[],
+): SourceNote[] {
+  const maps = [
+    ['storage-map', targets['storage-map'], plans.flatMap(({ volumes }) => volumes.map(({ from }) => from))],
+    ['network-map', targets['network-map'], plans.flatMap(({ nics }) => nics.map(({ from }) => from))],
+    ['vmid-map', selection['vmid-map'], selection.guest],
+  ] as const;
+  return maps.flatMap(([key, pairs = [], names]) =>
+    pairs
+      .filter((pair) => names.every((name) => mappedValue([pair], name) === undefined))
+      .map(
+        (pair): SourceNote => ({
+          level: 'warning',
+          key,
+          message: msg(
+            'assistant.unusedMapping',
+          )`The mapping '${pair}' matches nothing in the selected guests. Check its spelling.`,
+        }),
+      ),
+  );
 }
 
 /** A broken connection says nothing about the guest, so it is not a blocker. */
@@ -187,6 +217,10 @@ async function placementNotes(
       ? []
       : [blocker(msg('ha.noBridge')`node '${node}' does not have the bridge '${bridge}'`, key)],
   );
+  if (guest.type === 'qemu')
+    warnIfSecureBootIsOff(readQemuConfig(guest.config).config, {
+      warn: (message) => notes.push({ level: 'warning', key: 'efidisk0', message }),
+    });
   const planned = { vmid, node, driver: guestDrivers[guest.type], config: newConfigFile(guest.config) };
   for (const check of startChecks(services, { ...planned, disks: () => [], isRunning: () => false })) {
     try {
@@ -233,13 +267,13 @@ async function checkSpace(
     const certain = sum(own.map(({ size, used = size }) => (thin ? (used < size ? used : 0) : size)));
     const total = (reserved.get(storage) ?? 0) + sum(own.map((volume) => needed.get(volume) ?? 0));
     reserved.set(storage, total);
-    const { available } = await driver.status();
+    const available = await usableBytes(services.storage, storage, await driver.status());
     if (total > available)
       notes.push({
-        level: certain > available ? 'blocker' : 'warning',
+        level: certain > available || available === 0 ? 'blocker' : 'warning',
         message: msg(
           'assistant.noSpace',
-        )`The import needs up to ${readableSize(total)} on the storage '${storage}', but only ${readableSize(available)} are free.`,
+        )`The import needs up to ${readableSize(total)} on the storage '${storage}', but only ${readableSize(Math.floor(available))} can be used.`,
       });
   }
   return [...needed.values()];

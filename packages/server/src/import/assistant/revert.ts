@@ -1,11 +1,12 @@
 /** Goes back to the source, from any point of an import. A complete guest is disabled, but never deleted. */
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { guestCommand } from '../../guests/core/guest-store.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { importedVmid, readClaim, removeClaim, withClaimLock } from './claim.ts';
 import { defaultShutdownSeconds, powerUnknown } from './cutover.ts';
 import type { Job } from './job.ts';
+import type { MappedVolume } from './translate.ts';
 
 export async function revert(job: Job): Promise<void> {
   const { services, entry } = job;
@@ -14,7 +15,7 @@ export async function revert(job: Job): Promise<void> {
   if (vmid !== undefined) await disableCopy(job, vmid);
   await job.enter('restore-source');
   await waitForShutdown(job);
-  await restoreSource(job);
+  await restoreSource(job).catch((cause: unknown) => fallBackToCopy(job, vmid, cause));
   // This comes last, so that a failed storage here does not keep the source off.
   if (isPartial) await withClaimLock(job, () => removeClaim(job));
 }
@@ -22,12 +23,12 @@ export async function revert(job: Job): Promise<void> {
 async function disableCopy(job: Job, vmid: number): Promise<void> {
   const { source, entry, task, targets } = job;
   // The guest here keeps running unless there is something to go back to.
-  await job.describe();
+  const { volumes } = await job.describe();
   const power = await job.sourcePower();
   if (source.control && power === 'unknown') throw powerUnknown(job);
   if (!(await job.environment.guests.isStopped(vmid))) {
     await job.save({ hasCopyRun: true });
-    const obstacle = power === 'on' ? undefined : await source.control?.startObstacle(entry.guest);
+    const obstacle = power === 'on' ? undefined : await startObstacle(job, volumes);
     if (obstacle)
       throw new RyokanError(
         'state',
@@ -43,6 +44,40 @@ async function disableCopy(job: Job, vmid: number): Promise<void> {
     msg(
       'assistant.copyDisabled',
     )`Guest ${vmid} keeps the data written since the cutover. It is locked until you run '${guestCommand(entry.type)} unlock ${vmid}'.`,
+  );
+}
+
+const isBrokenLink = (error: unknown) => error instanceof RyokanError && error.code === 'unavailable';
+
+/** The source's storage may have been switched off or reused since the cutover. */
+async function startObstacle(
+  { source, entry }: Job,
+  volumes: readonly MappedVolume[],
+): Promise<AnyText | undefined> {
+  try {
+    for (const { key } of volumes) await source.probe(entry.guest, key);
+  } catch (error) {
+    if (isBrokenLink(error)) throw error;
+    return textOf(error);
+  }
+  return source.control?.startObstacle(entry.guest);
+}
+
+/** The user may start the guest here again, so the source must not start by itself later. */
+async function fallBackToCopy(
+  { source, entry, task }: Job,
+  vmid: number | undefined,
+  cause: unknown,
+): Promise<never> {
+  if (vmid === undefined || task.signal.aborted || !(cause instanceof RyokanError) || isBrokenLink(cause))
+    throw cause;
+  await source.control?.disableAutostart(entry.guest);
+  throw new RyokanError(
+    'failed',
+    msg(
+      'assistant.sourceNotStarted',
+    )`'${entry.name}' did not start at the source, and its autostart stays disabled. Correct the cause and resume the revert. To use guest ${vmid} meanwhile, check that the source is off, run '${guestCommand(entry.type)} unlock ${vmid}' and start it. Cause: ${textOf(cause)}`,
+    { cause },
   );
 }
 

@@ -22,6 +22,7 @@ const statusSchema = Type.Object({
   status: Type.String(),
   qmpstatus: Type.Optional(Type.Unknown()),
   lock: Type.Optional(Type.Unknown()),
+  pid: Type.Optional(Type.Unknown()),
 });
 const tasksSchema = Type.Array(Type.Object({ upid: Type.String(), type: Type.String() }));
 
@@ -73,6 +74,12 @@ export async function currentPower(api: PveApi, guest: PveGuest): Promise<PowerS
   if (lock === 'backup' && qmpstatus === 'prelaunch') return 'unknown';
   // A backup, migration or rollback stops a guest and then starts it again. A hibernated VM has unwritten data.
   return status === 'stopped' && lock ? 'unknown' : powerOf(status);
+}
+
+/** Returns the PID of a running container's init process on its host. */
+export async function initPid(api: PveApi, guest: PveGuest): Promise<number | undefined> {
+  const pid = Number((await api.get(statusSchema, `${guestPath(guest)}/status/current`)).pid);
+  return Number.isSafeInteger(pid) && pid > 1 ? pid : undefined;
 }
 
 /** Returns the ID of the last task that may have changed the guest's volumes. Every start is such a task. */

@@ -349,10 +349,24 @@ sub files {
   }
   die "cannot mount $request->{volid}; check it with 'pct fsck'\n";
 }
+
+# Returns a file of a running container that its root user cannot read. The search gives up after 20 seconds.
+sub unreadable {
+  my ($pid, $folder) = @$request{qw(pid folder)};
+  my $root = "/proc/$pid/root";
+  open(my $table, '<', "/proc/$pid/mountinfo") or return respond({});
+  my @mounts = map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/ger } <$table>;
+  my @skipped = map { ('-path', "$root$_" =~ s/([][*?\\])/\\$1/gr, '-prune', '-o') } @mounts, "$folder/lost+found";
+  my @find = ('find', "$root$folder/", qw(-mindepth 1 -xdev), @skipped, '-type', 'f,d', qw(! -readable -printf %P -quit));
+  open(my $found, '-|', qw(timeout 20 nsenter --user --target), $pid, @find) or die "timeout: $!\n";
+  my $path = join('', <$found>);
+  respond(length $path ? { content => encode_base64("$folder/$path", '') } : {});
+}
 `;
 
 const main = String.raw`
-my %actions = (file => \&file, inspect => \&inspect, disk => \&disk, files => \&files, release => \&release);
+my %actions = (file => \&file, inspect => \&inspect, disk => \&disk, files => \&files,
+  unreadable => \&unreadable, release => \&release);
 my $error = eval { $actions{ $request->{action} }->(); 1 } ? '' : $@;
 $SIG{$_} = 'IGNORE' for qw(PIPE HUP TERM);
 while (my $cleanup = pop @cleanups) { eval { $cleanup->(); 1 } or warn $@ }

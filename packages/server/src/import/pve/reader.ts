@@ -1,11 +1,12 @@
 /** Reads files and volumes on any node of a Proxmox VE cluster. See reader-program.ts for the other side. */
 import { isIP } from 'node:net';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import { type IdKind, type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
 import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
 import type { ByteRange, DiskReader } from '../assistant/source.ts';
+import { printable } from '../assistant/translate.ts';
 import { invalidResponseError, parseResponse, unreachableError } from './api.ts';
 import { readerProgram, responseMarker } from './reader-program.ts';
 import { type SshClient, type SshCommand, transportOptions } from './ssh.ts';
@@ -78,6 +79,15 @@ export class ClusterReader {
     return resultOf(Type.Array(factsSchema), await this.start(node, { action: 'inspect', volids }));
   }
 
+  /** Returns the path of a file below `folder` of a running container that the container itself cannot read. */
+  async findUnreadable(node: string, pid: number, folder: string): Promise<string | undefined> {
+    const { content } = await resultOf(
+      fileSchema,
+      await this.start(node, { action: 'unreadable', pid, folder }),
+    );
+    return content === undefined ? undefined : Buffer.from(content, 'base64').toString();
+  }
+
   /** Removes the ZFS clones through which a snapshot was read. */
   async release(node: string, volids: readonly string[], snapshot: string): Promise<void> {
     await resultOf(emptySchema, await this.start(node, { action: 'release', volids, snapshot }));
@@ -144,7 +154,7 @@ export class ClusterReader {
       // Perl would have buffered any earlier input.
       if (rsync) command.feed(rsync.input);
       for await (const chunk of command.output.rest()) yield Buffer.from(chunk);
-      const reason = (await command.finish()).split('\n').find(isUnreadAttribute);
+      const reason = (await command.finish().catch(explainDenial)).split('\n').find(isUnreadAttribute);
       if (reason)
         throw new RyokanError('failed', msg('pveSource.readFailed')`Cannot read from the source: ${reason}`);
     } finally {
@@ -172,6 +182,23 @@ export class ClusterReader {
     command.write(`${readerProgram}${JSON.stringify(request)}\n`);
     return command;
   }
+}
+
+export const unreadableFileText = (path: string): Text =>
+  msg(
+    'pveSource.unreadableFile',
+  )`The container cannot read its file '${path}', so it cannot be copied. The file belongs to a user of the source host. Remove it there, or change its owner to a user of the container.`;
+
+/** tar and rsync run as the container's root user. */
+function explainDenial(cause: unknown): never {
+  const [, ofTar, ofRsync] =
+    /tar: \.(.+?): Cannot \w+: Permission denied|"([^"]+)"[^"]{0,20}: Permission denied \(13\)/.exec(
+      messageOf(cause),
+    ) ?? [];
+  const path = ofTar ?? ofRsync;
+  throw path === undefined
+    ? cause
+    : new RyokanError('failed', unreadableFileText(printable(path)), { cause });
 }
 
 const protocolError = () =>

@@ -46,7 +46,7 @@ export function openPveSource(
     },
     describe: async (id) => describeGuest(cluster, await findGuest(api, id)),
     checkPermissions: async (id) => checkPermissions(api, await findGuest(api, id)),
-    probe: async (id, key) => probeVolume(reader, await findGuest(api, id), key),
+    probe: async (id, key) => probeVolume(cluster, await findGuest(api, id), key),
     powerState: async (id) => currentPower(api, await findGuest(api, id)),
     control: guestControl(api),
     openView: async (id, request) => openView(cluster, await findGuest(api, id), request),

@@ -1,13 +1,15 @@
 /** Gives access to the volumes of a guest: directly if it is off, and through a temporary snapshot while it runs. */
+import { posix } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { SourceView, ViewRequest } from '../assistant/source.ts';
+import { printable } from '../assistant/translate.ts';
 import type { PveApi } from './api.ts';
 import { idsOnVolume, missingError, readConfig, requireVolume, volumesOf } from './config.ts';
-import { currentPower, guestPath, lastChange, type PveGuest } from './guests.ts';
-import type { ClusterReader, VolumeFacts } from './reader.ts';
+import { currentPower, guestPath, initPid, lastChange, type PveGuest } from './guests.ts';
+import { type ClusterReader, unreadableFileText, type VolumeFacts } from './reader.ts';
 
 export interface PveCluster {
   readonly api: PveApi;
@@ -123,13 +125,29 @@ export async function releaseView(
   await api.runTask(guest.host, 'DELETE', `${path}/${snapname}`);
 }
 
+/** The copy would fail on such a file only after the shutdown. */
+async function assertFilesReadable(
+  { api, reader }: PveCluster,
+  guest: PveGuest,
+  mountPoint: string,
+): Promise<void> {
+  const pid = await initPid(api, guest);
+  const folder = posix.resolve('/', mountPoint);
+  const path = pid && (await reader.findUnreadable(guest.host, pid, folder === '/' ? '' : folder));
+  if (path) throw new RyokanError('state', unreadableFileText(printable(path)));
+}
+
 /** Reads the beginning of a volume, even of a running guest. Of a subvolume, only the root folder is opened. */
 export async function probeVolume(
-  reader: ClusterReader,
+  cluster: PveCluster,
   guest: PveGuest,
   key: string,
 ): Promise<{ bytesPerSecond?: number }> {
-  const { volid } = requireVolume((await readConfig(reader, guest)).properties, key);
+  const { reader } = cluster;
+  const { properties } = await readConfig(reader, guest);
+  const { volid, options } = requireVolume(properties, key);
+  if (guest.type === 'lxc' && properties.unprivileged === '1')
+    await assertFilesReadable(cluster, guest, options.get('mp') ?? '');
   const disk = await reader.openDisk({ node: guest.host, volid }, '');
   try {
     let since: number | undefined;
