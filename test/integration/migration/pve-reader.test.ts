@@ -216,9 +216,8 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
 
   test('fails when an archive is cut off or a file is unreadable', async () => {
     ssh.link.cutAt = mib / 2;
-    await expect(collect(reader.readFiles(volume('tree.raw'), []))).rejects.toMatchObject({
-      code: 'unavailable',
-    });
+    const length = collect(reader.readFiles(volume('tree.raw'), [])).then((archive) => archive.length);
+    await expect(length).rejects.toMatchObject({ code: 'unavailable' });
     const isDetached = async () => (await run('losetup', ['-j', image('tree.raw')])).stdout === '';
     await waitFor(isDetached, { timeout: 60, what: 'the removal of the loop device' });
     await writeFile(image('tree.subvol/of-host'), 'x', { mode: 0o600 });

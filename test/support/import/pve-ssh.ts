@@ -120,7 +120,7 @@ export async function startPveSsh(configFolder: string, storageFolder: string) {
   };
 }
 
-/** A TCP relay that breaks the first connection that has received `cutAt` bytes from the server. */
+/** A TCP relay that breaks the first connection that receives `cutAt` more bytes from the server. */
 async function openLink(target: number) {
   const link = {
     port: 0,
@@ -134,9 +134,12 @@ async function openLink(target: number) {
     const far = connect({ port: target, host: '127.0.0.1', noDelay: true });
     near.on('error', () => {}).on('close', () => far.destroy());
     far.on('error', () => near.destroy());
+    // Earlier bytes do not count, or the last packet of a previous test's connection could take the cut.
+    let counted = 0;
     far.on('data', (bytes: Buffer) => {
       link.received += bytes.length;
-      if (far.bytesRead < link.cutAt) return;
+      counted = link.cutAt === Infinity ? 0 : counted + bytes.length;
+      if (counted < link.cutAt) return;
       link.cutAt = Infinity;
       near.destroy();
     });
