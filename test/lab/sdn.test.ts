@@ -86,7 +86,21 @@ scenario(
   emptySdnConfig,
   `on 1 ip link add link eno1 name eno1.9 type vlan id 9
   product 1 connect veth100i0 9 | grep -q 'VLAN 9' || echo 'the tag was not refused'
-  on 1 ip link delete eno1.9`,
+  on 1 ip link delete eno1.9
+  on 1 ip link add link vmbr0 name office up type vlan id 9; on 1 ip address add 10.9.0.1/24 dev office
+  product 1 connect veth100i0 9 | grep -q 'office is in VLAN 9' || echo 'the tag on the bridge was not refused'
+  on 1 ip link delete office`,
+);
+
+scenario(
+  "refuses a VNet in the VLAN of one of the node's devices, whatever its name",
+  { ...emptySdnConfig, zones: [{ id: 'vl', type: 'vlan', bridge: 'vmbr0' }], vnets: [vnet('nine', 'vl', 9)] },
+  `for device in '1 vmbr0 office' '2 vmbr0 office' '2 eno1 eno1.9'; do
+    set -- $device; on $1 ip link add link $2 name $3 type vlan id 9
+    product $1 check | grep -q "own interface $3" || echo "$device was not reported"
+    on $1 ip link delete $3
+  done
+  product 2 check`,
 );
 
 scenario(
@@ -120,6 +134,8 @@ scenario(
   on 1 grep -vx 1496 /sys/class/net/{ln,pr}_qq/mtu
   add_guest 149 1 stag 21; blocked 149 10.21.0.131; blocked 149 10.21.0.132`,
 );
+
+scenario("leaves the node's own configuration editable", switched, 'product 2 syntax');
 
 scenario(
   'carries VXLAN through WireGuard, also during another apply',

@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import { interfacesPath } from '@ryokan/server/network/host/draft.ts';
+import { checkInterfacesSyntax } from '@ryokan/server/network/host/syntax.ts';
 import { compileNode, hostConflicts } from '@ryokan/server/network/sdn/compiler/compile.ts';
+import { hostProblems } from '@ryokan/server/network/sdn/config/cluster-rules.ts';
+import { describeProblem } from '@ryokan/server/network/sdn/config/problem.ts';
 import type { SdnConfig } from '@ryokan/server/network/sdn/model.ts';
 import { activatePlan } from '@ryokan/server/network/sdn/runtime/activate.ts';
 import { appliedFile, readApplied } from '@ryokan/server/network/sdn/runtime/applied.ts';
@@ -16,14 +20,12 @@ import { connectPort } from '@ryokan/server/network/tap.ts';
 const [node = '', command, port = '', tag] = process.argv.slice(2);
 const paths = dataPaths(join('/lab', node));
 
-/** Prints every complaint of the compiler and of ifupdown2. */
-async function apply(): Promise<void> {
+/** Compiles the configuration, and prints every complaint. */
+async function check() {
   const input = JSON.parse(readFileSync('/lab/input.json', 'utf8')) as {
     config: SdnConfig;
     wireguardKeys: Record<string, string>;
   };
-  const folder = join(paths.root, 'trial');
-  for (const path of [folder, paths.run]) mkdirSync(path, { recursive: true });
   const old = readApplied(paths.root);
   const facts = {
     ...(await readHostFacts(node, input.config, old.plan)),
@@ -32,6 +34,15 @@ async function apply(): Promise<void> {
   const plan = compileNode(input.config, facts);
   for (const text of [...plan.problems.map((problem) => problem.text), ...hostConflicts(plan, facts)])
     console.log(String(text));
+  for (const problem of hostProblems(input.config, facts)) console.log(String(describeProblem(problem)));
+  return { old, plan };
+}
+
+/** Loads the configuration even after a complaint, and prints those of ifupdown2 too. */
+async function apply(): Promise<void> {
+  const { old, plan } = await check();
+  const folder = join(paths.root, 'trial');
+  for (const path of [folder, paths.run]) mkdirSync(path, { recursive: true });
   await appliedFile.write(folder, { ...old, nodeAddresses: ['192.0.2.1', '192.0.2.2', '192.0.2.3'], plan });
   const trial = new SdnTrial(folder);
   const reload = async (program: string, args: readonly string[]) => {
@@ -44,6 +55,11 @@ async function apply(): Promise<void> {
 
 try {
   if (command === 'apply') await apply();
+  else if (command === 'check') await check();
+  else if (command === 'syntax')
+    process.stdout.write(
+      String((await checkInterfacesSyntax(interfacesPath(), readFileSync(interfacesPath(), 'utf8'))) ?? ''),
+    );
   else if (command === 'activate') await activatePlan(paths, readApplied(paths.root));
   else await connectPort(port, { bridge: 'vmbr0', tag: Number(tag) }, true);
 } catch (error) {

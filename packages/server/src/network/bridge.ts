@@ -11,6 +11,13 @@ export interface Address {
   readonly scope: string;
 }
 
+/** What a VLAN device carries. Its name says nothing about that. */
+export interface VlanIdentity {
+  readonly parent: string;
+  readonly tag: number;
+  readonly protocol: '802.1q' | '802.1ad';
+}
+
 export interface NetworkInterface {
   readonly name: string;
   /**
@@ -26,6 +33,7 @@ export interface NetworkInterface {
   readonly carrier: boolean;
   /** The bridge or bond this interface is part of. */
   readonly master?: string;
+  readonly vlan?: VlanIdentity | undefined;
   readonly addresses: readonly Address[];
 }
 
@@ -43,7 +51,8 @@ interface IpLink {
   operstate: string;
   address?: string;
   master?: string;
-  linkinfo?: { info_kind?: string; info_data?: { vlan_filtering?: number } };
+  link?: string;
+  linkinfo?: { info_kind?: string; info_data?: { vlan_filtering?: number; id?: number; protocol?: string } };
   addr_info?: Array<{ family: string; local: string; prefixlen: number; scope: string }>;
 }
 
@@ -146,6 +155,12 @@ async function ipJson<T>(args: readonly string[]): Promise<T[]> {
   return stdout.trim() === '' ? [] : (JSON.parse(stdout) as T[]);
 }
 
+function vlanOf({ link: parent, linkinfo }: IpLink): { vlan?: VlanIdentity } {
+  const { id: tag, protocol } = linkinfo?.info_data ?? {};
+  if (linkinfo?.info_kind !== 'vlan' || parent === undefined || tag === undefined) return {};
+  return { vlan: { parent, tag, protocol: protocol === '802.1ad' ? protocol : '802.1q' } };
+}
+
 function toInterface(link: IpLink): NetworkInterface {
   return {
     name: link.ifname,
@@ -153,6 +168,7 @@ function toInterface(link: IpLink): NetworkInterface {
     loopback: link.flags.includes('LOOPBACK'),
     mac: link.address,
     mtu: link.mtu,
+    ...vlanOf(link),
     up: link.flags.includes('UP'),
     carrier: link.flags.includes('LOWER_UP'),
     master: link.master,

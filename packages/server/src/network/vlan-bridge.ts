@@ -8,7 +8,7 @@ import { readdirSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
-import { bridgePorts, deviceAttribute, deviceMtu, interfaceExists, isBridge } from './bridge.ts';
+import { bridgePorts, deviceAttribute, deviceMtu, interfaceExists, interfaces, isBridge } from './bridge.ts';
 import { connectToSwitch, isOvsBridge, leaveSwitch, switchPort } from './open-vswitch.ts';
 import { vlanBridgeAlias, vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';
 
@@ -38,6 +38,22 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
       { context: { bridge, tag } },
     );
   }
+  // A VLAN device on an uplink takes the frames before they reach one on the bridge.
+  const own = (await interfaces()).find(
+    ({ vlan, master, addresses }) =>
+      vlan?.parent === bridge &&
+      vlan.tag === tag &&
+      vlan.protocol === '802.1q' &&
+      (master !== undefined || addresses.some(({ scope }) => scope === 'global')),
+  );
+  if (own)
+    throw new RyokanError(
+      'state',
+      msg(
+        'network.vlanOfNode',
+      )`tag=${tag}: the node's interface ${own.name} is in VLAN ${tag} of bridge '${bridge}', and a guest in that VLAN would disconnect it. Make the bridge VLAN-aware (bridge-vlan-aware yes).`,
+      { context: { bridge, tag } },
+    );
   const options = { uplinks, mtu: deviceMtu(bridge), alias: vlanBridgeAlias(bridge, tag) };
   try {
     await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, options).join('\n')}\n` });

@@ -46,6 +46,7 @@ beforeEach(() => {
     {
       ...link,
       name: 'vmbr0.9',
+      vlan: { parent: 'vmbr0', tag: 9, protocol: '802.1q' },
       addresses: [{ family: 'inet', address: '192.0.2.5', prefix: 24, scope: 'global' }],
     },
   ]);
@@ -149,7 +150,7 @@ test.each<[string, Method, RawParams]>([
   ["also used by vnet 'net2'", sdnVnets.create, { vnet: 'aa', zone: 'lan', tag: 20 }],
   ["also used by zone 'ev'", sdnVnets.create, { vnet: 'aa', zone: 'ev', tag: 500 }],
   ['between 1 and 4094', sdnVnets.update, { vnet: 'net2', tag: 4095 }],
-  ['has an address on vmbr0.9', sdnVnets.update, { vnet: 'net2', tag: 9 }],
+  ['has its own interface vmbr0.9', sdnVnets.update, { vnet: 'net2', tag: 9 }],
   ['already has an interface', sdnVnets.create, { vnet: 'vmbr0', zone: 'home' }],
   ["can't change zone", sdnVnets.update, { vnet: 'net1', zone: 'lan', tag: 3 }],
   ['regex pattern', sdnVnets.update, { vnet: 'net1', alias: 'two\nlines' }],

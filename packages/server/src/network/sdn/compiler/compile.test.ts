@@ -136,3 +136,13 @@ test.each([true, false])('limits DNS and forwarded ports only without outside ac
   expect(text.includes('tag:multihomed,option:dns-server\n')).toBe(!snat);
   expect(rulesOf(plan).includes('iifname { "net" } drop\nct status dnat accept')).toBe(!snat);
 });
+
+test("warns of a VLAN that the bridge's ports drop, and of an MTU above that of the bridge", () => {
+  const warnings = (zone: Zone, link: HostLink) =>
+    compile(zone, [link]).plan.problems.map(({ text }) => String(text));
+  expect(warnings(vlan, { ...aware, uplinkVlans: [[2, 10]] })).toEqual([]);
+  expect(warnings(vlan, { ...aware, uplinkVlans: [[2, 9]] })).toEqual([
+    expect.stringContaining('bridge-vids'),
+  ]);
+  expect(warnings({ ...vlan, mtu: 9000 }, vmbr0)).toEqual([expect.stringContaining('exceeds the MTU 1500')]);
+});

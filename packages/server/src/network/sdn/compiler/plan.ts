@@ -3,6 +3,7 @@
  * that the node can restore it without the cluster, and must therefore stay readable by later versions.
  */
 import type { AnyText } from '@ryokan/api/text.ts';
+import type { VlanIdentity } from '../../bridge.ts';
 
 /** An interface of the node that the SDN configuration does not create. */
 export interface HostLink {
@@ -15,6 +16,9 @@ export interface HostLink {
   readonly uplinks: readonly string[];
   /** The VLANs in which a VLAN-aware bridge itself is untagged. */
   readonly untaggedVlans?: readonly number[] | undefined;
+  /** The ranges of VLANs that the uplinks of a VLAN-aware bridge carry. */
+  readonly uplinkVlans?: readonly (readonly [first: number, last: number])[] | undefined;
+  readonly vlan?: VlanIdentity | undefined;
 }
 
 export interface HostFacts {

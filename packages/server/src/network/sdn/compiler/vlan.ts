@@ -1,8 +1,9 @@
 /** Compiles VLAN and QinQ zones, whose devices depend on the kind of the zone's bridge. */
 import { msg } from '@ryokan/api/text.ts';
+import { listOf } from '../../../host/health-check.ts';
 import { vlanDevice } from '../../tap-plan.ts';
 import type { Vnet, Zone } from '../model.ts';
-import { type HostLink, mergeParts, type PlannedInterface, type PlanPart } from './plan.ts';
+import { type HostLink, mergeParts, type PlannedInterface, type PlanPart, type PlanProblem } from './plan.ts';
 import { bridgeOptions, option, vethPair, vlanAwareOptions, vnetOptions } from './stanzas.ts';
 import { skippedZone, switchedVnet, type ZoneInput } from './zone.ts';
 
@@ -37,7 +38,34 @@ export function compileVlanZone({ zone, vnets, facts }: ZoneInput): PlanPart {
       vnets: [switchedVnet(vnet, 'vlan', zone.mtu)],
     };
   });
-  return mergeParts([{ interfaces: isQinq ? qinqBridge(zone, bridge) : [] }, ...parts]);
+  return mergeParts([
+    { interfaces: isQinq ? qinqBridge(zone, bridge) : [], problems: warnings(zone, vnets, bridge) },
+    ...parts,
+  ]);
+}
+
+/** The guests of one node can still talk to each other, so these settings are not refused. */
+function warnings(
+  zone: Zone,
+  vnets: readonly Vnet[],
+  { name, mtu, uplinkVlans = [] }: HostLink,
+): PlanProblem[] {
+  const tags = zone.type === 'qinq' ? [zone.tag] : vnets.map(({ tag }) => tag);
+  const isFiltered = uplinkVlans.length > 0 && zone['vlan-protocol'] !== '802.1ad';
+  const blocked = tags.flatMap((tag = 0) =>
+    isFiltered && !uplinkVlans.some(([first, last]) => first <= tag && tag <= last) ? [String(tag)] : [],
+  );
+  const texts = [
+    blocked.length > 0 &&
+      msg(
+        'sdnNode.vlanNotCarried',
+      )`The ports of the bridge '${name}' do not carry these VLANs of zone '${zone.id}': ${listOf(blocked)}. Add them to the bridge's VLAN IDs (bridge-vids).`,
+    (zone.mtu ?? 0) > mtu &&
+      msg(
+        'sdnNode.mtuAboveBridge',
+      )`The MTU of zone '${zone.id}' exceeds the MTU ${mtu} of the bridge '${name}', so larger packets are lost. Lower the zone's MTU, or raise that of the bridge.`,
+  ];
+  return texts.flatMap((text) => (text ? [{ zone: zone.id, text, kind: 'warning' as const }] : []));
 }
 
 /** If a new VLAN-aware bridge has a VLAN device as a port, Debian's ifupdown2 logs an error and skips `bridge-vids`. */

@@ -6,9 +6,10 @@ import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { interfaces } from '../../bridge.ts';
+import { vlanDevice } from '../../tap-plan.ts';
 import type { HostLink } from '../compiler/plan.ts';
 import { findById, isOnNode, type SdnConfig, type Subnet, type Vnet } from '../model.ts';
-import { readUntaggedVlans } from '../runtime/host-facts.ts';
+import { readBridgeVlans } from '../runtime/host-facts.ts';
 import { readRunningOrPending } from './documents.ts';
 import { routingNodes } from './network-rules.ts';
 import { overlapping, type Problems, problemsOf } from './problem.ts';
@@ -16,20 +17,46 @@ import { overlapping, type Problems, problemsOf } from './problem.ts';
 /** A node with its interfaces other than VNets. Addresses are in CIDR notation. */
 export interface Host {
   readonly node: string;
-  readonly links: readonly Pick<HostLink, 'name' | 'addresses' | 'untaggedVlans'>[];
+  readonly links: readonly Link[];
 }
 
+type Link = Pick<HostLink, 'name' | 'addresses' | 'untaggedVlans' | 'vlan'> &
+  Partial<Pick<HostLink, 'uplinks'>>;
+
+/** It cannot tell which VLAN devices belong to SDN, so it reports only those with an address. An apply checks all. */
 export async function readHost(store: ConfigStore, node: string): Promise<Host> {
   const { vnets } = readRunningOrPending(store);
-  const untagged = await readUntaggedVlans();
-  const links = (await interfaces())
+  const [all, bridgeVlans] = [await interfaces(), await readBridgeVlans()];
+  const links = all
     .filter(({ name }) => !findById(vnets, name))
-    .map(({ name, addresses }) => ({
+    .map(({ name, addresses, vlan }) => ({
       name,
       addresses: addresses.map(({ address, prefix }) => `${address}/${prefix}`),
-      untaggedVlans: untagged.find((bridge) => bridge.name === name)?.untaggedVlans,
+      uplinks: all.flatMap((port) => (port.master === name ? [port.name] : [])),
+      vlan: addresses.some(({ scope }) => scope === 'global') ? vlan : undefined,
+      ...bridgeVlans.find((bridge) => bridge.name === name),
     }));
   return { node, links };
+}
+
+/**
+ * Returns the node's own device in a VLAN of the bridge. The kernel gives the frames of a VLAN to a single device, so
+ * either the node or the VNet would lose them. A VNet can only take over an unused device with the usual name.
+ */
+function hostVlanDevice(
+  links: readonly Link[],
+  bridge: Link,
+  tag: number,
+  protocol: string,
+): Link | undefined {
+  return links.find(({ name, addresses, vlan }) => {
+    if (vlan?.tag !== tag || vlan.protocol !== protocol) return false;
+    const isOnUplink = bridge.uplinks?.includes(vlan.parent) === true;
+    if (!isOnUplink && vlan.parent !== bridge.name) return false;
+    const isUsed = addresses.length > 0 || links.some(({ uplinks }) => uplinks?.includes(name));
+    const bypassesBridge = isOnUplink && bridge.untaggedVlans !== undefined;
+    return isUsed || bypassesBridge || name !== vlanDevice(vlan.parent, tag);
+  });
 }
 
 export function* hostProblems(config: SdnConfig, { node, links }: Host): Problems {
@@ -55,13 +82,13 @@ export function* hostProblems(config: SdnConfig, { node, links }: Host): Problem
           'sdnConfig.untaggedVlan',
         )`VLAN ${tag} is the untagged VLAN (PVID) of ${bridge.name} on node '${node}', and a VNet in that VLAN would disconnect the node. Connect these guests to the bridge itself, or choose another tag`,
       );
-    const vlan = links.find(({ name }) => name === `${zone.bridge}.${tag}`);
-    if (vlan?.addresses.some((address) => !address.startsWith('fe80:')))
+    const device = bridge && hostVlanDevice(links, bridge, tag, zone['vlan-protocol'] ?? '802.1q');
+    if (device)
       yield error(
         'tag',
         msg(
           'sdnConfig.hostVlan',
-        )`node '${node}' has an address on ${vlan.name}, which the VNet would make unreachable. Choose another VLAN`,
+        )`node '${node}' has its own interface ${device.name} in VLAN ${tag}, which cannot share that VLAN with a VNet. Choose another VLAN`,
       );
   }
   const addresses = links.flatMap((link) =>

@@ -2,7 +2,7 @@
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import { interfaces, type NetworkInterface } from '../../bridge.ts';
+import { bridgePorts, interfaces, type NetworkInterface } from '../../bridge.ts';
 import { interfacesPath } from '../../host/draft.ts';
 import { includedFiles } from '../../host/included-files.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
@@ -24,7 +24,7 @@ export async function readHostFacts(
   const [all, routes] = await Promise.all([interfaces(), Promise.all([...new Set(peers)].map(routeTo))]);
   const planned = ownInterfaces(applied).flatMap((stanza) => [stanza.name, ...portsOf(stanza)]);
   const generated = new Set([...planned, ...namesOnlyInSdnFile(all, applied)]);
-  const untagged = await readUntaggedVlans();
+  const bridgeVlans = await readBridgeVlans();
   const links = all
     .filter(({ name, master = '' }) => !generated.has(name) && !vlanBridgeOf(name) && !vlanBridgeOf(master))
     .map((link) => ({
@@ -38,7 +38,8 @@ export async function readHostFacts(
         .filter(({ name, master }) => master === link.name && isUplink(name) && !generated.has(name))
         .map(({ name }) => name)
         .sort(),
-      untaggedVlans: untagged.find(({ name }) => name === link.name)?.untaggedVlans,
+      vlan: link.vlan,
+      ...bridgeVlans.find(({ name }) => name === link.name),
     }));
   return { node, links, clusterPeers, routes: Object.fromEntries(routes.flat()) };
 }
@@ -53,8 +54,8 @@ interface PortVlans {
   readonly vlans: readonly { vlan: number; vlanEnd?: number; flags?: readonly string[] }[];
 }
 
-/** Returns the VLAN-aware bridges with the VLANs in which they are untagged, in the kernel or by `bridge-pvid`. */
-export async function readUntaggedVlans(): Promise<Pick<HostLink, 'name' | 'untaggedVlans'>[]> {
+/** Returns the VLAN-aware bridges. One counts as untagged in a VLAN if the kernel or `bridge-pvid` says so. */
+export async function readBridgeVlans(): Promise<Pick<HostLink, 'name' | 'untaggedVlans' | 'uplinkVlans'>[]> {
   const bridges = readDirOrEmpty('/sys/class/net').filter((name) => isVlanAware(name));
   if (bridges.length === 0) return [];
   const { stdout } = await run('bridge', ['-json', '-compressvlans', 'vlan', 'show']);
@@ -67,7 +68,11 @@ export async function readUntaggedVlans(): Promise<Pick<HostLink, 'name' | 'unta
     const active = (ports.find(({ ifname }) => ifname === name)?.vlans ?? [])
       .filter(({ flags = [] }) => flags.includes('PVID') || flags.includes('Egress Untagged'))
       .flatMap(({ vlan, vlanEnd = vlan }) => Array.from({ length: vlanEnd - vlan + 1 }, (_, i) => vlan + i));
-    return { name, untaggedVlans: [...new Set([...active, configured[0] ?? 1])] };
+    const uplinks = bridgePorts(name).filter(isUplink);
+    const uplinkVlans = ports
+      .filter(({ ifname }) => uplinks.includes(ifname))
+      .flatMap(({ vlans }) => vlans.map(({ vlan, vlanEnd = vlan }) => [vlan, vlanEnd] as const));
+    return { name, untaggedVlans: [...new Set([...active, configured[0] ?? 1])], uplinkVlans };
   });
 }
 

@@ -15,7 +15,7 @@ import { devicesInUntaggedVlans } from '../compiler/untagged-vlans.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
 import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
-import { hostFiles, namesInSdnFile, readUntaggedVlans, storedStanzas } from './host-facts.ts';
+import { hostFiles, namesInSdnFile, readBridgeVlans, storedStanzas } from './host-facts.ts';
 import { extendHostLinks, releaseHostLinks } from './host-links.ts';
 import { failedDevices, type ReloadStep, reloadArguments, reloadSteps } from './reload.ts';
 
@@ -112,7 +112,7 @@ export class SdnTrial {
     const file = join(this.folder, 'sdn');
     let result: IfupdownResult = { failure: '', errors: '' };
     // A new plan with such a device is refused, but the old plan can have one, and removing its VNet must be safe.
-    const bridges = await readUntaggedVlans();
+    const bridges = await readBridgeVlans();
     const excluded = [from, to].flatMap(({ plan }) =>
       devicesInUntaggedVlans(plan, bridges).map(({ name }) => name),
     );

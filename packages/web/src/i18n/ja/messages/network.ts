@@ -26,6 +26,8 @@ export const network = {
     'ネットワークデバイス {0} は、このホストにある別のノード (データフォルダ {1}) のゲストが使用中です。別の VMID を使用するか、ノードごとにネットワーク名前空間を分けてください。',
   'network.vlanNameTooLong':
     'tag={0}: ブリッジ「{1}」の名前が長すぎて、この VLAN のブリッジを作成できません。ブリッジを VLAN 対応 (bridge-vlan-aware yes) にしてください。',
+  'network.vlanOfNode':
+    'tag={0}: ノードのインターフェース {1} がブリッジ「{3}」の VLAN {2} を使用しているため、この VLAN にゲストを接続するとノードの通信が切れます。ブリッジを VLAN 対応 (bridge-vlan-aware yes) にしてください。',
   'network.vlanNoPort':
     'tag={0}: ブリッジ「{1}」には VLAN {2} を送る物理ポートがなく、VLAN にも対応していません。VLAN 対応 (bridge-vlan-aware yes) にするか、VLAN タグを削除してください。',
   'network.vlanUnsupported':

@@ -35,7 +35,7 @@ export const sdnConfig = {
   'sdnConfig.nameTaken':
     'ノード「{0}」にはすでにインターフェース「{1}」があります。別の名前を指定してください',
   'sdnConfig.hostVlan':
-    'ノード「{0}」は {1} にアドレスを持っており、この VNet を作成すると接続できなくなります。別の VLAN を指定してください',
+    'ノード「{0}」のインターフェース {1} が VLAN {2} を使用しているため、この VLAN は VNet に使えません。別の VLAN を指定してください',
   'sdnConfig.untaggedVlan':
     'VLAN {0} はノード「{2}」の {1} のタグなし VLAN (PVID) のため、この VLAN に VNet を作成するとノードが通信できなくなります。ゲストをブリッジに直接接続するか、別のタグを指定してください',
   'sdnConfig.usedByGuests':
