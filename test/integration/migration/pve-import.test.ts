@@ -100,6 +100,9 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     const ofHost = `/proc/${pid}/root/data/of-host`;
     await writeFile(ofHost, '', { mode: 0o600 });
     await expect(runImport('cutover', 200)).rejects.toThrow("cannot read its file '/data/of-host'");
+    expect(await source.status(200)).toMatchObject({ status: 'running' });
+    const [refused] = await target.admin.get<ImportQueueEntry[]>(`${base}/queue`);
+    await target.admin.call('DELETE', `${base}/queue/${refused?.id}`);
     await rm(ofHost);
     // Only the copy transfers this much over one connection.
     pve.ssh.link.cutAt = 48 * mib;
@@ -110,6 +113,7 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
       `${target.node.path}/tasks/${encodeURIComponent(entry.upid ?? '')}/log`,
     );
     expect(JSON.stringify(log)).toContain('mp0: copying the remaining files');
+    expect(JSON.stringify(log)).not.toContain('could be checked');
     // The checks read up to 32 MiB of the volume twice, and starting over would add another 48 MiB.
     expect(pve.ssh.link.received - before).toBeLessThan((60 + 64 + 16) * mib);
     expect(await target.inside(200, inspect)).toBe(expected);

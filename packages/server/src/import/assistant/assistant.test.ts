@@ -238,15 +238,20 @@ test('a revert keeps the guest running if the source cannot be started, until th
   expectReverted(id);
 });
 
-test("a revert keeps the guest running if the source's disk is gone", async () => {
-  const id = await world.enqueue();
-  await world.run(id);
-  world.source.probe = () => Promise.reject(new RyokanError('failed', 'no such volume'));
-  await requestRevert(id);
-  await world.run(id);
-  expect(world.entry(id).problem).toContain('no such volume');
-  expect(world.isCopyRunning).toBe(true);
-});
+test.each(['unreadable', 'missing'])(
+  "a revert keeps the guest running if the source's disk is %s",
+  async (state) => {
+    const id = await world.enqueue();
+    await world.run(id);
+    if (state === 'missing')
+      world.description = { volumes: [], notes: [{ level: 'blocker', message: 'no such volume' }] };
+    else world.source.probe = () => Promise.reject(new RyokanError('failed', 'no such volume'));
+    await requestRevert(id);
+    await world.run(id);
+    expect(world.entry(id).problem).toContain('no such volume');
+    expect(world.isCopyRunning).toBe(true);
+  },
+);
 
 test('a revert leaves the autostart of a source disabled that fails to start', async () => {
   const id = await world.enqueue();

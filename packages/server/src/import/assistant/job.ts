@@ -111,7 +111,7 @@ export class Job implements PlanContext {
     return plan;
   }
 
-  logNotes({ notes }: Translation): void {
+  logNotes({ notes }: Pick<Translation, 'notes'>): void {
     for (const note of notes) (note.level === 'info' ? this.task.log : this.task.warn)(noteText(note));
   }
 

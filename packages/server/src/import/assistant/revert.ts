@@ -6,6 +6,7 @@ import { waitUntil } from '../../util/wait-until.ts';
 import { importedVmid, readClaim, removeClaim, withClaimLock } from './claim.ts';
 import { defaultShutdownSeconds, powerUnknown } from './cutover.ts';
 import type { Job } from './job.ts';
+import { noteText } from './plan.ts';
 import type { MappedVolume } from './translate.ts';
 
 export async function revert(job: Job): Promise<void> {
@@ -54,6 +55,9 @@ async function startObstacle(
   { source, entry }: Job,
   volumes: readonly MappedVolume[],
 ): Promise<AnyText | undefined> {
+  // A source omits a disk whose file is missing, and reports it this way.
+  const blocker = (await source.describe(entry.guest)).notes.find(({ level }) => level === 'blocker');
+  if (blocker) return noteText(blocker);
   try {
     for (const { key } of volumes) await source.probe(entry.guest, key);
   } catch (error) {

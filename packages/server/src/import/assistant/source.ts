@@ -136,6 +136,8 @@ export interface ImportSource {
    * it has read enough to tell, and a note if the volume can be read only after the shutdown.
    */
   probe(guest: string, key: string): Promise<{ bytesPerSecond?: number; note?: SourceNote }>;
+  /** Searches a running container for files that cannot be copied. This can take minutes, so the plan skips it. */
+  checkFiles?(guest: string): Promise<SourceNote[]>;
   powerState(guest: string): Promise<PowerState>;
   /** Absent if the source cannot control its guests, as with a folder. The user then confirms that they are off. */
   readonly control?: SourceControl;

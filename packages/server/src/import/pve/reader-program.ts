@@ -350,7 +350,7 @@ sub files {
   die "cannot mount $request->{volid}; check it with 'pct fsck'\n";
 }
 
-# Returns a file of a running container that its root user cannot read. The search gives up after 20 seconds.
+# Returns a file of a running container that its root user cannot read. The search gives up after five minutes.
 sub unreadable {
   my ($pid, $folder) = @$request{qw(pid folder)};
   my $root = "/proc/$pid/root";
@@ -358,9 +358,9 @@ sub unreadable {
   my @mounts = map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/ger } <$table>;
   my @skipped = map { ('-path', "$root$_" =~ s/([][*?\\])/\\$1/gr, '-prune', '-o') } @mounts, "$folder/lost+found";
   my @find = ('find', "$root$folder/", qw(-mindepth 1 -xdev), @skipped, '-type', 'f,d', qw(! -readable -printf %P -quit));
-  open(my $found, '-|', qw(timeout 20 nsenter --user --target), $pid, @find) or die "timeout: $!\n";
+  open(my $found, '-|', qw(timeout 300 nsenter --user --target), $pid, @find) or die "timeout: $!\n";
   my $path = join('', <$found>);
-  respond(length $path ? { content => encode_base64("$folder/$path", '') } : {});
+  respond(length $path ? { path => encode_base64("$folder/$path", '') } : { complete => close($found) ? 1 : 0 });
 }
 `;
 

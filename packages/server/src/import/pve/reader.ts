@@ -80,12 +80,20 @@ export class ClusterReader {
   }
 
   /** Returns the path of a file below `folder` of a running container that the container itself cannot read. */
-  async findUnreadable(node: string, pid: number, folder: string): Promise<string | undefined> {
-    const { content } = await resultOf(
-      fileSchema,
+  async findUnreadable(
+    node: string,
+    pid: number,
+    folder: string,
+  ): Promise<{ path?: string | undefined; isComplete: boolean }> {
+    const schema = Type.Object({
+      path: Type.Optional(Type.String()),
+      complete: Type.Optional(Type.Integer()),
+    });
+    const { path, complete } = await resultOf(
+      schema,
       await this.start(node, { action: 'unreadable', pid, folder }),
     );
-    return content === undefined ? undefined : Buffer.from(content, 'base64').toString();
+    return { path: path && Buffer.from(path, 'base64').toString(), isComplete: complete === 1 };
   }
 
   /** Removes the ZFS clones through which a snapshot was read. */

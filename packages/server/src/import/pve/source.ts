@@ -13,7 +13,7 @@ import { describeGuest } from './describe.ts';
 import { currentPower, findGuest, listGuests } from './guests.ts';
 import { ClusterReader } from './reader.ts';
 import { SshClient, type SshLogin, scanHostKey } from './ssh.ts';
-import { openView, probeVolume, releaseView } from './view.ts';
+import { checkFiles, openView, probeVolume, releaseView } from './view.ts';
 
 const defaultApiPort = 8006;
 const defaultSshPort = 22;
@@ -46,7 +46,8 @@ export function openPveSource(
     },
     describe: async (id) => describeGuest(cluster, await findGuest(api, id)),
     checkPermissions: async (id) => checkPermissions(api, await findGuest(api, id)),
-    probe: async (id, key) => probeVolume(cluster, await findGuest(api, id), key),
+    probe: async (id, key) => probeVolume(reader, await findGuest(api, id), key),
+    checkFiles: async (id) => checkFiles(cluster, await findGuest(api, id)),
     powerState: async (id) => currentPower(api, await findGuest(api, id)),
     control: guestControl(api),
     openView: async (id, request) => openView(cluster, await findGuest(api, id), request),

@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
-import type { SourceView, ViewRequest } from '../assistant/source.ts';
+import type { SourceNote, SourceView, ViewRequest } from '../assistant/source.ts';
 import { printable } from '../assistant/translate.ts';
 import type { PveApi } from './api.ts';
 import { idsOnVolume, missingError, readConfig, requireVolume, volumesOf } from './config.ts';
@@ -125,29 +125,35 @@ export async function releaseView(
   await api.runTask(guest.host, 'DELETE', `${path}/${snapname}`);
 }
 
-/** The copy would fail on such a file only after the shutdown. */
-async function assertFilesReadable(
-  { api, reader }: PveCluster,
-  guest: PveGuest,
-  mountPoint: string,
-): Promise<void> {
-  const pid = await initPid(api, guest);
-  const folder = posix.resolve('/', mountPoint);
-  const path = pid && (await reader.findUnreadable(guest.host, pid, folder === '/' ? '' : folder));
-  if (path) throw new RyokanError('state', unreadableFileText(printable(path)));
+/** The copy would fail on a file that the container cannot read, but only after the shutdown. */
+export async function checkFiles({ api, reader }: PveCluster, guest: PveGuest): Promise<SourceNote[]> {
+  const pid = guest.type === 'lxc' ? await initPid(api, guest) : undefined;
+  if (pid === undefined) return [];
+  const { properties } = await readConfig(reader, guest);
+  const notes: SourceNote[] = [];
+  for (const volume of volumesOf(properties)) {
+    if (idsOnVolume(properties, volume).length === 0) continue;
+    const { key, options } = volume;
+    const folder = posix.resolve('/', options.get('mp') ?? '');
+    const { path, isComplete } = await reader.findUnreadable(guest.host, pid, folder === '/' ? '' : folder);
+    if (path !== undefined)
+      notes.push({ level: 'blocker', key, message: unreadableFileText(printable(path)) });
+    else if (!isComplete) notes.push({ level: 'info', key, message: incompleteSearchText });
+  }
+  return notes;
 }
+
+const incompleteSearchText = msg(
+  'pveSource.filesUnchecked',
+)`Not all files could be checked before the shutdown. The copy reports any that it cannot read.`;
 
 /** Reads the beginning of a volume, even of a running guest. Of a subvolume, only the root folder is opened. */
 export async function probeVolume(
-  cluster: PveCluster,
+  reader: ClusterReader,
   guest: PveGuest,
   key: string,
 ): Promise<{ bytesPerSecond?: number }> {
-  const { reader } = cluster;
-  const { properties } = await readConfig(reader, guest);
-  const { volid, options } = requireVolume(properties, key);
-  if (guest.type === 'lxc' && properties.unprivileged === '1')
-    await assertFilesReadable(cluster, guest, options.get('mp') ?? '');
+  const { volid } = requireVolume((await readConfig(reader, guest)).properties, key);
   const disk = await reader.openDisk({ node: guest.host, volid }, '');
   try {
     let since: number | undefined;
