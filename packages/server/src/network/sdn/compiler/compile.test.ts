@@ -144,5 +144,6 @@ test("warns of a VLAN that the bridge's ports drop, and of an MTU above that of 
   expect(warnings(vlan, { ...aware, uplinkVlans: [[2, 9]] })).toEqual([
     expect.stringContaining('bridge-vids'),
   ]);
-  expect(warnings({ ...vlan, mtu: 9000 }, vmbr0)).toEqual([expect.stringContaining('exceeds the MTU 1500')]);
+  expect(warnings({ ...vlan, mtu: 9000 }, vmbr0)).toEqual([]);
+  expect(warnings({ ...vlan, mtu: 9000 }, aware)).toEqual([expect.stringContaining('exceeds the MTU 1500')]);
 });

@@ -39,17 +39,21 @@ export function compileVlanZone({ zone, vnets, facts }: ZoneInput): PlanPart {
     };
   });
   return mergeParts([
-    { interfaces: isQinq ? qinqBridge(zone, bridge) : [], problems: warnings(zone, vnets, bridge) },
+    {
+      interfaces: isQinq ? qinqBridge(zone, bridge) : [],
+      problems: warnings({ zone, vnets, facts }, bridge),
+    },
     ...parts,
   ]);
 }
 
 /** The guests of one node can still talk to each other, so these settings are not refused. */
-function warnings(
-  zone: Zone,
-  vnets: readonly Vnet[],
-  { name, mtu, uplinkVlans = [] }: HostLink,
-): PlanProblem[] {
+function warnings({ zone, vnets, facts }: Omit<ZoneInput, 'config'>, bridge: HostLink): PlanProblem[] {
+  const { name, kind, uplinks, uplinkVlans = [] } = bridge;
+  // On a bridge that is not VLAN-aware, tagged frames pass only its uplinks.
+  const path =
+    kind === 'vlan-aware-bridge' && zone['vlan-protocol'] !== '802.1ad' ? [name, ...uplinks] : uplinks;
+  const narrow = facts.links.find((link) => path.includes(link.name) && link.mtu < (zone.mtu ?? 0));
   const tags = zone.type === 'qinq' ? [zone.tag] : vnets.map(({ tag }) => tag);
   const isFiltered = uplinkVlans.length > 0 && zone['vlan-protocol'] !== '802.1ad';
   const blocked = tags.flatMap((tag = 0) =>
@@ -60,10 +64,10 @@ function warnings(
       msg(
         'sdnNode.vlanNotCarried',
       )`The ports of the bridge '${name}' do not carry these VLANs of zone '${zone.id}': ${listOf(blocked)}. Add them to the bridge's VLAN IDs (bridge-vids).`,
-    (zone.mtu ?? 0) > mtu &&
+    narrow &&
       msg(
         'sdnNode.mtuAboveBridge',
-      )`The MTU of zone '${zone.id}' exceeds the MTU ${mtu} of the bridge '${name}', so larger packets are lost. Lower the zone's MTU, or raise that of the bridge.`,
+      )`The MTU of zone '${zone.id}' exceeds the MTU ${narrow.mtu} of '${narrow.name}', so larger packets are lost. Lower the zone's MTU, or raise that of the interface.`,
   ];
   return texts.flatMap((text) => (text ? [{ zone: zone.id, text, kind: 'warning' as const }] : []));
 }

@@ -5,7 +5,7 @@ export const sdnNode = {
   'sdnNode.vlanNotCarried':
     'ブリッジ「{0}」のポートは、ゾーン「{1}」の次の VLAN を通しません: {2}。ブリッジの VLAN ID（bridge-vids）に追加してください。',
   'sdnNode.mtuAboveBridge':
-    'ゾーン「{0}」の MTU がブリッジ「{2}」の MTU {1} を超えているため、それより大きいパケットは失われます。ゾーンの MTU を下げるか、ブリッジの MTU を上げてください。',
+    'ゾーン「{0}」の MTU が「{2}」の MTU {1} を超えているため、それより大きいパケットは失われます。ゾーンの MTU を下げるか、このインターフェースの MTU を上げてください。',
   'sdnNode.noUplink':
     'ゾーン「{1}」のブリッジ「{0}」に物理ポートがありません。ポートを追加するか、ブリッジを VLAN 対応にしてください。',
   'sdnNode.notInFabric':
