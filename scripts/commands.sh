@@ -16,6 +16,7 @@ look_up_command() {
     serve) kind=product needs_root=yes if_not_built=build ;;
     take-over) kind=product needs_root=yes ;;
     shutdown-guests) kind=product needs_root=yes if_not_built=build ;;
+    shutdown-san) kind=product needs_root=yes if_not_built=build ;;
     upgrade-shell) kind=product needs_root=yes ;;
     cluster) kind=product needs_root=yes if_not_built=build has_subcommands=yes ;;
     witness) kind=product needs_root=yes sets_up='x86_64 aarch64' ;;
@@ -44,6 +45,7 @@ install-service [--data DIR] [options of up]
 serve [--data DIR]
 take-over
 shutdown-guests [--data DIR]
+shutdown-san
 upgrade-shell [--data DIR]
 cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
 cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never] [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
@@ -144,6 +146,12 @@ USAGE:
   sudo ./ryokan shutdown-guests [--data DIR]
                              Used by the service before the machine shuts down: applies the shutdown policy to highly
                              available guests and shuts down all others
+END
+    shutdown-san) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan shutdown-san
+                             Used by the service while the machine shuts down: makes I/O to a SAN fail instead of
+                             waiting for a lost path
 END
     upgrade-shell) cat <<'END' ;;
 USAGE:
@@ -311,6 +319,9 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan shutdown-guests [--data DIR]
                              Used by the service before the machine shuts down: applies the shutdown policy to highly
                              available guests and shuts down all others
+  sudo ./ryokan shutdown-san
+                             Used by the service while the machine shuts down: makes I/O to a SAN fail instead of
+                             waiting for a lost path
   sudo ./ryokan upgrade-shell [--data DIR]
                              Used by the node shell for cmd=upgrade: lists the updates, installs them after a
                              confirmation, and starts a shell

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'nod
 import { dirname, join } from 'node:path';
 import { clientCommands } from '@ryokan/admin/client-commands.ts';
 import { copyProgramFiles, programFiles } from '@ryokan/admin/program-files.ts';
-import { nodeUnits } from '@ryokan/admin/systemd.ts';
+import { installedUnits } from '@ryokan/admin/systemd.ts';
 import { packageFolder } from '@ryokan/server/host/install-layout.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
 import { completionScript } from '../../packages/cli/src/completion-scripts.ts';
@@ -67,7 +67,7 @@ function writePrograms(files: string): void {
   replaceIn(join(folder, 'ryokan'), '\nnode=node\n', '\nnode=/usr/bin/node\n');
   for (const name of ['cli.cjs', 'cli-yaml.cjs'])
     replaceIn(join(folder, name), '#!/usr/bin/env node\n', '#!/usr/bin/node\n');
-  for (const name of nodeUnits) {
+  for (const name of installedUnits) {
     const unit = readFileSync(inProject('packaging', name), 'utf8')
       .replaceAll('@RYOKAN@', '/usr/bin/ryokan')
       .replaceAll('@FOLDER@', packageFolder);

@@ -124,19 +124,48 @@ test('erases a VMFS datastore with the wizard only after its WWID is typed', asy
   );
 });
 
-test('reconnects after a reboot and starts a VM', async () => {
-  // The daemon takes over the storages of the tests inside, and their disks.
+const onBothDisks = (command: string) =>
+  node.sh(`for disk in /dev/{iscsi,nvmeof}/vm-200-disk-0; do ${command}; done`);
+const verifyDisks = () => onBothDisks("qemu-io -f raw -r -U --nocache -c 'read -P 7 1M 1M' $disk");
+
+/** Reboots the node in an orderly way, and checks that systemd did not have to give up on a storage unit. */
+async function reboot(): Promise<void> {
+  // The signal makes systemd report its progress on the console.
+  await node.restart(`kill -s RTMIN+20 1
+    systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl reboot`);
+  const journal = await node.sh(
+    'journalctl --boot -1 --output short-monotonic _PID=1 | grep -EA 999 "Stopping ryokan-guests"',
+  );
+  expect(journal).toContain('Stopped lvm2-monitor.service');
+  expect(journal).not.toMatch(/ryokan-san.*Failed|(?:lvm2-monitor|blk-availability|iscsi).*timed out/);
+}
+
+test('keeps waiting for lost paths when the SAN unit stops outside a shutdown', async () => {
+  await node.sh('systemctl is-active ryokan-san; systemctl restart ryokan-san');
+  expect(await node.sh('cat /sys/class/nvme/*/ctrl_loss_tmo | sort -u')).toBe('off');
+});
+
+test('reboots although I/O may wait indefinitely', async () => {
+  // The daemon takes over the storages of the tests inside, with their disks and their unlimited timeouts.
   await node.sh(`cd /etc/pve
-    { cat storage.cfg; echo; awk -v RS= -v ORS='\\n\\n' '$2 ~ /^(iscsi|nvmeof)/' /srv/storage.cfg; } >/tmp/storage.cfg
-    cp /tmp/storage.cfg storage.cfg
+    for name in storage multipath; do
+      { cat $name.cfg; echo; awk -v RS= -v ORS='\\n\\n' '$2 ~ /^(iscsi|nvmeof|360014052)/' /srv/$name.cfg; } >/tmp/merged
+      cp /tmp/merged $name.cfg
+    done
+    grep 'fast-io-fail-tmo -1' storage.cfg; grep 'no-path-retry queue' multipath.cfg
     printf '%s\\n' 'freeze: 1' 'kvm: 0' 'memory: 16' 'onboot: 1' 'vga: none' \\
       'virtio0: iscsi:vm-200-disk-0' 'virtio1: nvmeof:vm-200-disk-0' >qemu-server/200.conf`);
-  await node.restart('systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl reboot');
+  await onBothDisks("qemu-io -f raw -c 'write -P 7 1M 1M' $disk");
+  await reboot();
+});
+
+test('reconnects after the reboot, and starts a VM whose data is intact', async () => {
   // The daemon gets no request before the VM has opened its disks, so it must have connected by itself.
   await node.sh(
     'until [ $(dmsetup info -c --noheadings -o name,open | grep -c "vm--200.*:1$") = 2 ] && pgrep vm-200; do sleep 5; done',
     900,
   );
+  await verifyDisks();
   expect(await node.sh('dmsetup deps -o devname iscsi-vm--200--disk--0')).toContain('(360014052');
   const { luns } = JSON.parse(await node.sh('pvesm san status --output-format json'));
   for (const storage of ['web', 'iscsi', 'nvmeof'])
@@ -145,4 +174,24 @@ test('reconnects after a reboot and starts a VM', async () => {
   expect(
     await node.sh('cat /sys/class/iscsi_session/*/initiatorname /sys/class/nvme/*/hostnqn | sort -u'),
   ).toBe('iqn.2003-01.org.example:node\nnqn.2014-08.org.example:node');
+});
+
+test('reboots with queued writes while the array is down, and reconnects when it returns', async () => {
+  await array.sh(
+    "nft 'table ip down { chain input { type filter hook input priority 0; ip saddr 192.0.2.2 drop; }; }'",
+  );
+  try {
+    await onBothDisks(
+      `systemd-run --quiet --property=KillMode=none dd if=/dev/zero of=$disk bs=1M seek=1 count=1 oflag=direct
+      until grep -q ' [1-9][0-9]*$' /sys/block/$(basename $(realpath $disk))/inflight; do sleep 1; done`,
+    );
+    await reboot();
+    await node.sh('until systemctl is-active --quiet ryokan; do sleep 5; done', 900);
+  } finally {
+    await array.sh('nft destroy table ip down');
+  }
+  // No request makes the daemon connect.
+  await node.sh('until [ $(vgs --noheadings iscsi nvmeof web | wc -l) = 3 ]; do sleep 10; done', 900);
+  await node.sh('lvchange --activate y {iscsi,nvmeof}/vm-200-disk-0');
+  await verifyDisks();
 });

@@ -18,6 +18,7 @@ import { restoreConfigCommand } from './commands/restore-config.ts';
 import { restoreNode } from './commands/restore-node.ts';
 import { serve } from './commands/serve.ts';
 import { shutdownGuests } from './commands/shutdown-guests.ts';
+import { shutdownSan } from './commands/shutdown-san.ts';
 import { status } from './commands/status.ts';
 import { takeOver } from './commands/take-over.ts';
 import { checkUp, up } from './commands/up.ts';
@@ -195,6 +196,19 @@ export const commandTable: CommandTable = [
       needsRoot: true,
       ifNotBuilt: 'build',
       run: shutdownGuests,
+    },
+    {
+      name: 'shutdown-san',
+      help: [
+        {
+          usage: 'shutdown-san',
+          description:
+            'Used by the service while the machine shuts down: makes I/O to a SAN fail instead of waiting for a lost path',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: shutdownSan,
     },
     {
       name: 'upgrade-shell',

@@ -22,6 +22,15 @@ test("the guests unit stops before the node's unit and is not tied to its restar
   expect(unit).not.toMatch(/^(Requires|BindsTo|PartOf)=/m);
 });
 
+test('the SAN unit starts with the node, and stops between the node and the units that read the LUNs', () => {
+  const read = (name: string) =>
+    readFileSync(new URL(`../../../packaging/${name}.service`, import.meta.url), 'utf8');
+  expect(read('ryokan')).toMatch(/^Wants=.*ryokan-san\.service/m);
+  expect(read('ryokan-san')).toContain('\nBefore=ryokan.service ryokan-guests.service\n');
+  for (const name of ['network', 'blk-availability', 'lvm2-monitor', 'open-iscsi', 'multipathd'])
+    expect(read('ryokan-san')).toMatch(new RegExp(`^After=.*\\b${name}\\.`, 'm'));
+});
+
 test('the drop-in waits for the mount of the data folder and does not escape variables', () => {
   const text = dataDropIn('/srv/50% a$b');
   expect(text).toContain('RequiresMountsFor="/srv/50%% a$b"\n');

@@ -9,7 +9,9 @@ export const isSystemdRunning = (): boolean => existsSync('/run/systemd/system')
 
 export const unitFolder = '/etc/systemd/system';
 export const packageUnitFolder = '/usr/lib/systemd/system';
+/** The units that are enabled, and that use the data folder. */
 export const nodeUnits = ['ryokan.service', 'ryokan-guests.service'] as const;
+export const installedUnits = [...nodeUnits, 'ryokan-san.service'] as const;
 
 /**
  * Writes the unit file `name` from its template and returns the file's path. `options` are passed to the

@@ -69,7 +69,9 @@ test('the installation ends with a running node and prints its address', async (
   const output = await system.shell(installPackages);
   expect(output).toMatch(/^URL: https:\/\/\S+:8006/m);
   expect(output).toContain('Password: in the file /var/lib/ryokan/initial-admin-password');
-  expect(await system.shell('systemctl is-active ryokan ryokan-guests')).toBe('active\nactive');
+  expect(await system.shell('systemctl is-active ryokan ryokan-guests ryokan-san')).toBe(
+    'active\nactive\nactive',
+  );
   expect(await system.shell('ryokan --version')).toBe(`ryokan ${installedVersion()}`);
   expect(await pvesh(system, 'get', `${node}/version`)).toMatchObject({
     product: `Ryokan ${installedVersion()}`,

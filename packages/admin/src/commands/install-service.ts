@@ -10,7 +10,14 @@ import { handOverNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { stopNode } from '../node-service.ts';
 import { firstStartMarker, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
-import { isSystemdRunning, nodeUnits, serviceDataDir, writeDataDropIns, writeUnit } from '../systemd.ts';
+import {
+  installedUnits,
+  isSystemdRunning,
+  nodeUnits,
+  serviceDataDir,
+  writeDataDropIns,
+  writeUnit,
+} from '../systemd.ts';
 import { Problem } from '../terminal.ts';
 import { checkUp, ensureBridge, printLoginHelp, setUpNode, upOptions } from './up.ts';
 
@@ -50,7 +57,7 @@ export async function installService(args: string[]): Promise<number> {
   const { options, paths, former } = plan;
   await setUpNode(plan);
   await rm(firstStartMarker, { force: true });
-  if (!isPackaged()) for (const name of nodeUnits) await writeUnit(name);
+  if (!isPackaged()) for (const name of installedUnits) await writeUnit(name);
   await writeDataDropIns(paths.root);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', ...nodeUnits]);

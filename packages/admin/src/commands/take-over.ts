@@ -12,8 +12,8 @@ import { pathsOf } from '../node-settings.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
 import {
   execStartWords,
+  installedUnits,
   isSystemdRunning,
-  nodeUnits,
   packageUnitFolder,
   unitFolder,
   writeDataDropIns,
@@ -32,7 +32,7 @@ export async function takeOver(args: string[]): Promise<number> {
 
 /** Removes the units of a checkout from `folder`. A unit that was enabled stays enabled. */
 export async function replaceCheckoutUnits(folder: string): Promise<void> {
-  for (const name of nodeUnits) {
+  for (const name of installedUnits) {
     const path = join(folder, name);
     const unit = readTextIfPresent(path);
     // A unit that the administrator wrote is a deliberate override.

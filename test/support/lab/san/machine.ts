@@ -102,7 +102,7 @@ export class SanMachine {
       return id === formerBootId ? undefined : id;
     };
     return waitFor(() => readBootId().catch(() => undefined), {
-      timeout: 600,
+      timeout: 900,
       every: 2000,
       what: `the boot of the ${this.name}`,
     });

@@ -17,6 +17,13 @@ export interface UnitState {
 
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
+/** Returns true while systemd reboots or powers off the machine. */
+export async function isMachineStopping(): Promise<boolean> {
+  if (!hasSystemd()) return false;
+  const { stdout } = await run('systemctl', ['is-system-running'], { timeout: 60_000, okCodes: [0, 1] });
+  return stdout.trim() === 'stopping';
+}
+
 /** `membership` is the content of /proc/self/cgroup. */
 export const runsAsService = (membership = readTextIfPresent('/proc/self/cgroup') ?? ''): boolean =>
   /^0::\/system\.slice\/ryokan\.service$/m.test(membership);

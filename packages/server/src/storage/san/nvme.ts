@@ -8,6 +8,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { checkFormat, splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
+import { isMachineStopping } from '../../host/process/systemd.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -120,7 +121,9 @@ async function connectPortal(subsystem: string, portal: string): Promise<void> {
 
 async function setTimeoutOf(controller: string, name: string, seconds: string): Promise<void> {
   const path = join(controllerFolder(controller), name);
-  if (![seconds, ''].includes(attribute(path).replace('off', '-1'))) await writeFile(path, seconds);
+  if ([seconds, ''].includes(attribute(path).replace('off', '-1'))) return;
+  // A task that outlives the daemon must not revert the timeout that shutdown.ts has set.
+  if (name !== 'ctrl_loss_tmo' || !(await isMachineStopping())) await writeFile(path, seconds);
 }
 
 export async function disconnectController(controller: string): Promise<void> {

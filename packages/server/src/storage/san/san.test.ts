@@ -22,6 +22,7 @@ import { duplicateInitiators } from './initiator.ts';
 import { sparePaths, unreachableDevices } from './lvm-filter.ts';
 import { createEntry, overridesProblems, readEntries, removeEntry, updateEntry } from './multipath-config.ts';
 import { nvmePortalsOf, parseDiscovery } from './nvme.ts';
+import { stopWaitingForPaths } from './shutdown.ts';
 import { readSanDevices } from './topology.ts';
 
 let root: string;
@@ -60,6 +61,21 @@ test('hides a multipath device from LVM only while it has no path', () => {
   expect(unreachableDevices(readSanDevices(root))).toEqual(['dm-0', 'sda']);
   addPath('sdb', 2);
   expect(unreachableDevices(readSanDevices(root))).toEqual([]);
+});
+
+test('shortens the timeouts of all remote connections for a shutdown, even if one of them fails', async () => {
+  addPath('sda', 1);
+  put('sys/class/nvme', {
+    'nvme0/transport': 'pcie',
+    'nvme1/transport': 'tcp',
+    'nvme1/ctrl_loss_tmo/unwritable': '',
+    'nvme2/transport': 'tcp',
+    'nvme2/ctrl_loss_tmo': 'off',
+  });
+  expect(await stopWaitingForPaths(root)).toEqual([expect.stringContaining('nvme1')]);
+  const read = (path: string) => readFileSync(join(root, 'sys/class', path), 'utf8');
+  expect([read('nvme/nvme2/ctrl_loss_tmo'), read('iscsi_session/session1/recovery_tmo')]).toEqual(['0', '5']);
+  expect(readdirSync(join(root, 'sys/class/nvme/nvme0'))).toEqual(['transport']);
 });
 
 test('waits after a login until the base LUN and its multipath device exist', async () => {
