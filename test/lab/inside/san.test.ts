@@ -250,6 +250,8 @@ describe('outage:', () => {
       );
       expect(await volumeGroups()).toEqual([{ vg: 'local' }]);
       await Promise.all(refusals);
+      for (const group of protocols)
+        await expect(subjectOf(group).driver.release?.(200)).rejects.toThrow('no working path');
       expect(await sh('cat /sys/fs/cgroup/200/cgroup.events')).toContain('populated 1');
       expect(await readDisks()).toBe('nnnnnn');
     } finally {

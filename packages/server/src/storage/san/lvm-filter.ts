@@ -1,5 +1,16 @@
-/** Finds the SAN devices that LVM must not scan. All names are kernel names. */
-import { bestPath, devicesOf, hasUsablePath, partitionsOf, type SanDevice } from './topology.ts';
+/** Finds the SAN devices that LVM must not scan. Device names are kernel names unless stated otherwise. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import {
+  bestPath,
+  devicesOf,
+  displayNameOf,
+  hasUsablePath,
+  partitionsOf,
+  readSanDevices,
+  type SanDevice,
+  stackOn,
+} from './topology.ts';
 
 /**
  * Maps each further path of a LUN without a multipath device to the path that LVM uses. If LVM saw two of them, it
@@ -23,6 +34,13 @@ export function sparePaths(luns: readonly SanDevice[], root = '/'): Map<string, 
 /** Every LVM command reads all disks, so one LUN without a path would block the local volume groups too. */
 export const unreachableDevices = (luns: readonly SanDevice[]): string[] =>
   luns.filter((lun) => !hasUsablePath(lun)).flatMap(devicesOf);
+
+/** Throws if one of these device-mapper names is on a LUN without a path, for which LVM would wait for minutes. */
+export function assertMappingsReachable(names: readonly string[], root = '/'): void {
+  for (const { wwid, device } of readSanDevices(root).filter((lun) => !hasUsablePath(lun)))
+    if (stackOn(device, root).some((above) => names.includes(displayNameOf(above, root))))
+      throw new RyokanError('state', msg('san.noPath')`LUN ${wwid} has no working path.`);
+}
 
 export const withPartitions = (devices: readonly string[]): string[] =>
   devices.flatMap((device) => [device, ...partitionsOf(device)]);

@@ -19,7 +19,7 @@ import { combineReports } from './cluster-status.ts';
 import { readContents } from './contents.ts';
 import { sanPathsCheck } from './health.ts';
 import { duplicateInitiators } from './initiator.ts';
-import { sparePaths, unreachableDevices } from './lvm-filter.ts';
+import { assertMappingsReachable, sparePaths, unreachableDevices } from './lvm-filter.ts';
 import { createEntry, overridesProblems, readEntries, removeEntry, updateEntry } from './multipath-config.ts';
 import { nvmePortalsOf, parseDiscovery } from './nvme.ts';
 import { stopWaitingForPaths } from './shutdown.ts';
@@ -61,6 +61,16 @@ test('hides a multipath device from LVM only while it has no path', () => {
   expect(unreachableDevices(readSanDevices(root))).toEqual(['dm-0', 'sda']);
   addPath('sdb', 2);
   expect(unreachableDevices(readSanDevices(root))).toEqual([]);
+});
+
+test('reports a logical volume as unreachable only while its own LUN has no path', () => {
+  addPath('sda', 1, { state: 'blocked' });
+  put('sys/class/block/dm-0', { 'dm/uuid': 'mpath-36001', 'slaves/sda': '', 'holders/dm-1': '' });
+  put('sys/class/block/dm-1', { 'dm/name': 'san-disk' });
+  expect(() => assertMappingsReachable(['san-disk'], root)).toThrow('LUN 36001 has no working path');
+  expect(() => assertMappingsReachable(['local-disk'], root)).not.toThrow();
+  addPath('sdb', 2);
+  expect(() => assertMappingsReachable(['san-disk'], root)).not.toThrow();
 });
 
 test('shortens the timeouts of all remote connections for a shutdown, even if one of them fails', async () => {

@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { clearOperationCache } from '../../../util/operation-cache.ts';
 import type { DriverHost } from '../../driver.ts';
+import { assertMappingsReachable } from '../../san/lvm-filter.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
 import { waitForUdev } from '../../tools/udev.ts';
 
@@ -85,6 +86,8 @@ export class SharedMappings {
       .map((device) => device.slice(prefix.length).replaceAll('--', '-'))
       .filter((name) => ownerOf(name) === vmid);
     if (names.length === 0) return;
+    // An outage must not delay the stop of every guest. `activate` checks a mapping that is left behind.
+    assertMappingsReachable(names.map((name) => this.deviceOf(name)));
     // udev briefly opens a device after a writer has closed it.
     await waitForUdev();
     const { volumes } = await this.removeStale(names);
