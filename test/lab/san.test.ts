@@ -153,7 +153,7 @@ test('reboots although I/O may wait indefinitely', async () => {
       cp /tmp/merged $name.cfg
     done
     grep 'fast-io-fail-tmo -1' storage.cfg; grep 'no-path-retry queue' multipath.cfg
-    printf '%s\\n' 'freeze: 1' 'kvm: 0' 'memory: 16' 'onboot: 1' 'vga: none' \\
+    printf '%s\\n' 'freeze: 1' 'kvm: 0' 'memory: 16' 'onboot: 1' 'startup: down=10' 'vga: none' \\
       'virtio0: iscsi:vm-200-disk-0' 'virtio1: nvmeof:vm-200-disk-0' >qemu-server/200.conf`);
   await onBothDisks("qemu-io -f raw -c 'write -P 7 1M 1M' $disk");
   await reboot();

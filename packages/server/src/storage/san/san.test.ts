@@ -75,6 +75,11 @@ test('reports a logical volume as unreachable only while its own LUN has no path
 
 test('shortens the timeouts of all remote connections for a shutdown, even if one of them fails', async () => {
   addPath('sda', 1);
+  put('sys/class/iscsi_session', {
+    'session1/state': 'LOGGED_IN',
+    'session2/state': 'FAILED',
+    'session2/recovery_tmo/unwritable': '',
+  });
   put('sys/class/nvme', {
     'nvme0/transport': 'pcie',
     'nvme1/transport': 'tcp',

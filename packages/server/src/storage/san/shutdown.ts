@@ -22,9 +22,12 @@ export async function stopWaitingForPaths(root = '/'): Promise<string[]> {
     ...readControllers(root).map(({ name }) =>
       writeFile(join(controllerFolder(name, root), 'ctrl_loss_tmo'), '0'),
     ),
-    ...readSessions(root).map(({ name }) =>
-      writeFile(join(root, 'sys/class/iscsi_session', name, 'recovery_tmo'), String(iscsiRecoverySeconds)),
-    ),
+    // The kernel refuses the write for a session that has failed, whose timeout is already running.
+    ...readSessions(root)
+      .filter(({ state }) => state === 'LOGGED_IN')
+      .map(({ name }) =>
+        writeFile(join(root, 'sys/class/iscsi_session', name, 'recovery_tmo'), String(iscsiRecoverySeconds)),
+      ),
     readSanDevices(root).some(({ multipath }) => multipath === 'map') &&
       multipathd('disablequeueing', 'maps'),
   ]);
