@@ -2,6 +2,7 @@
  * Runs in the node of test/lab/san.test.ts. The tests build on each other. Each protocol gets a storage and a volume
  * group of its own name. The second node is san-peer.ts.
  */
+
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { SanReport } from '@ryokan/api/methods/storage/san.ts';
@@ -28,6 +29,7 @@ import { readReport } from '../../../packages/server/src/storage/san/report.ts';
 import { volumeGroups } from '../../../packages/server/src/storage/scan.ts';
 import { twoNodeChecks } from '../../../packages/server/src/storage/testing/conformance-two-nodes.ts';
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { lvm } from '../../../packages/server/src/storage/tools/lvm.ts';
 import { retryWhile } from '../../../packages/server/src/util/wait-until.ts';
 import { sleep } from '../../support/node/wait.ts';
 import { context, openStore, services, sh, storage, store, subjectOf, task } from './san-node.ts';
@@ -148,6 +150,14 @@ describe('setup:', () => {
     await ensureVolumeGroupOnLun(storage, `iscsi-base:0.0.1.scsi-${wwids.iscsi(1)}`, 'plain');
     await expect(sh('vgs plain')).rejects.toThrow('not found');
     await createDefinition(context, 'lvm', 'plain', { vgname: 'plain', nodes: node });
+  });
+
+  it('still finds that group if its LUN gets a multipath entry while a volume is active', async () => {
+    await lvm('lvcreate', ['--yes', '--size', '4M', '--name', 'busy', 'plain']);
+    await sh(`multipath -a ${wwids.iscsi(1)} || grep -q ${wwids.iscsi(1)} /etc/multipath/wwids`);
+    expect(await lvm('vgs', ['--noheadings', '--options', 'vg_name', 'plain'])).toContain('plain');
+    await lvm('lvremove', ['--yes', 'plain/busy']);
+    await sh(`sed -i /${wwids.iscsi(1)}/d /etc/multipath/wwids`);
   });
 
   it('extends the storages after their LUNs have grown', async () => {

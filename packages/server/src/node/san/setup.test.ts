@@ -3,7 +3,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test, vi } from 'vitest';
 import { testTask } from '../testing/services.ts';
 import { assertLunAvailable, type LunConsent } from './initialize.ts';
-import { checkNodes } from './setup.ts';
+import { assertUnusedElsewhere, checkNodes } from './setup.ts';
 
 const wwid = '36001';
 const blank = partial<SanLun>({ wwid, size: 1024, usage: 'unused', multipath: 'manual', 'paths-active': 2 });
@@ -42,4 +42,13 @@ test.each<[string, Partial<SanLun>, string]>([
   const client = { getOnce, send: vi.fn(), waitForTask: vi.fn() };
   const checked = checkNodes(client, ['a', 'b'], blank, { node: 'a', storage: 'san' }, testTask());
   await expect(checked).rejects.toThrow(new RegExp(`node 'b'.*${reason}`));
+});
+
+test('asks the other nodes whether they use the LUN, without making them rescan', async () => {
+  const client = { getOnce: vi.fn().mockResolvedValue([]), send: vi.fn(), waitForTask: vi.fn() };
+  const check = () => assertUnusedElsewhere(client, ['a', 'b'], wwid, { node: 'a', storage: 'san' });
+  await check();
+  client.getOnce.mockResolvedValue([{ ...blank, 'used-by-process': '/mnt/data' }]);
+  await expect(check()).rejects.toThrow(/node 'b'.*in use/);
+  expect(client.send).not.toHaveBeenCalled();
 });

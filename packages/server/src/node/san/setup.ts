@@ -4,7 +4,7 @@
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { type SanLun, sanReport, type sanSetup } from '@ryokan/api/methods/storage/san.ts';
+import { type SanLun, sanLuns, sanReport, type sanSetup } from '@ryokan/api/methods/storage/san.ts';
 import { scanLvm } from '@ryokan/api/methods/storage/storage-scan.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { joinTexts, msg } from '@ryokan/api/text.ts';
@@ -100,6 +100,7 @@ export async function setUpSan(services: Services, request: Request, client: San
     const { wwid } = lun;
     assertLunAvailable(lun, request);
     const volume = target && volumeNameOf(lun, target);
+    await assertUnusedElsewhere(client, nodes, wwid, request);
     const isNewEntry = await addEntry(services, lun, request, task);
     const base = target && `${await ensureBaseStorage(services, target, request, task)}:${volume}`;
 
@@ -147,6 +148,22 @@ async function assertDistinctInitiators(
     nodes[node] = { state: 'ok', ...(await onNode(node, () => client.getOnce(node, sanReport, { node }))) };
   const [duplicate] = duplicateInitiators(nodes, target ? [target.transport] : []);
   if (duplicate) throw new RyokanError('state', joinTexts([duplicate.text, duplicate.remedy], ' '));
+}
+
+/** Runs before the multipath entry exists, which would take the LUN from a node that uses one of its paths. */
+export async function assertUnusedElsewhere(
+  client: SanClient,
+  nodes: readonly string[],
+  wwid: string,
+  request: Request,
+): Promise<void> {
+  for (const node of nodes.filter((name) => name !== request.node))
+    await onNode(node, async () => {
+      const lun = (await client.getOnce(node, sanLuns, { node })).find((seen) => seen.wwid === wwid);
+      // The node has not rescanned yet, so the LUN's content and paths may be outdated.
+      const users = [lun?.['used-by-storage'], lun?.['used-by-guest'], lun?.['used-by-process']];
+      if (lun && users.some((user) => user !== undefined)) assertLunAvailable(lun, request);
+    });
 }
 
 function chooseLun(luns: readonly SanLun[], wwid: string | undefined): SanLun {

@@ -1,6 +1,7 @@
 /** Finds the SAN devices that LVM must not scan. Device names are kernel names unless stated otherwise. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isAllowed } from './multipathd.ts';
 import {
   bestPath,
   devicesOf,
@@ -30,6 +31,18 @@ export function sparePaths(luns: readonly SanDevice[], root = '/'): Map<string, 
   }
   return spare;
 }
+
+/**
+ * Returns true if a LUN is on multipath's allow-list, but cannot get its multipath device yet because one of its paths is
+ * in use. LVM ignores all paths of such a LUN, unless it is told not to read that list.
+ */
+export const hasBlockedMap = (luns: readonly SanDevice[], root = '/'): boolean =>
+  luns.some(
+    ({ wwid, multipath, device }) =>
+      multipath === 'none' &&
+      stackOn(device, root).some((name) => !name.startsWith(device)) &&
+      isAllowed(wwid, root),
+  );
 
 /** Every LVM command reads all disks, so one LUN without a path would block the local volume groups too. */
 export const unreachableDevices = (luns: readonly SanDevice[]): string[] =>

@@ -93,6 +93,18 @@ test('shortens the timeouts of all remote connections for a shutdown, even if on
   expect(readdirSync(join(root, 'sys/class/nvme/nvme0'))).toEqual(['transport']);
 });
 
+test('keeps the timeouts of a node that boots from the SAN', async () => {
+  addPath('sda', 1);
+  put('sys/class', {
+    'block/sda/dev': '8:0',
+    'iscsi_session/session1/state': 'LOGGED_IN',
+    'iscsi_session/session1/recovery_tmo': '120',
+  });
+  put('proc/self', { mountinfo: '25 1 8:0 / / rw - ext4 /dev/sda rw' });
+  expect(await stopWaitingForPaths(root)).toEqual([]);
+  expect(readFileSync(join(root, 'sys/class/iscsi_session/session1/recovery_tmo'), 'utf8')).toBe('120\n');
+});
+
 test('waits after a login until the base LUN and its multipath device exist', async () => {
   const volid = 'base:0.0.1.dm-uuid-mpath-36001';
   put('sys/class', { 'iscsi_session/session1/targetname': 'iqn.a' });

@@ -6,7 +6,7 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool, type Tool } from '../../host/process/tools.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
 import { imageInUseError } from '../errors.ts';
-import { sparePaths, unreachableDevices, withPartitions } from '../san/lvm-filter.ts';
+import { hasBlockedMap, sparePaths, unreachableDevices, withPartitions } from '../san/lvm-filter.ts';
 import { readSanDevices } from '../san/topology.ts';
 
 /** Filter patterns that skip guest disk devices, whose volume groups do not belong to the node. */
@@ -29,14 +29,15 @@ const filterTtlMs = 30_000;
 let cachedFilter: { readonly current: string; readonly readAt: number } | undefined;
 
 /** Returns the LVM configuration overrides. Times are reported in seconds since the epoch. */
-async function configuration(skipped: readonly string[]): Promise<string> {
+async function configuration(skipped: readonly string[], ignoresWwids: boolean): Promise<string> {
   if (!cachedFilter || performance.now() - cachedFilter.readAt > filterTtlMs) {
     const args = ['--typeconfig', 'full', 'devices/filter', 'devices/global_filter'];
     const { stdout } = await runTool('lvmconfig', args, { timeout: 120_000 });
     cachedFilter = { current: stdout, readAt: performance.now() };
   }
+  const wwids = ignoresWwids ? ' multipath_wwids_file=""' : '';
   // By default, the LVM of Debian 13 moves the error messages of a JSON report from stderr into the report.
-  return `devices { ${deviceFilter(cachedFilter.current, withPartitions(skipped))} } report { time_format="%s" } log { report_command_log=0 }`;
+  return `devices { ${deviceFilter(cachedFilter.current, withPartitions(skipped))}${wwids} } report { time_format="%s" } log { report_command_log=0 }`;
 }
 
 /**
@@ -47,10 +48,16 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   // Run commands that change LVM state in their own process group. Killing such a command midway could leave
   // devices suspended, and any access to those devices would then block forever.
   const options = { timeout, ownProcessGroup: !isReport, waitsWhileWorking: !isReport };
-  const runWithout = async (skipped: readonly string[]) =>
-    (await runTool(command, ['--config', await configuration(skipped), ...args], options)).stdout;
   const work = async () => {
     const luns = readSanDevices();
+    const runWithout = async (skipped: readonly string[]) =>
+      (
+        await runTool(
+          command,
+          ['--config', await configuration(skipped, hasBlockedMap(luns)), ...args],
+          options,
+        )
+      ).stdout;
     // A disk that the caller names must be scanned, whichever path of its LUN it is.
     const spare = [...sparePaths(luns)].map(([device, used]) =>
       args.includes(`/dev/${device}`) ? used : device,
