@@ -88,7 +88,7 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
  */
 async function namesPartialGroup(args: readonly string[], skipped: readonly string[]): Promise<boolean> {
   const query = ['--reportformat', 'json', '--options', 'vg_name', '--select', 'vg_missing_pv_count>0'];
-  const { stdout } = await runTool('vgs', ['--config', await configuration(skipped), ...query], {
+  const { stdout } = await runTool('vgs', ['--config', await configuration(skipped, false), ...query], {
     timeout: 120_000,
   });
   return readReport<'vg_name'>(stdout).some(({ vg_name: group }) =>
