@@ -163,7 +163,7 @@ scenario(
 scenario(
   'reports a VNet in the untagged VLAN of a bridge, and stays connected even if it is loaded',
   { ...emptySdnConfig, zones: [{ id: 'vl', type: 'vlan', bridge: 'vmbr0' }], vnets: [vnet('one', 'vl', 1)] },
-  `product 2 apply | grep -q 'untagged VLAN' || echo 'the tag was not reported'
+  `product 2 apply | grep 'untagged VLAN' >/dev/null || echo 'the tag was not reported'
   ${staysConnected}`,
 );
 
