@@ -4,6 +4,7 @@
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
+import type { StorageStatus } from './driver.ts';
 import type { StorageManager } from './manager.ts';
 
 /** Returns a `MustWait` check for a task that writes to volumes on several storages. */
@@ -32,4 +33,19 @@ export class SpaceWaitReporter {
       this.log(msg('storage.taskContinues')`Continuing: storage '${storage}' has free space again.`);
     return isFull;
   }
+}
+
+/** Returns the bytes that can be written before the task is refused or paused, once `freed` bytes have been removed. */
+export async function usableBytes(
+  storages: Pick<StorageManager, 'driver' | 'config'>,
+  id: string,
+  status: StorageStatus,
+  freed = 0,
+): Promise<number> {
+  const { 'fill-limit': percent = '90' } = storages.config(id).properties;
+  // A pool accepts new volumes up to its fill limit, and pauses tasks halfway between that limit and its size.
+  const limit = (await storages.driver(id)).isNearlyFull ? Number(percent) / 100 : 1;
+  const accepts =
+    !status.readOnly && status.used - freed <= status.total * limit && (status.metadata ?? 0) <= limit;
+  return accepts ? Math.max(0, status.available + freed - (status.total * (1 - limit)) / 2) : 0;
 }

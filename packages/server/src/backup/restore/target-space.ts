@@ -4,8 +4,8 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { canFitDisk } from '../../storage/images/image-names.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
-import { usableBytes } from '../../storage/usable-space.ts';
 import { canSkipZeros } from '../../storage/volumes.ts';
+import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { PlannedVolume } from '../strategy.ts';
 

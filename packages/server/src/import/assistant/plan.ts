@@ -22,7 +22,7 @@ import { bridges } from '../../network/bridge.ts';
 import { documentProblems, parseDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall } from '../../network/firewall/documents.ts';
 import { startChecks } from '../../placement/start-checks.ts';
-import { usableBytes } from '../../storage/usable-space.ts';
+import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { listEntries } from './queue.ts';
 import type { ImportSource, SourceNote } from './source.ts';

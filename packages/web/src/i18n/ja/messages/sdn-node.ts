@@ -3,7 +3,7 @@ export const sdnNode = {
   'sdnNode.noBridge':
     'ゾーン「{0}」にはブリッジ「{1}」が必要です。ブリッジを作成するか、ゾーンの対象をほかのノードに限定してください。',
   'sdnNode.vlanNotCarried':
-    'ブリッジ「{0}」のポートは、ゾーン「{1}」の次の VLAN を通しません: {2}。ブリッジの VLAN ID（bridge-vids）に追加してください。',
+    'ブリッジ「{0}」のポートは、ゾーン「{1}」の次の VLAN を通しません: {2}。ブリッジの VLAN ID (bridge-vids) に追加してください。',
   'sdnNode.mtuAboveBridge':
     'ゾーン「{0}」の MTU が「{2}」の MTU {1} を超えているため、それより大きいパケットは失われます。ゾーンの MTU を下げるか、このインターフェースの MTU を上げてください。',
   'sdnNode.noUplink':
