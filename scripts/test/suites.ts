@@ -139,7 +139,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   migration: [
     'test/integration/migration/',
     'packages/tunnel/',
-    'packages/native-library/tls',
+    'packages/native-library/',
     ...server('migration', 'placement', 'replication', 'transfer'),
   ],
   network: ['test/integration/network/', ...server('network')],
