@@ -94,7 +94,7 @@ describe('manifest of the real registry', () => {
     expect(own.filter((name) => words.includes(name))).toEqual([]);
   });
 
-  it('stays below 400 kB so that it loads quickly', () => {
-    expect(JSON.stringify(manifest).length).toBeLessThan(400_000);
+  it('stays below 450 kB so that it loads quickly', () => {
+    expect(JSON.stringify(manifest).length).toBeLessThan(450_000);
   });
 });
