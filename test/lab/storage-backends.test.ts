@@ -46,3 +46,15 @@ test('storage type zfspool passes the conformance suite', async () => {
     await lab.remove();
   }
 }, 3_600_000);
+
+test('adopts the guests on the ZFS pools of a failed host', async () => {
+  const lab = await KernelLab.boot(testCacheDir(), [1, 1, 1]);
+  try {
+    await lab.addZfs(testCacheDir());
+    expect(await lab.runTests('adopt-zfs', { timeout: 1500 })).toMatch(
+      /[1-9]\d* passed, 0 failed, 0 skipped$/,
+    );
+  } finally {
+    await lab.remove();
+  }
+}, 3_600_000);

@@ -118,9 +118,9 @@ export const iscsiTarget = 'iqn.2003-01.org.example:disks';
 const tgtadm = (mode: string, op: string, ...args: readonly string[]) =>
   run('tgtadm', ['--lld', 'iscsi', '--mode', mode, '--op', op, '--tid', '1', ...args]);
 
-export async function addLun(lun: string): Promise<void> {
+export async function addLun(lun: string, sizeMiB = 64): Promise<void> {
   await writeFile(`/srv/lun${lun}`, '');
-  await truncate(`/srv/lun${lun}`, 64 * 1024 ** 2);
+  await truncate(`/srv/lun${lun}`, sizeMiB * 1024 ** 2);
   await tgtadm('logicalunit', 'new', '--lun', lun, '--backing-store', `/srv/lun${lun}`);
 }
 
