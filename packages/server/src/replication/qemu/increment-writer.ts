@@ -88,7 +88,7 @@ export class IncrementWriter {
   /** The caller must not change the data of a record afterward, because it may still be in transit. */
   async add(part: IncrementPart): Promise<void> {
     const { dataConnections, sending } = this;
-    if (!isMark(part) && !part.data) this.stallWatch?.addZeros(part.length);
+    if (!isMark(part)) this.stallWatch?.count(part);
     if (isMark(part) || !part.data || !dataConnections) {
       for (const bytes of bytesOf(part)) await this.write(bytes);
       if (!isMark(part)) releaseRecordBuffer(part.data);

@@ -5,14 +5,18 @@ import { StallWatch } from './stall-watch.ts';
 afterEach(() => void vi.useRealTimers());
 
 test.each([
-  [0, 0],
-  [100e9, 10_000_000],
+  { zeros: 0, laterMiB: 0, extraMs: 0 },
+  { zeros: 100e9, laterMiB: 0, extraMs: 10_000_000 },
+  { zeros: 100e9, laterMiB: 1024, extraMs: 10_000_000 },
+  { zeros: 100e9, laterMiB: 2048, extraMs: 0 },
 ])(
-  'after %d bytes of zeros, waits %d ms longer for a target that accepts no data',
-  async (zeros, extraMs) => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  'waits $extraMs ms longer for a target after $zeros bytes of zeros and $laterMiB MiB of data',
+  async ({ zeros, laterMiB, extraMs }) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const watch = new StallWatch();
-    watch.addZeros(zeros);
+    watch.count({ disk: 0, offset: 0, length: zeros });
+    const data = Buffer.alloc(1024 ** 2);
+    for (let n = 0; n < laterMiB; n++) watch.count({ disk: 0, offset: 0, length: data.length, data });
     const stalled = expect(watch.waitFor(new Promise(() => {}))).rejects.toThrow('accepted no data');
     await vi.advanceTimersByTimeAsync(stallTimeoutMs + extraMs - 1000);
     expect(watch.signal.aborted).toBe(false);
