@@ -93,16 +93,25 @@ test('shortens the timeouts of all remote connections for a shutdown, even if on
   expect(readdirSync(join(root, 'sys/class/nvme/nvme0'))).toEqual(['transport']);
 });
 
-test('keeps the timeouts of a node that boots from the SAN', async () => {
+test.each([
+  ['8:0 / / rw - ext4 /dev/root', '120\n'],
+  ['0:31 /@rootfs / rw shared:1 - btrfs /dev/sda', '120\n'],
+  ['0:31 / / rw - zfs rpool/ROOT/debian', '120\n'],
+  ['0:31 / / rw - zfs local/ROOT/debian', '5'],
+])('keeps the timeouts only if the node boots from the SAN: %s', async (mount, timeout) => {
   addPath('sda', 1);
   put('sys/class', {
     'block/sda/dev': '8:0',
     'iscsi_session/session1/state': 'LOGGED_IN',
     'iscsi_session/session1/recovery_tmo': '120',
   });
-  put('proc/self', { mountinfo: '25 1 8:0 / / rw - ext4 /dev/sda rw' });
+  put('', {
+    'dev/sda': '',
+    'run/udev/data/b8:0': 'E:ID_FS_LABEL=rpool',
+    'proc/self/mountinfo': `25 1 ${mount} rw`,
+  });
   expect(await stopWaitingForPaths(root)).toEqual([]);
-  expect(readFileSync(join(root, 'sys/class/iscsi_session/session1/recovery_tmo'), 'utf8')).toBe('120\n');
+  expect(readFileSync(join(root, 'sys/class/iscsi_session/session1/recovery_tmo'), 'utf8')).toBe(timeout);
 });
 
 test('waits after a login until the base LUN and its multipath device exist', async () => {

@@ -13,6 +13,7 @@ import {
   attribute,
   blockFolder,
   controllerFolder,
+  kernelNameOf,
   readControllers,
   readSanDevices,
   readSessions,
@@ -33,8 +34,15 @@ export async function syncBriefly(): Promise<void> {
 }
 
 function holdsRootFileSystem(lun: SanDevice, root: string): boolean {
-  const number = /^\S+ \S+ (\S+) \S+ \/ /m.exec(attribute(root, 'proc/self/mountinfo'))?.[1];
-  return stackOn(lun.device, root).some((device) => attribute(blockFolder(device, root), 'dev') === number);
+  const mount = /^\S+ \S+ (\S+) \S+ \/ .*? - (\S+) (\S+)/m.exec(attribute(root, 'proc/self/mountinfo'));
+  const [, mountedNumber, type, source = ''] = mount ?? [];
+  return stackOn(lun.device, root).some((device) => {
+    const number = attribute(blockFolder(device, root), 'dev');
+    // Mounts of btrfs and ZFS have no real device number. The label of a pool's member is the name of the pool.
+    if (type !== 'zfs') return number === mountedNumber || device === kernelNameOf(join(root, source));
+    const properties = attribute(root, 'run/udev/data', `b${number}`).split('\n');
+    return properties.includes(`E:ID_FS_LABEL=${source.split('/')[0]}`);
+  });
 }
 
 /**
