@@ -20,7 +20,7 @@ import { type Bench, migrateByApi, placeOf, settleMs, timedTask, vmid, withGuest
 
 const mib = 1024 ** 2;
 const memoryGib = numberFromEnv('RYOKAN_BENCH_MEMORY_GIB', 2);
-const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 4);
+const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 3);
 /** Maximum time relative to each baseline. */
 const maxRatios = { tls: 1.1, ssh: 1 } as const;
 
