@@ -10,9 +10,12 @@ import { expect } from 'vitest';
 import { approveFolders } from '../../../packages/server/src/config-store/documents/approvals.ts';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
+import { withPooledBuffer } from '../../../packages/server/src/host/native/buffer-pool.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
 import type { VolumeFormat } from '../../../packages/server/src/storage/driver.ts';
+import { withNewImage } from '../../../packages/server/src/storage/images/image-writer.ts';
+import { readsAsZeros } from '../../../packages/server/src/storage/images/new-image.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
 import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
@@ -77,17 +80,8 @@ async function copyToAllTargets(
 ): Promise<string[]> {
   const { storage } = services;
   const volid = await storage.allocate(source, { vmid: 100, format, size });
-  const image = await storage.imageSource(volid);
-  // Zero the disk first, because a thick-provisioned volume may contain old data.
-  const writes = [
-    'write -q -z 0 8M',
-    'write -q -P 1 0 1M',
-    'write -q -P 2 5000k 100k',
-    'write -q -P 3 8191k 1k',
-  ];
-  const commands = writes.flatMap((write) => ['-c', write]);
-  await run('qemu-io', [...keyObjects(image), '--image-opts', ...commands, imageOptions(image)]);
-  const expected = await checksum(services, volid, folder);
+  const expected = await fill(services, volid);
+  expect([volid, await checksum(services, volid, folder)]).toEqual([volid, expected]);
   const done: string[] = [];
   for (const stream of await sendFormats(services, await storage.info(volid))) {
     const path = join(folder, 'stream');
@@ -114,6 +108,43 @@ async function copyToAllTargets(
   }
   await storage.remove(volid, 'requested');
   return done;
+}
+
+/** Writes a new volume as a migration or restore does, and returns the SHA-256 that it must have. */
+async function fill({ storage, paths }: StreamServices, volid: string): Promise<string> {
+  const image = await storage.imageSource(volid);
+  const isZeroed = await readsAsZeros(storage, volid);
+  // A thick-provisioned volume may contain old data.
+  if (!isZeroed)
+    await run('qemu-io', [
+      ...keyObjects(image),
+      '--image-opts',
+      '-c',
+      'write -q -P 9 0 8M',
+      imageOptions(image),
+    ]);
+  // The first two writes can use direct I/O. The last one is not aligned.
+  const writes = [
+    [0, mib],
+    [5000 * 1024, 100 * 1024],
+    [size - 1024, 1024],
+  ] as const;
+  const content = Buffer.alloc(size);
+  await withNewImage(
+    image,
+    isZeroed,
+    { ...task, name: volid, run: paths.run, bypassesCache: true },
+    async (disk) => {
+      let end = 0;
+      for (const [index, [offset, length]] of writes.entries()) {
+        if (offset > end) await disk.writeZeroes(end, offset - end);
+        await withPooledBuffer((memory) => disk.write(offset, memory.subarray(0, length).fill(index + 1)));
+        end = offset + length;
+        content.fill(index + 1, offset, end);
+      }
+    },
+  );
+  return createHash('sha256').update(content).digest('hex');
 }
 
 /** Returns the SHA-256 of the guest-visible disk contents, as read by qemu-img. */
