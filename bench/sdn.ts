@@ -9,7 +9,7 @@ import { startTraffic } from './network.ts';
 const trafficRounds = 120;
 /** The number of VNets, and the rounds with them. Short rounds vary more. */
 const applyRounds = [
-  [20, 7],
+  [20, 9],
   [200, 2],
 ] as const;
 /** Lets the work that follows an apply end, so that it does not slow down the next measurement. */
@@ -59,28 +59,40 @@ async function measureApply(lab: SdnLab, count: number, rounds: number): Promise
   const reload = () =>
     Promise.all(lab.cluster.nodes.map((node) => node.ownNetwork.run('ifreload', ['-a'], 400_000)));
   await apply();
-  const changes = { one: [] as number[], all: [] as number[] };
-  const raw: number[] = [];
-  for (let round = 0; round < rounds; round++) {
-    // An apply reloads only the VNets that have changed.
-    await lab.admin.call('PUT', '/cluster/sdn/vnets/net0', { alias: `round ${round} of ${rounds}` });
-    changes.one.push(await durationMs(apply));
-    await lab.admin.call('PUT', '/cluster/sdn/zones/bench', { mtu: 1451 - rounds + round });
-    changes.all.push(await durationMs(apply));
-    raw.push(await durationMs(reload));
-  }
-  ends.close();
-  return Object.entries(changes).map(([changed, ours]) => {
-    const ratio = pairwise(ours, raw, (a, b) => a / b);
-    return {
-      name: `apply with ${count} VNets, ${changed} changed / ifreload`,
+  const onNodes = (script: string) =>
+    Promise.all(lab.cluster.nodes.map(({ name }) => lab.host(name).shell(script)));
+  const removeDevices = (names: string) =>
+    onNodes(`for name in ${names}; do printf 'link set %s group 77\\n' $name vxlan_$name; done | ip -batch -
+      ip link delete group 77`);
+  // Each case prepares the same work for ifreload and for the apply. An apply creates the devices that are missing.
+  const cases: Record<string, (side: 'raw' | 'ours', round: number) => Promise<unknown>> = {
+    'one created': () => removeDevices('net0'),
+    'all created': () => removeDevices(`$(seq -f net%g 0 ${count - 1})`),
+    'new MTU for all': (side, round) =>
+      side === 'raw'
+        ? onNodes("sed -i 's/mtu .*/mtu 1400/' /etc/network/interfaces.d/sdn")
+        : lab.admin.call('PUT', '/cluster/sdn/zones/bench', { mtu: 1451 - rounds + round }),
+  };
+  const figures: Measured[] = [];
+  for (const [name, prepare] of Object.entries(cases)) {
+    const times = { raw: [] as number[], ours: [] as number[] };
+    for (let round = 0; round < rounds; round++)
+      for (const side of ['raw', 'ours'] as const) {
+        await prepare(side, round);
+        times[side].push(await durationMs(side === 'raw' ? reload : apply));
+      }
+    const ratio = pairwise(times.ours, times.raw, (a, b) => a / b);
+    figures.push({
+      name: `apply with ${count} VNets, ${name} / ifreload`,
       unit: 'ms',
-      ours: spread(ours),
-      raw: spread(raw),
+      ours: spread(times.ours),
+      raw: spread(times.raw),
       comparison: asRatio(ratio),
       target: { text: `at most ×${maxApplyRatio}`, met: ratio <= maxApplyRatio },
-    };
-  });
+    });
+  }
+  ends.close();
+  return figures;
 }
 
 async function buildByHand(lab: SdnLab): Promise<void> {
