@@ -105,6 +105,20 @@ describe('traffic', slow, () => {
     );
   });
 
+  test('changes the MTU and alias of existing devices', async () => {
+    const { zone } = await lab.admin.get<{ zone: string }>('/cluster/sdn/vnets/red');
+    const settings = () => lab.host('pve2').shell('cd /sys/class/net; cat vxlan_red/mtu red/mtu red/ifalias');
+    await put('sdn/vnets/red', { alias: 'second floor' });
+    await put(`sdn/zones/${zone}`, { mtu: 1400 });
+    await apply();
+    expect(await settings()).toBe('1400\n1400\nsecond floor\n');
+    await put('sdn/vnets/red', { delete: 'alias' });
+    await put(`sdn/zones/${zone}`, { delete: 'mtu' });
+    await apply();
+    expect(await settings()).toBe('1450\n1450\n');
+    expect(await first.pings('10.0.0.3', 1450)).toBe(true);
+  });
+
   test("keeps the VNets through a change of the node's own network", async () => {
     await lab.admin.call('POST', '/nodes/pve1/network', { iface: 'vmbr5', type: 'bridge', autostart: 1 });
     expect(await lab.admin.get('/nodes/pve1/network/pending-change')).toMatchObject({ problems: [] });

@@ -35,6 +35,7 @@ import {
 const retryAfterMs = 30 * 60_000;
 /** An older version is usually a replica that lags behind. If it persists, the configuration was restored. */
 const olderVersionDelayMs = 60_000;
+const maxPlanAgeMs = 500;
 
 export const newRunId = (): string => randomBytes(8).toString('hex');
 
@@ -44,12 +45,16 @@ export class SdnAgent {
   catchUpFailure: AnyText | undefined;
   private readonly queue = new KeyedQueue();
   private lastTrial: { digest: string; at: number } | undefined;
+  private planned: { id: string; change: NodeChange; at: number } | undefined;
   private olderSince: number | undefined;
 
   constructor(private readonly services: Services) {}
 
-  /** Restores everything but the devices, which ifupdown2 creates at boot. Records a failure instead of rejecting. */
-  restore(): Promise<void> {
+  /**
+   * Restores everything but the devices, which ifupdown2 creates at boot. Records a failure instead of rejecting.
+   * `isActive` means that a trial has loaded the plan, which leaves only DHCP.
+   */
+  restore(isActive = false): Promise<void> {
     const { services } = this;
     return this.queue.run(['state'], async () => {
       try {
@@ -65,7 +70,7 @@ export class SdnAgent {
           hostAddresses: readHostAddresses(services.store, services.membership.members?.nodes),
         };
         const results = await Promise.allSettled([
-          activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
+          isActive || activeTrial(services)?.sdn ? undefined : activatePlan(services.paths, applied),
           syncDhcpServers(services.paths, applied.plan, (zone) =>
             dhcpReservations(services.store, zone, (vmid) => isMultihomed(services.store, vmid)),
           ),
@@ -91,12 +96,12 @@ export class SdnAgent {
     }
     if (step === 'keep' && isOnTrial) {
       await decideNetworkTrial(services, 'keep');
-      await this.startServices();
+      await this.startServices(true);
       const routed = readApplied(services.paths.root).plan.vnets.find(isRouted);
       return { isChanged: false, warnings: routed ? await forwardingWarnings(routed.name) : [] };
     }
     const config = parseRunningConfig(configText);
-    const change = await planNodeChange(services, config);
+    const change = await this.plan(id, config);
     if (step === 'keep') {
       if (change.needsTrial) return { isChanged: true, warnings: [] };
       await this.record(change);
@@ -107,6 +112,16 @@ export class SdnAgent {
     else if (change.needsTrial || change.conflicts.length > 0 || activeTrial(services)?.sdn)
       assertChangeApplicable(services, change);
     return { isChanged: change.needsTrial, warnings: change.next.plan.problems.map(({ text }) => text) };
+  }
+
+  /** The steps of an apply usually follow each other at once, and then share their plan. */
+  private async plan(id: string, config: RunningConfig): Promise<NodeChange> {
+    const { planned } = this;
+    this.planned = undefined;
+    if (planned?.id === id && performance.now() - planned.at < maxPlanAgeMs) return planned.change;
+    const change = await planNodeChange(this.services, config);
+    this.planned = { id, change, at: performance.now() };
+    return change;
   }
 
   /** Applies the running configuration if the node does not have it yet. Records a failure instead of rejecting. */
@@ -181,8 +196,8 @@ export class SdnAgent {
       .catch((error: unknown) => services.log.warn({ err: error }, 'the cleanup after an SDN trial failed'));
   }
 
-  private async startServices(): Promise<void> {
-    await this.restore();
+  private async startServices(isActive = false): Promise<void> {
+    await this.restore(isActive);
     if (this.serviceFailure !== undefined) throw new RyokanError('failed', this.serviceFailure);
   }
 

@@ -33,9 +33,10 @@ import {
   storedStanzas,
 } from '../../network/sdn/runtime/host-facts.ts';
 import { changesHostLinks } from '../../network/sdn/runtime/host-links.ts';
+import { reloadSteps } from '../../network/sdn/runtime/reload.ts';
 import { shadowedAddresses } from '../../network/sdn/runtime/shadowed-addresses.ts';
 import { stackedInterfaceConflicts } from '../../network/sdn/runtime/stacked-interfaces.ts';
-import { plannedSide, stepsBetween, storedSide } from '../../network/sdn/runtime/trial.ts';
+import { plannedSide, reloadInput, storedSide } from '../../network/sdn/runtime/trial.ts';
 import { otherMembers } from '../network-change.ts';
 import type { Services } from '../services.ts';
 import { readHostAddresses } from './host-addresses.ts';
@@ -114,7 +115,7 @@ export function mayDisconnectNode({ old, next }: NodeChange): boolean {
   return (
     changesHostLinks(old.plan, next.plan) ||
     JSON.stringify(old.plan.files) !== JSON.stringify(next.plan.files) ||
-    stepsBetween(storedSide(old), plannedSide(next)).some(({ devices }) =>
+    reloadSteps(reloadInput(storedSide(old), plannedSide(next))).some(({ devices }) =>
       devices.some((name) => used.includes(name)),
     )
   );

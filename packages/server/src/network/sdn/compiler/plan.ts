@@ -128,3 +128,6 @@ export interface DhcpReservation {
   /** The guest is also connected to another network. */
   readonly isMultihomed?: boolean | undefined;
 }
+
+/** Starts the name of a WireGuard interface's configuration in the files of a plan. The text contains the private key. */
+export const wireguardFilePrefix = 'wireguard/';

@@ -6,9 +6,8 @@ import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { deviceAttribute } from '../../bridge.ts';
-import type { NodePlan } from '../compiler/plan.ts';
+import { type NodePlan, wireguardFilePrefix } from '../compiler/plan.ts';
 import { Frr } from './frr.ts';
-import { wireguardFilePrefix } from './wireguard.ts';
 
 type Files = NodePlan['files'];
 

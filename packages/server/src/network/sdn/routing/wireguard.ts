@@ -4,15 +4,13 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { fabricInterfaceFields, wireguardPeerFields } from '@ryokan/api/schema/sdn/routing.ts';
 import type { Static } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { mergeParts, type PlanPart } from '../compiler/plan.ts';
+import { mergeParts, type PlanPart, wireguardFilePrefix } from '../compiler/plan.ts';
 import { enforced, option } from '../compiler/stanzas.ts';
 import { type Fabric, type FabricNode, findById, parseEach } from '../model.ts';
 import { addressOf, hostRoute, networkOf } from './frr-config.ts';
 import type { Router } from './router.ts';
 
 export const wireguardMtu = 1420;
-/** Starts the name of an interface's configuration in the files of a plan. The text contains the private key. */
-export const wireguardFilePrefix = 'wireguard/';
 /** An unusual metric, so that the routes never replace one of the node's own. */
 const routeMetric = 4020;
 

@@ -8,10 +8,14 @@ import { joinSharedVlans, labelVnets, limitArpReplies } from './devices.ts';
 import { syncForwarding } from './forwarding.ts';
 import { hostInterfaceNames } from './host-facts.ts';
 
-/** Idempotent, and cheap if nothing has changed. */
-export async function activatePlan(paths: DataPaths, applied: AppliedSdn): Promise<void> {
+/** Idempotent, and cheap if nothing has changed. `hasRules` means that the caller has just called `loadRuleset`. */
+export async function activatePlan(
+  paths: DataPaths,
+  applied: AppliedSdn,
+  { hasRules = false } = {},
+): Promise<void> {
   try {
-    await loadRuleset(paths, applied);
+    if (!hasRules) await loadRuleset(paths, applied);
     await labelVnets(applied.plan);
     await joinSharedVlans(applied.plan);
   } finally {

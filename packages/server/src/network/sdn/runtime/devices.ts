@@ -8,6 +8,7 @@ import { ensureVlanBridge, isUplink, removeUnusedVlanBridges } from '../../vlan-
 import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
 import { isRouted } from '../compiler/ruleset.ts';
 import { optionValues, ownInterfaces, portsOf } from '../compiler/stanzas.ts';
+import type { LinkChange } from './reload.ts';
 import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
 
 const isUp = (device: string) => (Number(deviceAttribute(device, 'flags')) & 1) === 1;
@@ -146,6 +147,17 @@ export async function joinSharedVlans({ interfaces }: NodePlan): Promise<void> {
     await runEach(missing.map((port) => `link set dev ${port} master ${name}`));
   }
   if (failures.length > 0) throw failures[0];
+}
+
+/** Returns false if the kernel refuses the change. ifupdown2 then tries it, and reports the reason. */
+export function adjustLink({ name, mtu, alias }: LinkChange): boolean {
+  try {
+    if (mtu !== undefined) writeFileSync(`/sys/class/net/${name}/mtu`, String(mtu));
+    writeFileSync(`/sys/class/net/${name}/ifalias`, `${alias}\n`);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Labels the VNets, and applies `isolate-ports` to the guests that are already connected. */

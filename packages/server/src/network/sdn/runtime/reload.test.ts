@@ -5,7 +5,7 @@ import type { HostLink, NodePlan } from '../compiler/plan.ts';
 import { formatStanzas } from '../compiler/stanzas.ts';
 import { emptySdnConfig, type SdnConfig, type Zone } from '../model.ts';
 import { evpnConfig, factsOf, withFabric } from '../routing/testing/samples.ts';
-import { type ReloadInput, reloadSteps } from './reload.ts';
+import { linkChanges, type ReloadInput, reloadSteps } from './reload.ts';
 
 const vmbr0: HostLink = {
   name: 'vmbr0',
@@ -26,7 +26,7 @@ const nothing = planOf(vlan, {});
 const routingPlan = (config: SdnConfig) => compileNode(config, factsOf(1));
 
 function steps(from: NodePlan, to: NodePlan, input: Partial<ReloadInput> = {}, host = hostText) {
-  const found = reloadSteps({
+  const all = {
     from: formatStanzas(from.interfaces),
     to: formatStanzas(to.interfaces),
     plans: [from, to],
@@ -35,8 +35,11 @@ function steps(from: NodePlan, to: NodePlan, input: Partial<ReloadInput> = {}, h
     hostFiles: [InterfacesFile.parse(host)],
     membersOf: () => [],
     ...input,
-  });
+  };
+  const changes = linkChanges(all);
+  const found = reloadSteps({ adjusted: changes.map(({ name }) => name), ...all });
   return {
+    changes,
     commands: found.map(({ program, devices }) => [program, ...devices].join(' ')),
     text: found.map(({ text }) => text).join(''),
   };
@@ -52,6 +55,30 @@ test("gives ifupdown2 only an empty stanza for the host's bridge", () => {
 test('replaces the port of a VNet whose tag changes, and leaves the other VNets alone', () => {
   const { commands } = steps(planOf(vlan, { a: 10, b: 20 }), planOf(vlan, { a: 11, b: 20 }));
   expect(commands).toEqual(['ifdown vmbr0.10', 'ifup vmbr0.11 a']);
+});
+
+const vxlanPlan = (mtu: number, tag = 10) =>
+  planOf({ id: 'zone', type: 'vxlan', peers: '192.0.2.1', mtu }, { a: tag });
+
+test('changes an MTU without ifupdown2, from the bottom', () => {
+  const { changes, commands } = steps(vxlanPlan(1450), vxlanPlan(1400));
+  expect(changes.map(({ name, mtu }) => `${name} ${mtu}`)).toEqual(['vxlan_a 1400', 'a 1400']);
+  expect(commands).toEqual([]);
+});
+
+test.each([
+  ['the kernel has refused it', vxlanPlan(1450), vxlanPlan(1400), { adjusted: ['a'] }, 'vxlan_a a'],
+  ['IPv6 was off', vxlanPlan(1200), vxlanPlan(1400), {}, 'vxlan_a a'],
+  ['the tunnel changes too', vxlanPlan(1450), vxlanPlan(1400, 11), {}, 'vxlan_a a'],
+  [
+    'a port has no MTU of its own',
+    planOf({ ...vlan, mtu: 1500 }, { a: 10 }),
+    planOf({ ...vlan, mtu: 1400 }, { a: 10 }),
+    {},
+    'a',
+  ],
+])('leaves a new MTU to ifupdown2 if %s', (_, from, to, input, devices) => {
+  expect(steps(from, to, input).commands).toEqual([`ifup ${devices}`]);
 });
 
 test('brings up a broken device and those above it, from the bottom', () => {

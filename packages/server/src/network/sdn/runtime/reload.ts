@@ -25,6 +25,8 @@ export interface ReloadInput {
   readonly broken: readonly string[];
   /** Devices that must be neither brought up nor taken down. */
   readonly excluded: readonly string[];
+  /** Devices whose `linkChanges` have been made. */
+  readonly adjusted?: readonly string[];
   /** The node's own interfaces files. A stanza there can give the node an address in a VNet. */
   readonly hostFiles: readonly InterfacesFile[];
   /** Returns the interfaces that the kernel has in a VRF. */
@@ -102,21 +104,63 @@ function fileFor(devices: Devices, additions: Devices, membersOf: ReloadInput['m
   ].join('\n');
 }
 
-export function reloadSteps(input: ReloadInput): ReloadStep[] {
-  const { from, to, plans, broken, excluded, hostFiles, membersOf } = input;
+function devicesOf({ from, to, plans, hostFiles }: ReloadInput) {
   const stanzas = plans.flatMap(ownInterfaces);
   const created = new Set(stanzas.map(({ name }) => name));
   const own = new Set([...created, ...stanzas.flatMap(portsOf)]);
-  const [old, next] = [sdnDevices(from, own), sdnDevices(to, own)];
-  const additions = devicesIn(hostFiles, own);
+  return {
+    created,
+    old: sdnDevices(from, own),
+    next: sdnDevices(to, own),
+    additions: devicesIn(hostFiles, own),
+  };
+}
+
+/** The kernel removes the IPv6 addresses of a device with a smaller MTU, and only ifupdown2 adds them again. */
+const minIpv6Mtu = 1280;
+const linkOptions = /^[ \t]*(?:mtu|alias) .*\n/gm;
+const mtuOf = (device?: Device) => Number(/^[ \t]*mtu (\d+)$/m.exec(device?.text ?? '')?.[1] ?? 0);
+
+export interface LinkChange {
+  readonly name: string;
+  /** Undefined if it stays as it is. */
+  readonly mtu: number | undefined;
+  readonly alias: string;
+}
+
+/** Returns the devices that differ only in their MTU or alias, from the bottom. They need no ifupdown2, which is slow. */
+export function linkChanges(input: ReloadInput): LinkChange[] {
+  const { old, next, additions } = devicesOf(input);
+  // ifupdown2 derives the MTU of a device without that option from its neighbors.
+  const derived = new Set(
+    [...next].flatMap(([name, device]) =>
+      device.lowers.flatMap((lower) =>
+        next.has(lower) && !(mtuOf(device) && mtuOf(next.get(lower))) ? [name, lower] : [],
+      ),
+    ),
+  );
+  return bottomUp(next).flatMap((name) => {
+    const [before, after] = [old.get(name), next.get(name)];
+    if (!before || !after || before.text === after.text) return [];
+    if (additions.has(name) || input.excluded.includes(name)) return [];
+    if (before.text.replace(linkOptions, '') !== after.text.replace(linkOptions, '')) return [];
+    const mtu = mtuOf(after) === mtuOf(before) ? undefined : mtuOf(after);
+    if (mtu !== undefined && (Math.min(mtu, mtuOf(before)) < minIpv6Mtu || derived.has(name))) return [];
+    return { name, mtu, alias: /^[ \t]*alias (.*)$/m.exec(after.text)?.[1] ?? '' };
+  });
+}
+
+export function reloadSteps(input: ReloadInput): ReloadStep[] {
+  const { broken, excluded, adjusted = [], membersOf } = input;
+  const { created, old, next, additions } = devicesOf(input);
   // A VLAN port stays if the node's own configuration has it too.
   const down = bottomUp(old).filter((name) => !next.has(name) && (created.has(name) || !additions.has(name)));
   // A device inherits settings from those below it, such as the MTU.
   const up = new Set<string>();
   for (const name of bottomUp(next)) {
     const { text, lowers = [] } = next.get(name) ?? {};
-    if (text !== old.get(name)?.text || broken.includes(name) || lowers.some((lower) => up.has(lower)))
-      up.add(name);
+    const isChanged = text !== old.get(name)?.text && !adjusted.includes(name);
+    if (isChanged || broken.includes(name) || lowers.some((lower) => up.has(lower))) up.add(name);
   }
   const step = (program: ReloadStep['program'], names: string[], of: Devices) => {
     const devices = names.filter((name) => !excluded.includes(name));

@@ -10,14 +10,21 @@ import { writeSystemFile } from '../../../host/system-files.ts';
 import { interfaces } from '../../bridge.ts';
 import type { IfupdownResult } from '../../host/trial/ifupdown.ts';
 import type { NodePlan } from '../compiler/plan.ts';
+import { isRouted } from '../compiler/ruleset.ts';
 import { formatStanzas } from '../compiler/stanzas.ts';
 import { devicesInUntaggedVlans } from '../compiler/untagged-vlans.ts';
 import { activatePlan, loadRuleset } from './activate.ts';
 import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfacesPath } from './applied.ts';
-import { brokenDevices, removeLeftovers, removeOutdated, vnetsWithoutGateway } from './devices.ts';
+import {
+  adjustLink,
+  brokenDevices,
+  removeLeftovers,
+  removeOutdated,
+  vnetsWithoutGateway,
+} from './devices.ts';
 import { hostFiles, namesInSdnFile, readBridgeVlans, storedStanzas } from './host-facts.ts';
 import { extendHostLinks, releaseHostLinks } from './host-links.ts';
-import { failedDevices, type ReloadStep, reloadArguments, reloadSteps } from './reload.ts';
+import { failedDevices, linkChanges, type ReloadInput, reloadArguments, reloadSteps } from './reload.ts';
 
 export const sdnFileText = ({ version, plan }: AppliedSdn): string =>
   `#version:${version}\n${formatStanzas(plan.interfaces)}`;
@@ -33,16 +40,15 @@ interface Side {
 const vrfMembers = (vrf: string): string[] =>
   readDirOrEmpty(`/sys/class/net/${vrf}`).flatMap((entry) => /^lower_(.+)/.exec(entry)?.slice(1) ?? []);
 
-export const stepsBetween = (from: Side, to: Side, excluded: readonly string[] = []): ReloadStep[] =>
-  reloadSteps({
-    from: from.stanzas,
-    to: to.stanzas,
-    plans: [from.plan, to.plan],
-    broken: brokenDevices(to.plan),
-    excluded,
-    hostFiles: hostFiles(),
-    membersOf: vrfMembers,
-  });
+export const reloadInput = (from: Side, to: Side, excluded: readonly string[] = []): ReloadInput => ({
+  from: from.stanzas,
+  to: to.stanzas,
+  plans: [from.plan, to.plan],
+  broken: brokenDevices(to.plan),
+  excluded,
+  hostFiles: hostFiles(),
+  membersOf: vrfMembers,
+});
 
 export const storedSide = ({ plan }: AppliedSdn): Side => ({ plan, stanzas: storedStanzas() });
 export const plannedSide = ({ plan }: AppliedSdn): Side => ({
@@ -72,7 +78,8 @@ export class SdnTrial {
     await removeOutdated(old.plan, next.plan);
     const { failure, errors } = await this.switchDevices(this.stored, plannedSide(next), ifupdown);
     await removeLeftovers(old.plan, next.plan);
-    await activatePlan(paths, next);
+    // Only the forwarding for gateways depends on the devices and routes.
+    await activatePlan(paths, next, { hasRules: !next.plan.vnets.some(isRouted) });
     const broken = [
       ...new Set([
         ...brokenDevices(next.plan),
@@ -117,7 +124,9 @@ export class SdnTrial {
       devicesInUntaggedVlans(plan, bridges).map(({ name }) => name),
     );
     await releaseHostLinks(from.plan, to.plan);
-    for (const step of stepsBetween(from, to, excluded)) {
+    const input = reloadInput(from, to, excluded);
+    const adjusted = linkChanges(input).flatMap((change) => (adjustLink(change) ? change.name : []));
+    for (const step of reloadSteps({ ...input, adjusted })) {
       await writeFile(file, step.text);
       const stepResult = await ifupdown(step.program, reloadArguments(step, file));
       if (step.program === 'ifup') result = stepResult;
