@@ -80,6 +80,31 @@ test.each([
   expect(run).toHaveBeenCalledOnce();
 });
 
+test('runs the jobs of other targets when one run has lasted ten minutes', async () => {
+  setMembers('pve1', 'pve2', 'pve3');
+  online = ['pve2', 'pve3'];
+  const targets = { 100: 'pve2', 101: 'pve2', 102: 'pve3' };
+  for (const vmid of Object.keys(targets))
+    await registerGuest(store, 'qemu', 'pve1', Number(vmid), '', 'test');
+  const sections = Object.entries(targets).map(([vmid, target]) => `local: ${vmid}-0\n\ttarget ${target}\n`);
+  await store.commit([], [{ path: 'replication.cfg', text: sections.join('\n') }]);
+  let endRun = () => {};
+  run.mockImplementationOnce(
+    () =>
+      new Promise((resolve) => {
+        endRun = resolve;
+      }),
+  );
+  const started = () => [...new Set(run.mock.calls.map(([id]) => id))];
+  await vi.advanceTimersByTimeAsync(9 * 60_000);
+  expect(started()).toEqual(['100-0']);
+  await vi.advanceTimersByTimeAsync(2 * 60_000);
+  expect(started()).toEqual(['100-0', '102-0']);
+  endRun();
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(started()).toEqual(['100-0', '102-0', '101-0']);
+});
+
 test('runs the removal of a job whose target has left the cluster', async () => {
   setMembers('pve1');
   online = [];

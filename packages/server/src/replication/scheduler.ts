@@ -1,4 +1,4 @@
-/** Runs the replication jobs of this node's guests on schedule, one at a time. */
+/** Runs the replication jobs of this node's guests on schedule, one at a time unless a run is very long. */
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, hasRenamedConfig, lockOf } from '../guests/core/guest-store.ts';
@@ -33,6 +33,8 @@ const pollIntervalMs = 5000;
 const pollsPerReplicaCheck = 3;
 /** Number of polls that an overdue job waits before it is reported, because nodes appear offline just after a start. */
 const pollsBeforeOverdue = 3;
+/** After this time, jobs with other targets no longer wait for a run. Its target may be slow, or its disk may hang. */
+const maxTurnMs = 10 * 60_000;
 
 /**
  * A failover must not wait for the runs of other guests. Until it is completed, the guest's disks may lack their last
@@ -43,6 +45,8 @@ type Queue = 'failovers' | 'runs';
 export class ReplicationScheduler {
   private timer: Periodic | undefined;
   private readonly busyQueues = new Set<Queue>();
+  /** The targets of the runs that have outlasted their turn. */
+  private readonly slowTargets = new Set<string>();
   private isChecking = false;
   private polls = 0;
   /** Number of consecutive polls in which a job was overdue, by job ID. */
@@ -69,17 +73,42 @@ export class ReplicationScheduler {
     if (this.busyQueues.has(queue)) return;
     this.busyQueues.add(queue);
     const { node } = this.parts.services.settings;
-    const due = () => this.due().filter(({ target }) => (target === node ? 'failovers' : 'runs') === queue);
+    const due = () =>
+      this.due().filter(
+        ({ target }) => (target === node ? 'failovers' : 'runs') === queue && !this.slowTargets.has(target),
+      );
     try {
       // Check each job again before its turn, because the earlier runs may have taken a long time.
-      for (const { id } of due())
-        if (due().some((job) => job.id === id))
-          await this.parts.run(id, { failoverOnly: queue === 'failovers' });
+      for (const job of due()) {
+        if (!due().some(({ id }) => id === job.id)) continue;
+        const run = this.parts.run(job.id, { failoverOnly: queue === 'failovers' });
+        await (queue === 'failovers' ? run : this.waitForTurn(run, job.target));
+      }
     } catch (error) {
-      this.parts.services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
+      this.logFailure(error);
     } finally {
       this.busyQueues.delete(queue);
     }
+  }
+
+  private waitForTurn(run: Promise<void>, target: string): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => {
+        this.slowTargets.add(target);
+        resolve();
+      }, maxTurnMs).unref();
+      void run
+        .catch((error: unknown) => this.logFailure(error))
+        .finally(() => {
+          clearTimeout(timer);
+          this.slowTargets.delete(target);
+          resolve();
+        });
+    });
+  }
+
+  private logFailure(error: unknown): void {
+    this.parts.services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
   }
 
   private async check(): Promise<void> {

@@ -20,7 +20,6 @@ import { releaseRecordBuffer } from '../record-buffers.ts';
 import { digestedParts, digestSize, type ReadDisk } from './compared-disk.ts';
 import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
 import type { SendMode } from './protocol.ts';
-import type { StallWatch } from './stall-watch.ts';
 
 export interface SentDisk {
   readonly number: number;
@@ -54,8 +53,6 @@ export class IncrementWriter {
     private readonly signal: AbortSignal,
     /** Absent if the target runs an older release, which expects the data on the main connection. */
     private readonly dataConnections?: DataConnections,
-    /** Without it, the target may take any time to accept data. */
-    private readonly stallWatch?: StallWatch,
   ) {}
 
   /** Sends a disk and returns the number of data bytes sent. */
@@ -88,7 +85,6 @@ export class IncrementWriter {
   /** The caller must not change the data of a record afterward, because it may still be in transit. */
   async add(part: IncrementPart): Promise<void> {
     const { dataConnections, sending } = this;
-    if (!isMark(part)) this.stallWatch?.count(part);
     if (isMark(part) || !part.data || !dataConnections) {
       for (const bytes of bytesOf(part)) await this.write(bytes);
       if (!isMark(part)) releaseRecordBuffer(part.data);
@@ -99,17 +95,13 @@ export class IncrementWriter {
     sent.catch(() => this.connection.destroy());
     sending.push(sent);
     await this.write(recordHead(part));
-    if (sending.length > 2 * dataConnections.count) await this.waitForSent(sending.splice(0, 1));
+    if (sending.length > 2 * dataConnections.count) await sending.shift();
   }
 
   async end(): Promise<void> {
     // The target reads ahead, and needs the end record to take the last data.
     await this.write(endRecord());
-    await this.waitForSent(this.sending.splice(0));
-  }
-
-  private async waitForSent(transfers: readonly Promise<void>[]): Promise<void> {
-    for (const sent of transfers) await (this.stallWatch?.waitFor(sent) ?? sent);
+    for (const sent of this.sending.splice(0)) await sent;
   }
 
   write(bytes: Buffer): Promise<void> {

@@ -24,6 +24,8 @@ import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 export function receiveDisks(incoming: IncomingReplica): Promise<void> {
   const { offer } = incoming;
   return withSource(incoming, async (connection, _server, host) => {
+    // The source reads no digests while it waits for this node to zero an earlier disk. TCP detects a dead source.
+    connection.setTimeout(0);
     if (offer.connections === undefined) return receiveIncrement(incoming, connection);
     const count = Math.min(offer.connections, parallelConnections());
     const data = await DataConnections.accept(count, host);

@@ -30,7 +30,6 @@ import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 import { momentPrefix, newMoment, usableMoments } from './moments.ts';
 import type { ReplicaGreeting, ReplicaHead, SendMode } from './protocol.ts';
-import { StallWatch } from './stall-watch.ts';
 
 /** Number of bytes covered by one bit of QEMU's dirty bitmaps. */
 const granularity = 64 * 1024;
@@ -44,7 +43,6 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
   const lastSync = Math.floor(Date.now() / 1000);
   const target = await outgoing.startTarget();
   const connection = await openStream(target.address, task.signal);
-  const stallWatch = new StallWatch();
   let dataConnections: DataConnections | undefined;
   try {
     const input = new ByteReader(connection);
@@ -54,7 +52,7 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     const { data } = greeting;
     dataConnections = data && DataConnections.connect(data);
     dataConnections?.closeWith(connection);
-    const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections, stallWatch);
+    const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =
       unchanged !== undefined &&
       unchanged === previous.unchanged &&
@@ -63,7 +61,6 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     await (isCurrent ? sendNothing : sendIncrement)(outgoing, { target, writer, greeting, moment });
     return { lastSync, moment, ...(unchanged === undefined ? {} : { unchanged }) };
   } catch (error) {
-    stallWatch.signal.throwIfAborted();
     // Prefer the error of the target's task, which explains why it closed the connection.
     if (!task.signal.aborted && connection.destroyed) await target.waitForTask();
     throw error;

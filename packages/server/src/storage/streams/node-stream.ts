@@ -23,8 +23,8 @@ const connectTimeoutMs = 10_000;
 /** Idle time before the kernel starts to probe the peer. Node.js then sends 10 probes, one per second. */
 const keepAliveDelayMs = 10_000;
 /** Maximum time without any traffic while data waits to be sent. */
-export const stallTimeoutMs = 10 * 60_000;
-export const stallError = (): Error =>
+const stallTimeoutMs = 10 * 60_000;
+const stallError = (): Error =>
   new Error(`the other node has accepted no data for ${stallTimeoutMs / 60_000} minutes`);
 
 export interface StreamAddress {
