@@ -1,8 +1,9 @@
 /** The source type `vmx`: a directory with VMX and VMDK files, such as a mounted NFS datastore. */
 import { readdir } from 'node:fs/promises';
 import { basename, dirname, join, normalize, parse } from 'node:path';
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { errorCode } from '../../host/files.ts';
 import { printable } from '../../storage/vmware/dictionary.ts';
 import { missingFile } from '../../storage/vmware/files.ts';
 import { folderFiles } from '../../storage/vmware/folder-files.ts';
@@ -16,8 +17,19 @@ const vmxName = /\.vmt?x$/i;
 /** File servers keep old copies of the VMs in directories such as `.snapshot` and `#recycle`. */
 const ignoredName = /^[.#@]|^(?:lost\+found|System Volume Information|\$RECYCLE\.BIN)$/i;
 
+const entriesOf = (folder: string) =>
+  readdir(folder, { withFileTypes: true }).catch((cause: unknown) => {
+    throw new RyokanError(
+      'state',
+      msg(
+        'vmware.folderUnreadable',
+      )`Cannot read the folder '${printable(folder)}' (${errorCode(cause)}). Check that it is mounted on this node, and that root may read it`,
+      { cause },
+    );
+  });
+
 async function* findVmxFiles(root: string, folder = '', depth = 0): AsyncGenerator<string> {
-  for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
+  for (const entry of await entriesOf(join(root, folder))) {
     if (ignoredName.test(entry.name)) continue;
     const path = join(folder, entry.name);
     if (entry.isFile() && vmxName.test(path)) yield path;

@@ -25,6 +25,8 @@ export const vmware = {
     '「{0}」への応答が不正です。アドレスとポートが ESXi または vCenter のものか確認してください',
   'vmware.invalidVmx': '「{0}」は有効な VMX ファイルではありません。VMware で VM を開けるか確認してください',
   'vmware.isoImage': 'CD/DVD ドライブは、ISO イメージ「{0}」を除いてインポートされます',
+  'vmware.folderUnreadable':
+    'フォルダ「{0}」を読み取れません ({1})。このノードにマウントされていることと、root に読み取り権限があることを確認してください',
   'vmware.lockFile':
     'ロック「{0}」があるため、VMware がこの VM を使用中です。シャットダウンしてください。すでに停止している場合は、ロックを削除してください',
   'vmware.lockedWhileRunning': 'VM の実行中は VMware がこのディスクをロックするため、記述子のみ確認しました',
