@@ -9,6 +9,7 @@ import { writeGenerated } from './generate/generated-files.ts';
 import { isoCommand } from './iso/iso.ts';
 import { writeScreenshots } from './manual/screenshots.ts';
 import { packageCommand } from './package/package.ts';
+import { releaseCommand } from './release/release.ts';
 import { runBench, runTests } from './test/run-tests.ts';
 import { areas, suites } from './test/suites.ts';
 
@@ -115,6 +116,19 @@ export const developmentCommands: CommandTable = [
       ],
       needsRoot: true,
       run: isoCommand,
+    },
+    {
+      name: 'release',
+      help: [
+        {
+          usage: 'release --output DIR --base-url URL [--key FILE] [--accept-skips]',
+          description:
+            'Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository, signed ' +
+            'checksums, bill of materials, manual and download page. The build must have passed all tests',
+        },
+      ],
+      needsRoot: true,
+      run: releaseCommand,
     },
     {
       name: 'bench',

@@ -23,7 +23,7 @@ import { installedVersion } from '@ryokan/server/host/version.ts';
 import type { BuildOptions } from 'esbuild';
 import { buildCli } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
-import { manualScript, manualSources, renderManual } from '../manual/render.ts';
+import { manualScript, manualSources, renderManual, type Site } from '../manual/render.ts';
 
 /** Programs in dist/ and their entry points. */
 const programs = {
@@ -157,7 +157,10 @@ export async function build(request: BuildRequest = {}): Promise<void> {
   ];
   await Promise.all(parts.map((part) => buildPart(part, { force: request.force })));
   // The manual is stored in dist/web. It is a part of its own, so that editing it does not rebuild the Web UI.
-  await buildPart({ name: 'manual', sources: manualSources, make: buildManual }, { force: request.force });
+  await buildPart(
+    { name: 'manual', sources: manualSources, make: () => writeManual(inProject('dist', 'web', 'manual')) },
+    { force: request.force },
+  );
 }
 
 /** The server reads the version at run time, so that a commit does not rebuild unchanged programs. */
@@ -355,8 +358,7 @@ async function buildClient(): Promise<void> {
   );
 }
 
-async function buildManual(): Promise<void> {
-  const folder = inProject('dist', 'web', 'manual');
+export async function writeManual(folder: string, site?: Site): Promise<void> {
   const { build: esbuild } = await import('esbuild');
   const { outputFiles } = await esbuild({
     entryPoints: [inProject(manualScript)],
@@ -364,7 +366,7 @@ async function buildManual(): Promise<void> {
     minify: true,
     write: false,
   }).catch(describeFailure);
-  const files = renderManual().set('manual.js', outputFiles.map(({ text }) => text).join(''));
+  const files = renderManual(undefined, site).set('manual.js', outputFiles.map(({ text }) => text).join(''));
   for (const [name, content] of files) replaceFile(join(folder, name), content);
   // Names that start with a dot are the temporary files of a concurrent build.
   for (const name of readdirSync(folder))

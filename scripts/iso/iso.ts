@@ -12,7 +12,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { ensurePackages, unusedServices } from '../build/debian.ts';
@@ -24,26 +24,55 @@ import { inOverlay, isoFile, runIsolated } from './overlay.ts';
 const buildTools = ['debian-archive-keyring', 'mmdebstrap', 'squashfs-tools', 'xorriso'];
 const squashfsOptions = ['-comp', 'zstd', '-Xcompression-level', '3', '-noappend', '-no-progress'];
 
+export const defaultIsoCache = '/var/cache/ryokan-iso';
+export const isoName = (version: string): string => `ryokan-${version}-amd64.iso`;
+
 export async function isoCommand(args: string[]): Promise<number> {
   const { values } = parseOptions(args, {
     cache: { type: 'string' },
     output: { type: 'string' },
     packages: { type: 'string' },
   });
-  const output = resolve(values.output ?? inProject('dist'));
-  const cache = resolve(values.cache ?? '/var/cache/ryokan-iso');
-  const packages = resolve(values.packages ?? inProject('dist', 'packages'));
   if (values.packages === undefined) await packageCommand([]);
-  const debs = ['ryokan', 'ryokan-commands'].map((name) => requirePackage(packages, name));
+  const { image } = await buildIso({
+    output: resolve(values.output ?? inProject('dist')),
+    cache: resolve(values.cache ?? defaultIsoCache),
+    packages: resolve(values.packages ?? inProject('dist', 'packages')),
+  });
+  const { stdout } = await run('sha256sum', [basename(image)], { cwd: dirname(image) });
+  writeFileSync(`${image}.sha256`, stdout);
+  printLine(image);
+  printLine(`${image}.sha256`);
+  return 0;
+}
+
+interface IsoOptions {
+  readonly output: string;
+  readonly cache: string;
+  /** The folder with Ryokan's Debian packages. */
+  readonly packages: string;
+  /** The text of the apt source from which installed nodes get Ryokan's updates. */
+  readonly aptSource?: string;
+}
+
+export async function buildIso({
+  output,
+  cache,
+  packages,
+  aptSource,
+}: IsoOptions): Promise<{ image: string; base: BaseSystem }> {
+  const names = ['ryokan', 'ryokan-commands', ...(aptSource ? ['ryokan-archive-keyring'] : [])];
+  const debs = names.map((name) => requirePackage(packages, name));
   await ensurePackages(buildTools);
   process.umask(0o022);
   mkdirSync(output, { recursive: true });
   // The base system has setuid programs that get no updates, so other users must not reach it.
   mkdirSync(cache, { recursive: true, mode: 0o700 });
   const work = mkdtempSync(join(cache, 'work-'));
-  const [, version] = requirePackage(packages, 'ryokan').split('_');
+  const [, version = ''] = requirePackage(packages, 'ryokan').split('_');
   try {
     for (const name of debs) cpSync(join(packages, name), join(work, 'packages', name));
+    if (aptSource) writeFileSync(join(work, 'ryokan.sources'), aptSource);
     const base = await baseSystem(cache, work);
     const files = join(work, 'files');
     mkdirSync(join(files, 'live'), { recursive: true });
@@ -58,15 +87,11 @@ export async function isoCommand(args: string[]): Promise<number> {
       (await checksums(files, 'live')) + (await checksums(base.medium, 'pool')),
     );
 
-    const name = `ryokan-${version}-amd64.iso`;
+    const image = join(output, isoName(version));
     // An interrupted build must not leave a truncated image under the final name.
-    await writeImage(base.medium, files, join(output, `${name}.partial`));
-    renameSync(join(output, `${name}.partial`), join(output, name));
-    const { stdout } = await run('sha256sum', [name], { cwd: output });
-    writeFileSync(join(output, `${name}.sha256`), stdout);
-    printLine(join(output, name));
-    printLine(join(output, `${name}.sha256`));
-    return 0;
+    await writeImage(base.medium, files, `${image}.partial`);
+    renameSync(`${image}.partial`, image);
+    return { image, base };
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

@@ -50,6 +50,7 @@ const labels = {
   en: {
     contents: 'Contents',
     ui: 'Web UI',
+    download: 'Download',
     skip: 'Skip to main content',
     search: 'Search the manual',
     found: 'Matching sections:',
@@ -58,6 +59,7 @@ const labels = {
   ja: {
     contents: '目次',
     ui: 'Web UI',
+    download: 'ダウンロード',
     skip: '本文へ移動',
     search: 'マニュアルを検索',
     found: '該当するセクション:',
@@ -68,16 +70,28 @@ const labels = {
 /** Maps a page and a former anchor, in either language, to the present page and its English anchor. */
 type MovedSections = Record<string, Record<string, string>>;
 
+/** Describes the server of the manual, which is a node or the web server of a release. */
+export interface Site {
+  /** URL prefixes of the site's own files and of the manual. */
+  readonly root: string;
+  readonly manual: string;
+  /** The label of the link to `root`. */
+  readonly home: 'ui' | 'download';
+}
+
+const nodeSite: Site = { root: '/', manual: '/manual/', home: 'ui' };
+
 /** Returns the content of each file, by its path below /manual/. */
 export function renderManual(
   pages = [...readGuide(), ...referencePages.map(readPage)],
+  site = nodeSite,
 ): Map<string, string | Buffer> {
   const files = new Map<string, string | Buffer>();
   const moved: MovedSections = JSON.parse(
     readFileSync(inProject('scripts/manual/moved-sections.json'), 'utf8'),
   );
   for (const page of pages) {
-    files.set(servedName(page.path), pageHtml(page, pages, moved));
+    files.set(servedName(page.path), pageHtml(page, pages, moved, site));
     for (const href of linksIn(page.tokens)) {
       const path = resolveLink(page.path, href)?.path;
       // A new screenshot can only be taken after a build. `./ryokan check` reports missing files.
@@ -86,7 +100,7 @@ export function renderManual(
     }
   }
   for (const language of ['en', 'ja'] as const)
-    files.set(`search.${language}.json`, JSON.stringify(searchIndex(pages, language, urlOf)));
+    files.set(`search.${language}.json`, JSON.stringify(searchIndex(pages, language, urlsOf(site))));
   const css = styleSheets.map((path) => readFileSync(inProject(path), 'utf8')).join('\n');
   // Only the bundler of the Web UI can resolve the URL of its font.
   return files.set('manual.css', css.replace(/@font-face \{[^}]*\}/g, ''));
@@ -94,14 +108,19 @@ export function renderManual(
 
 const isAttachment = (path: string) => path.startsWith(`${guideFolder}/`) && !path.endsWith('.md');
 const servedName = (path: string) => posix.basename(path).replace(/\.md$/, '.html');
-const urlOf = (path: string, anchor?: string) => `/manual/${servedName(path)}${anchor ? `#${anchor}` : ''}`;
+type UrlOf = (path: string, anchor?: string) => string;
+const urlsOf =
+  ({ manual }: Site): UrlOf =>
+  (path, anchor) =>
+    `${manual}${servedName(path)}${anchor ? `#${anchor}` : ''}`;
 const escapeHtml = (text: string) => text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
 const link = (url: string, text: string, attributes = '') =>
   `<a href="${escapeHtml(url)}"${attributes}>${escapeHtml(text)}</a>`;
 
-function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections): string {
+function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections, site: Site): string {
+  const urlOf = urlsOf(site);
   const language = isJapanese(page.path) ? 'ja' : 'en';
-  const { contents, ui, skip, search, found, failed } = labels[language];
+  const { contents, skip, search, found, failed } = labels[language];
   const english = `${guideFolder}/index.md`;
   const indexPath = language === 'ja' ? japanesePath(english) : english;
   const index = pages.find(({ path }) => path === indexPath);
@@ -113,24 +132,24 @@ function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections): str
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="robots" content="noindex">
 <title>${escapeHtml(page.headings[0]?.text ?? '')} – Ryokan</title>
-<link rel="icon" href="/favicon.svg" type="image/svg+xml">
-<link rel="stylesheet" href="/manual/manual.css">
-<script src="/theme.js"></script>
-<script src="/manual/manual.js" defer></script>
+<link rel="icon" href="${site.root}favicon.svg" type="image/svg+xml">
+<link rel="stylesheet" href="${site.manual}manual.css">
+<script src="${site.root}theme.js"></script>
+<script src="${site.manual}manual.js" defer></script>
 </head>
 <body lang="${language}">
-<header>${link('#main', skip, ' class="skip"')}<strong>Ryokan</strong>${link(urlOf(indexPath), contents)}${link('/', ui)}</header>
-<nav aria-label="${contents}">${index ? navigationHtml(index, page) : ''}</nav>
+<header>${link('#main', skip, ' class="skip"')}<strong>Ryokan</strong>${link(urlOf(indexPath), contents)}${link(site.root, labels[language][site.home])}</header>
+<nav aria-label="${contents}">${index ? navigationHtml(index, page, urlOf) : ''}</nav>
 <main id="main">
 <div role="search"><input type="search" aria-label="${search}" placeholder="${search}"><p role="status" data-found="${found}" data-failed="${failed}"></p><ol></ol></div>
-${contentHtml(page, pages)}${movedHtml(page, moved)}</main>
+${contentHtml(page, pages, urlOf)}${movedHtml(page, moved, urlOf)}</main>
 </body>
 </html>
 `;
 }
 
 /** Returns a hidden link for each former anchor of the page. The browser script follows it. */
-function movedHtml(page: Page, moved: MovedSections): string {
+function movedHtml(page: Page, moved: MovedSections, urlOf: UrlOf): string {
   return Object.entries(moved[posix.basename(englishPath(page.path), '.md')] ?? {})
     .map(([former, target]) => {
       const [name, anchor] = target.split('#');
@@ -141,7 +160,7 @@ function movedHtml(page: Page, moved: MovedSections): string {
 }
 
 /** Lists the groups and pages of the index, and the sections of the current page. */
-function navigationHtml(index: Page, current: Page): string {
+function navigationHtml(index: Page, current: Page, urlOf: UrlOf): string {
   const list = (items: readonly string[]) => `<ul>${items.map((item) => `<li>${item}</li>`).join('')}</ul>`;
   const entry = (token: Token): string[] => {
     const path = token.type === 'link' ? resolveLink(index.path, token.href)?.path : undefined;
@@ -162,7 +181,7 @@ function navigationHtml(index: Page, current: Page): string {
     .join('');
 }
 
-function contentHtml(page: Page, pages: readonly Page[]): string {
+function contentHtml(page: Page, pages: readonly Page[], urlOf: UrlOf): string {
   const english = pages.find(({ path }) => path === englishPath(page.path));
   /** Returns undefined for a file of the repository that nodes do not serve. */
   const servedUrl = (href: string): string | undefined => {

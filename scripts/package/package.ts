@@ -1,7 +1,7 @@
 /** Implements `./ryokan package`, which builds the Debian packages and their apt repository. */
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { build } from '../build/build.ts';
@@ -16,23 +16,17 @@ const buildTools = [...compilerPackages, 'apt-utils', 'debhelper', 'dpkg-dev', '
 export async function packageCommand(args: string[]): Promise<number> {
   const { values } = parseOptions(args, { key: { type: 'string' }, output: { type: 'string' } });
   const output = resolve(values.output ?? inProject('dist', 'packages'));
-  const packages = ensurePackages(buildTools);
-  await Promise.all([packages, build({ packages })]);
-
+  await preparePackaging();
   const key = await SigningKey.open(values.key);
   const work = mkdtempSync(join(tmpdir(), 'ryokan-package-'));
-  // The files of a package get their modes from the umask.
-  process.umask(0o022);
   try {
-    await writeSourceTree(join(work, 'source'), key);
-    await buildPackages(join(work, 'source'));
-    const names = debsIn(work);
+    const debs = await buildPackages(work, key);
     mkdirSync(output, { recursive: true });
     // `apt install ./ryokan*.deb` must find one version. The repository keeps the earlier ones.
-    for (const name of debsIn(output)) rmSync(join(output, name));
-    for (const name of names) copyFileSync(join(work, name), join(output, name));
-    await publish(output, names, key);
-    for (const name of names) printLine(join(output, name));
+    for (const file of debsIn(output)) rmSync(file);
+    for (const file of debs) copyFileSync(file, join(output, basename(file)));
+    await publish(output, debs, key);
+    for (const file of debsIn(output)) printLine(file);
     printLine(`apt repository: ${output}`);
     return 0;
   } finally {
@@ -41,11 +35,24 @@ export async function packageCommand(args: string[]): Promise<number> {
   }
 }
 
-const debsIn = (folder: string): string[] =>
-  readdirSync(folder).filter((name) => /^ryokan.*\.deb$/.test(name));
+/** Installs the build tools and brings dist/ up to date. */
+export async function preparePackaging(): Promise<void> {
+  const packages = ensurePackages(buildTools);
+  await Promise.all([packages, build({ packages })]);
+}
 
-async function buildPackages(source: string): Promise<void> {
+const debsIn = (folder: string): string[] =>
+  readdirSync(folder)
+    .filter((name) => /^ryokan.*\.deb$/.test(name))
+    .map((name) => join(folder, name));
+
+/** Builds the packages in the folder `work`, and returns their paths. */
+export async function buildPackages(work: string, key: SigningKey): Promise<string[]> {
   note('building the Debian packages');
+  // The files of a package get their modes from the umask.
+  process.umask(0o022);
+  const source = join(work, 'source');
+  await writeSourceTree(source, key);
   try {
     // The check of the build dependencies would ask for a C++ compiler.
     await run(
@@ -55,6 +62,7 @@ async function buildPackages(source: string): Promise<void> {
         cwd: source,
       },
     );
+    return debsIn(work);
   } catch (error) {
     throw error instanceof ExecError ? new Problem(`dpkg-buildpackage failed:\n${error.stderr}`) : error;
   }

@@ -1,7 +1,7 @@
 /** Maintains a static apt repository, which any web server can serve. */
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import type { SigningKey } from './signing-key.ts';
@@ -19,11 +19,19 @@ const releaseFields = {
   'Acquire-By-Hash': 'yes',
 };
 
-/** Adds the packages `names` in `root` to the repository there. Earlier versions stay, to allow a downgrade. */
-export async function publish(root: string, names: readonly string[], key: SigningKey): Promise<void> {
+export const keyringName = 'ryokan-archive-keyring.gpg';
+/** Where the package ryokan-archive-keyring installs the public key. */
+export const keyringPath = `/usr/share/keyrings/${keyringName}`;
+
+/** Returns the file with which apt on a node uses the repository at `url`. */
+export const aptSource = (url: string): string =>
+  `Types: deb\nURIs: ${url}\nSuites: ${suite}\nComponents: main\nSigned-By: ${keyringPath}\n`;
+
+/** Adds the package files `debs` to the repository in `root`. Earlier versions stay, to allow a downgrade. */
+export async function publish(root: string, debs: readonly string[], key: SigningKey): Promise<void> {
   const pool = join(root, 'pool/main/r/ryokan');
   mkdirSync(pool, { recursive: true });
-  for (const name of names) copyFileSync(join(root, name), join(pool, name));
+  for (const file of debs) copyFileSync(file, join(pool, basename(file)));
 
   const dist = join(root, 'dists', suite);
   const { stdout: index } = await run('apt-ftparchive', ['packages', 'pool'], { cwd: root });
@@ -37,7 +45,7 @@ export async function publish(root: string, names: readonly string[], key: Signi
   );
   writeFileSync(join(dist, 'Release'), (await run('apt-ftparchive', [...options, 'release', dist])).stdout);
   await key.clearSign(join(dist, 'Release'), join(dist, 'InRelease'));
-  await key.exportPublicKey(join(root, 'ryokan-archive-keyring.gpg'));
+  await key.exportPublicKey(join(root, keyringName));
 }
 
 function writeIndex(folder: string, name: string, content: Buffer): void {

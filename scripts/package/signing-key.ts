@@ -1,4 +1,4 @@
-/** The OpenPGP key that signs the apt repository. It is used in a temporary keyring, never in the user's own. */
+/** The OpenPGP key that signs the apt repository and the checksums of a release. It is used in a temporary keyring, never in the user's own. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
@@ -48,6 +48,14 @@ export class SigningKey {
 
   async clearSign(input: string, output: string): Promise<void> {
     await this.#gpg('--digest-algo', 'SHA512', '--output', output, '--clearsign', input);
+  }
+
+  async signDetached(input: string, output: string): Promise<void> {
+    await this.#gpg('--digest-algo', 'SHA512', '--armor', '--output', output, '--detach-sign', input);
+  }
+
+  async fingerprint(): Promise<string> {
+    return /^fpr:+(\w+)/m.exec(await this.#gpg('--with-colons', '--list-secret-keys'))?.[1] ?? '';
   }
 
   async close(): Promise<void> {

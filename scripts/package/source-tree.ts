@@ -10,6 +10,7 @@ import { completionScript } from '../../packages/cli/src/completion-scripts.ts';
 import { readAlternatives, unusedServices } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
 import { manualPages } from './manual-pages.ts';
+import { keyringPath } from './repository.ts';
 import type { SigningKey } from './signing-key.ts';
 import { thirdPartyLicenses } from './third-party-licenses.ts';
 
@@ -32,9 +33,7 @@ export async function writeSourceTree(root: string, key: SigningKey): Promise<vo
     write(join(files, `usr/share/man/man8/${name}.8`), manualPage(command));
     write(join(files, 'usr/share/bash-completion/completions', name), completionScript('bash', [name]) ?? '');
   }
-  await key.exportPublicKey(
-    join(root, 'files/ryokan-archive-keyring/usr/share/keyrings/ryokan-archive-keyring.gpg'),
-  );
+  await key.exportPublicKey(join(root, 'files/ryokan-archive-keyring', keyringPath));
 }
 
 function writeDebianFolder(debian: string, date: Date): void {

@@ -68,6 +68,12 @@ export async function runTests(args: string[]): Promise<number> {
   return printTestSummary(command === 'ci' ? failIfSkipped(results, safetyFiles) : results, earlier);
 }
 
+/** Like `./ryokan test status` for all suites. */
+export async function printReleaseStatus(acceptsSkips: boolean): Promise<number> {
+  const tree = new SourceTree();
+  return printStatus(selectJobs(['release'], allJobs(tree)), await openResultStore(tree), acceptsSkips);
+}
+
 async function planRun(
   request: Request,
   jobs: readonly Job[],

@@ -11,6 +11,8 @@ while read -r unit; do
   fi
 done </mnt/unused-services
 dpkg --force-unsafe-io --install /mnt/packages/*.deb
+# Only the ISO of a release knows the address of its repository.
+[ ! -e /mnt/ryokan.sources ] || install -D -m 644 -t /etc/apt/sources.list.d /mnt/ryokan.sources
 
 # What mmdebstrap has taken from the machine that builds the image. The installer writes the node's own.
 rm -f /etc/apt/sources.list /etc/apt/apt.conf.d/99mmdebstrap /etc/resolv.conf

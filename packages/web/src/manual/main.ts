@@ -2,6 +2,8 @@
 import { loadIndex, type Match, type Section, search } from './search.ts';
 
 const maxResults = 20;
+/** The index is next to this script, whether a node or another web server has the manual. */
+const folder = new URL('.', (document.currentScript as HTMLScriptElement).src).href;
 
 function followMovedSection(): void {
   for (const link of document.querySelectorAll<HTMLAnchorElement>('a[data-moved]')) {
@@ -28,7 +30,7 @@ function connectSearch(): void {
   let index: Promise<Section[]> | undefined;
   const update = async () => {
     try {
-      index ??= loadIndex(document.body.lang);
+      index ??= loadIndex(document.body.lang, folder);
       const matches = search(await index, input.value);
       list.replaceChildren(...matches.slice(0, maxResults).map(resultItem));
       status.textContent = input.value.trim() ? `${status.dataset.found} ${matches.length}` : '';

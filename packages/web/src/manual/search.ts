@@ -69,8 +69,8 @@ export function search(sections: readonly Section[], query: string, limit = Infi
     }));
 }
 
-export async function loadIndex(language: string): Promise<Section[]> {
-  const response = await fetch(`/manual/search.${language}.json`);
+export async function loadIndex(language: string, folder = '/manual/'): Promise<Section[]> {
+  const response = await fetch(`${folder}search.${language}.json`);
   if (!response.ok) throw new Error(`HTTP ${response.status}`);
   return (await response.json()) as Section[];
 }

@@ -1,0 +1,67 @@
+/** Lists the npm packages in Ryokan and the Debian packages on the ISO, with their licenses, as CycloneDX. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { readTextIfPresent } from '@ryokan/server/host/files.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { inProject } from '../checkout.ts';
+import type { BaseSystem } from '../iso/base-system.ts';
+import { bundledPackages } from '../package/third-party-licenses.ts';
+
+const component = (name: string, version: string, purl: string, licenses: readonly string[]) => ({
+  type: 'library',
+  name,
+  version,
+  purl,
+  licenses: licenses.map((license) => ({ license: { name: license } })),
+});
+
+/** `work` is a scratch folder. */
+export async function billOfMaterials(version: string, base: BaseSystem, work: string): Promise<string> {
+  const npm = bundledPackages().map(({ name, version, license }) =>
+    component(name, version, `pkg:npm/${name.replace('@', '%40')}@${version}`, [
+      license ?? 'See /usr/share/doc/ryokan/third-party-licenses',
+    ]),
+  );
+  const all = [...npm, ...(await debianComponents(base, join(work, 'pool')))];
+  const { license } = JSON.parse(readTextIfPresent(inProject('package.json')) ?? '{}') as { license: string };
+  const ryokan = component('ryokan', version, `pkg:generic/ryokan@${encodeURIComponent(version)}`, [license]);
+  const document = {
+    bomFormat: 'CycloneDX',
+    specVersion: '1.5',
+    version: 1,
+    metadata: { component: { ...ryokan, type: 'application' } },
+    components: [...new Map(all.map((entry) => [entry.purl, entry])).values()],
+  };
+  return `${JSON.stringify(document, null, 1)}\n`;
+}
+
+const fields = ['Package', 'Version', 'Architecture'].map((name) => `\${${name}}`);
+const showFormat = `--showformat=${fields.join(' ')}\n`;
+
+/** Covers the installed system, and the pool from which the installer adds packages. */
+async function debianComponents({ root, medium }: BaseSystem, unpacked: string) {
+  let { stdout: rows } = await run('dpkg-query', [`--admindir=${root}/var/lib/dpkg`, showFormat, '--show']);
+  const pool = join(medium, 'pool');
+  for (const file of readdirSync(pool, { recursive: true, encoding: 'utf8' }).sort()) {
+    if (!file.endsWith('.deb')) continue;
+    rows += (await run('dpkg-deb', [showFormat, '--show', join(pool, file)])).stdout;
+    await run('dpkg-deb', ['--extract', join(pool, file), unpacked]);
+  }
+  return rows
+    .trim()
+    .split('\n')
+    .map((row) => {
+      const [name = '', version = '', arch] = row.split(' ');
+      const path = `/usr/share/doc/${name}/copyright`;
+      const copyright = readTextIfPresent(join(root, path)) ?? readTextIfPresent(join(unpacked, path)) ?? '';
+      const licenses = licensesIn(copyright);
+      const purl = `pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?arch=${arch}&distro=trixie`;
+      return component(name, version, purl, licenses.length > 0 ? licenses : [`See ${path}`]);
+    });
+}
+
+/** Returns the licenses of a machine-readable copyright file of Debian. Those of a free text are not guessed. */
+export function licensesIn(copyright: string): string[] {
+  if (!/^Format(?:-Specification)?:/im.test(copyright)) return [];
+  return [...new Set([...copyright.matchAll(/^License:[ \t]*(\S.*)/gm)].map(([, name = '']) => name.trim()))];
+}

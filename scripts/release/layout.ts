@@ -1,0 +1,9 @@
+/** Names in the folder of a release. Nodes and users keep these addresses, so they must not change. */
+export const aptFolder = 'apt';
+export const sourceName = 'ryokan.sources';
+export const manualFolder = 'manual';
+
+/** These files are in the folder of each version, next to its ISO. */
+export const billName = 'sbom.cdx.json';
+export const checksumsName = 'SHA256SUMS';
+export const signatureName = `${checksumsName}.asc`;

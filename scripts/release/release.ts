@@ -1,0 +1,103 @@
+/** Implements `./ryokan release`, which adds a tested build to a folder that any static web server can publish. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { installedVersion } from '@ryokan/server/host/version.ts';
+import { projectRoot } from '../checkout.ts';
+import { buildIso, defaultIsoCache } from '../iso/iso.ts';
+import { buildPackages, preparePackaging } from '../package/package.ts';
+import { aptSource, keyringName, publish } from '../package/repository.ts';
+import { SigningKey } from '../package/signing-key.ts';
+import { printReleaseStatus } from '../test/run-tests.ts';
+import { billOfMaterials } from './bill-of-materials.ts';
+import { aptFolder, billName, sourceName } from './layout.ts';
+import { addVersion, writePages } from './site.ts';
+
+export interface ReleaseOptions {
+  /** Ends with a slash. */
+  readonly baseUrl: string;
+  readonly output: string;
+  readonly cache: string;
+  readonly keyFile?: string | undefined;
+}
+
+export async function releaseCommand(args: string[]): Promise<number> {
+  const { values } = parseOptions(args, {
+    'accept-skips': { type: 'boolean' },
+    'base-url': { type: 'string' },
+    key: { type: 'string' },
+    output: { type: 'string' },
+  });
+  if (values['base-url'] === undefined || values.output === undefined)
+    throw new Problem('specify the folder with --output, and its public address with --base-url', 2);
+  const baseUrl = parseBaseUrl(values['base-url']);
+  const status = await run(
+    'git',
+    ['-c', `safe.directory=${projectRoot}`, '--no-optional-locks', 'status', '--porcelain'],
+    {
+      cwd: projectRoot,
+    },
+  );
+  if (status.stdout !== '')
+    throw new Problem(
+      `the checkout has uncommitted changes; commit or remove them:\n${status.stdout.trimEnd()}`,
+    );
+  if ((await printReleaseStatus(values['accept-skips'] === true)) !== 0)
+    throw new Problem(
+      "this build has not passed all tests; run 'sudo ./ryokan test release --resume'. " +
+        'If only skipped tests remain, read their reasons and add --accept-skips',
+    );
+  const output = resolve(values.output);
+  await buildRelease({ baseUrl, output, cache: defaultIsoCache, keyFile: values.key });
+  printLine(`publish ${output} at ${baseUrl}`);
+  return 0;
+}
+
+/** The address appears in apt's configuration and in shell commands, so it must not need quoting. */
+export function parseBaseUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text).href.replace(/\/*$/, '/') : '';
+  if (/^https?:\/\/[\w.:[\]-]+\/[\w./~%-]*$/.test(url)) return url;
+  throw new Problem(
+    `'${text}' is not an HTTP address without a login, query or special characters, such as https://example.com/ryokan`,
+    2,
+  );
+}
+
+/** Changes the output folder only after everything has been built. An interrupted run can be repeated. */
+export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseOptions): Promise<void> {
+  await preparePackaging();
+  const version = installedVersion();
+  if (existsSync(join(output, version)))
+    throw new Problem(`${output} already has version ${version}; a released version must not change`);
+  mkdirSync(cache, { recursive: true, mode: 0o700 });
+  const key = await SigningKey.open(keyFile);
+  const work = mkdtempSync(join(cache, 'release-'));
+  try {
+    const repository = join(output, aptFolder);
+    await assertSameKey(key, repository, work);
+    const source = aptSource(`${baseUrl}${aptFolder}`);
+    const debs = await buildPackages(work, key);
+    const { image, base } = await buildIso({ packages: work, output: work, cache, aptSource: source });
+    note('listing the components and their licenses');
+    writeFileSync(join(work, billName), await billOfMaterials(version, base, work));
+
+    await publish(repository, debs, key);
+    writeFileSync(join(repository, sourceName), source);
+    await addVersion(output, version, [image, join(work, billName)], key);
+    await writePages(output, baseUrl, key);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+    await key.close();
+  }
+}
+
+async function assertSameKey(key: SigningKey, repository: string, work: string): Promise<void> {
+  const published = join(repository, keyringName);
+  if (!existsSync(published)) return;
+  await key.exportPublicKey(join(work, keyringName));
+  if (!readFileSync(published).equals(readFileSync(join(work, keyringName))))
+    throw new Problem(
+      `${repository} is signed with another key, and nodes would reject their updates; pass that key with --key`,
+    );
+}

@@ -1,0 +1,110 @@
+/** A release folder on a local web server, and a node from its ISO that gets the next version from there. */
+import { spawn } from 'node:child_process';
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { publish } from '../../../scripts/package/repository.ts';
+import { SigningKey } from '../../../scripts/package/signing-key.ts';
+import { buildRelease } from '../../../scripts/release/release.ts';
+import { testCacheDir } from '../../support/images/asset-cache.ts';
+import {
+  addressOf,
+  answerFor,
+  bootNode,
+  hourMs,
+  InstallerLab,
+  installUnattended,
+} from '../../support/installer/lab.ts';
+import type { TestMachine } from '../../support/installer/machine.ts';
+import { buildNextVersion } from '../../support/package/debian-packages.ts';
+
+let folder: string;
+let version: string;
+let machine: TestMachine;
+const inSite = (...path: string[]) => join(folder, 'www/ryokan', ...path);
+const release = () =>
+  buildRelease({ baseUrl: 'http://10.86.0.1/ryokan/', output: inSite(), cache: join(testCacheDir(), 'iso') });
+
+beforeAll(async () => {
+  folder = await mkdtemp('/var/tmp/ryokan-release-');
+  vi.stubEnv('XDG_CONFIG_HOME', join(folder, 'config'));
+  await release();
+  version = String((await readdir(inSite())).find((name) => name.includes('+')));
+  lab.iso = inSite(version, `ryokan-${version}-amd64.iso`);
+}, hourMs);
+afterAll(() => rm(folder, { recursive: true }));
+const lab = new InstallerLab();
+
+test('has signed checksums of the ISO and the bill of materials', { timeout: hourMs }, async () => {
+  const keyring = ['--homedir', folder, '--keyring', inSite('apt/ryokan-archive-keyring.gpg')];
+  await run('gpgv', [...keyring, 'SHA256SUMS.asc', 'SHA256SUMS'], { cwd: inSite(version) });
+  const { stdout } = await run('sha256sum', ['--check', 'SHA256SUMS'], { cwd: inSite(version) });
+  expect(stdout).toMatch(/\.iso: OK\nsbom\.cdx\.json: OK\n$/);
+});
+
+test('lists the licenses of npm packages, installed packages and the pool', async () => {
+  const { components } = JSON.parse(await readFile(inSite(version, 'sbom.cdx.json'), 'utf8'));
+  const licensesOf = (wanted: string) =>
+    JSON.stringify(components.find(({ name }: { name: string }) => name === wanted)?.licenses);
+  expect(['react', 'qemu-system-x86', 'zfs-dkms'].map(licensesOf)).toEqual(
+    ['MIT', 'GPL', 'CDDL'].map((name) => expect.stringContaining(name)),
+  );
+});
+
+test('refuses to replace a released version', { timeout: hourMs }, async () => {
+  await expect(release()).rejects.toThrow('a released version must not change');
+});
+
+test('installs a node from the ISO', { timeout: 2 * hourMs }, async () => {
+  machine = await lab.addMachine({
+    firmware: 'bios',
+    disks: [{ serial: 'SYSTEM', sizeGiB: 32, bus: 'virtio' }],
+  });
+  const answer = answerFor(1, { 'disk-setup': { filesystem: 'ext4', filter: { ID_SERIAL: 'SYSTEM' } } });
+  await installUnattended(machine, { cd: await lab.isoWithAnswer(machine, answer) });
+  await bootNode(machine);
+  expect(await machine.run('ryokan --version')).toBe(`ryokan ${version}`);
+});
+
+/** Adds a later version of the package `ryokan` to the repository. */
+async function publishNextVersion(): Promise<void> {
+  const name = `ryokan_${version}_amd64.deb`;
+  await mkdir(join(folder, 'repository'));
+  await copyFile(inSite('apt/pool/main/r/ryokan', name), join(folder, 'repository', name));
+  await buildNextVersion(folder);
+  const key = await SigningKey.open(undefined);
+  await publish(inSite('apt'), [join(folder, 'next.deb')], key).finally(() => key.close());
+}
+
+test('installs the next version with the requests of the update page', { timeout: hourMs }, async () => {
+  await publishNextVersion();
+  const [program = '', ...prefix] = lab.network.namespace.prefix;
+  const httpd = ['busybox', 'httpd', '-f', '-p', '10.86.0.1:80', '-h', join(folder, 'www')];
+  const server = spawn(program, [...prefix, ...httpd], { stdio: 'ignore' });
+  onTestFinished(() => void server.kill());
+  // Debian's repositories are unreachable from this network.
+  await machine.run('rm /etc/apt/sources.list.d/debian.sources');
+  const { root } = await lab.logIn(addressOf(1));
+  await root.run('POST', '/nodes/node1/apt/update', {}, 900);
+  expect(await root.get('/nodes/node1/apt/update')).toMatchObject([
+    { Package: 'ryokan', OldVersion: version, Version: `${version}+next`, Origin: 'Ryokan' },
+  ]);
+  const upid = await root.call<string>('POST', '/nodes/node1/apt/upgrade', {});
+  // The API does not respond while the node restarts.
+  const outcome = () =>
+    root
+      .get(`/nodes/node1/tasks/${encodeURIComponent(upid)}/status`)
+      .catch((error: unknown) => String(error));
+  await expect.poll(outcome, { timeout: hourMs / 2, interval: 20_000 }).toMatchObject({ status: 'stopped' });
+  expect(await outcome()).toMatchObject({ exitstatus: 'OK' });
+  const offered = await machine.run(
+    "dpkg-query --show ryokan | cut -f 2; apt-cache madison ryokan | awk '{ print $3 }'",
+  );
+  expect(offered.split('\n')).toEqual([`${version}+next`, `${version}+next`, version]);
+});
+
+// This machine has no KVM, and cannot boot the VMs of the other checks in time. See test/lab/kvm-machine.test.ts.
+test('passes the self-test of containers', { timeout: hourMs }, async () => {
+  expect(await machine.run('ryokan selftest --yes --checks container', 3000)).toMatch(/container.*local-lvm/);
+});
