@@ -105,18 +105,36 @@ describe('traffic', slow, () => {
     );
   });
 
-  test('changes the MTU and alias of existing devices', async () => {
-    const { zone } = await lab.admin.get<{ zone: string }>('/cluster/sdn/vnets/red');
+  test('changes the MTU and alias of VNets that have guests', async () => {
     const settings = () => lab.host('pve2').shell('cd /sys/class/net; cat vxlan_red/mtu red/mtu red/ifalias');
-    await put('sdn/vnets/red', { alias: 'second floor' });
-    await put(`sdn/zones/${zone}`, { mtu: 1400 });
-    await apply();
-    expect(await settings()).toBe('1400\n1400\nsecond floor\n');
+    await put('sdn/vnets/red', { alias: '営業部 2F' });
+    await put('sdn/zones/overlay', { mtu: 1400 });
+    expect(await apply(/^WARNINGS/)).toMatch(/pve1: These guests keep their MTU, so VNet 'blue'/);
+    expect(await settings()).toBe('1400\n1400\n2F\n');
+    const late = await lab.plug('pve2', 'blue', '10.0.0.20/24');
     await put('sdn/vnets/red', { delete: 'alias' });
-    await put(`sdn/zones/${zone}`, { delete: 'mtu' });
+    await put('sdn/zones/overlay', { delete: 'mtu' });
     await apply();
     expect(await settings()).toBe('1450\n1450\n');
-    expect(await first.pings('10.0.0.3', 1450)).toBe(true);
+    await late.shell('ip link set eth0 mtu 1450');
+    expect(await late.pings('10.0.0.1', 1450)).toBe(true);
+    await late.shell('ip link delete eth0');
+  });
+
+  test('keeps an IPv6 gateway despite a small MTU of a guest, and refuses such an MTU for the zone', async () => {
+    const output = await lab.host('pve2').shell(`ip link add small mtu 1200 master nat type veth
+      ip -brief address show nat; ip link delete small`);
+    expect(output).toContain('fd00:1::1/64');
+    await expect(put('sdn/zones/routed', { mtu: 1200 })).rejects.toThrow('an MTU of at least 1280');
+  });
+
+  test('restores a gateway address and an MTU that were changed by hand', async () => {
+    const node = lab.host('pve2');
+    await node.shell('ip address delete 10.1.0.1/24 dev nat; ip link set blue mtu 1300');
+    await apply();
+    expect(await node.shell('cat /sys/class/net/blue/mtu; ip -brief address show nat')).toMatch(
+      /^1450\n.* 10\.1\.0\.1\/24/,
+    );
   });
 
   test("keeps the VNets through a change of the node's own network", async () => {

@@ -113,3 +113,6 @@ export function parseEach<T extends TObject>(fields: T, texts: readonly string[]
   }
   return values;
 }
+
+/** The kernel removes the IPv6 addresses of a device with a smaller MTU. */
+export const minIpv6Mtu = 1280;

@@ -22,6 +22,7 @@ import type { Services } from '../services.ts';
 import { readHostAddresses } from './host-addresses.ts';
 import {
   assertChangeApplicable,
+  changeWarnings,
   configDigest,
   mayDisconnectNode,
   type NodeChange,
@@ -111,7 +112,7 @@ export class SdnAgent {
     if (step === 'start') await this.start(id, change, config);
     else if (change.needsTrial || change.conflicts.length > 0 || activeTrial(services)?.sdn)
       assertChangeApplicable(services, change);
-    return { isChanged: change.needsTrial, warnings: change.next.plan.problems.map(({ text }) => text) };
+    return { isChanged: change.needsTrial, warnings: changeWarnings(change) };
   }
 
   /** The steps of an apply usually follow each other at once, and then share their plan. */

@@ -24,7 +24,7 @@ import { readWireguardKeys } from '../../network/sdn/config/wireguard-keys.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import { assertRoutingUsable } from '../../network/sdn/routing/apply.ts';
 import { type AppliedSdn, readApplied, sdnInterfacesPath } from '../../network/sdn/runtime/applied.ts';
-import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
+import { brokenDevices, driftedDevices } from '../../network/sdn/runtime/devices.ts';
 import {
   foreignInterfaces,
   hostFiles,
@@ -86,7 +86,11 @@ export async function planNodeChange(services: Services, config: RunningConfig):
   const problems = [...hostProblems(config, facts)].map(describeProblem);
   const effect = (of: NodePlan) => JSON.stringify({ ...of, problems: [] });
   const isFileOutdated = plan.interfaces.length > 0 && storedStanzas() !== formatStanzas(plan.interfaces);
-  const needsTrial = effect(plan) !== effect(old.plan) || isFileOutdated || brokenDevices(plan).length > 0;
+  const needsTrial =
+    effect(plan) !== effect(old.plan) ||
+    isFileOutdated ||
+    brokenDevices(plan).length > 0 ||
+    (await driftedDevices(plan)).length > 0;
   const foreign = needsTrial ? foreignInterfaces(old.plan, plan) : [];
   return {
     old,
@@ -137,6 +141,19 @@ const removalsInUse = (old: NodePlan, next: NodePlan): AnyText[] =>
       )`VNet '${name}' would be removed while these guests are connected to it: ${listOf(guests)}. Stop them, or connect them to another network.`,
     ];
   });
+
+export function changeWarnings({ old, next }: NodeChange): AnyText[] {
+  const lowered = next.plan.vnets.flatMap(({ name, mtu }) => {
+    const isLower = old.plan.vnets.some((vnet) => vnet.name === name && vnet.mtu > mtu);
+    const guests = isLower ? connectedGuests(name) : [];
+    return guests.length === 0
+      ? []
+      : msg(
+          'sdnNode.guestsKeepMtu',
+        )`These guests keep their MTU, so VNet '${name}' drops their large packets: ${listOf(guests)}. Set their MTU to ${mtu}, or shut them down and start them again.`;
+  });
+  return [...next.plan.problems.map(({ text }) => text), ...lowered];
+}
 
 /** Throws RyokanError 'locked' while another change is on trial. */
 export function assertChangeApplicable(services: Services, { conflicts }: NodeChange): void {

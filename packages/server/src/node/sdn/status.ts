@@ -9,7 +9,7 @@ import { readPendingConfig } from '../../network/sdn/config/documents.ts';
 import { Frr } from '../../network/sdn/routing/frr.ts';
 import { withoutPasswords } from '../../network/sdn/routing/frr-config.ts';
 import { readApplied } from '../../network/sdn/runtime/applied.ts';
-import { brokenDevices } from '../../network/sdn/runtime/devices.ts';
+import { brokenDevices, driftedDevices } from '../../network/sdn/runtime/devices.ts';
 import { storedStanzas } from '../../network/sdn/runtime/host-facts.ts';
 import { vlanBridgeOf } from '../../network/vlan-bridge.ts';
 import { diffLines } from '../../util/line-diff.ts';
@@ -17,8 +17,11 @@ import type { Services } from '../services.ts';
 import type { SdnAgent } from './agent.ts';
 import { planNodeChange } from './node-change.ts';
 
-export function nodeFindings(services: Services, { serviceFailure, catchUpFailure }: SdnAgent): Finding[] {
-  const { plan } = readApplied(services.paths.root);
+export async function nodeFindings(
+  services: Services,
+  { serviceFailure, catchUpFailure }: SdnAgent,
+): Promise<Finding[]> {
+  const { plan, digest } = readApplied(services.paths.root);
   const remedy = msg('sdnNode.applyRemedy')`Remove the cause, then apply the SDN configuration again.`;
   const findings = plan.problems.map(({ text }) =>
     finding(`sdn-zone-${textNumber(text)}`, 'warning', text, { remedy }),
@@ -27,6 +30,12 @@ export function nodeFindings(services: Services, { serviceFailure, catchUpFailur
   if (broken.length > 0) {
     const text = msg('sdnNode.devicesDown')`SDN interfaces are missing, down or disconnected.`;
     findings.push(finding('sdn-interfaces', 'danger', text, { evidence: listOf(broken), remedy }));
+  }
+  const drifted = await driftedDevices(plan);
+  // A trial may have begun or been confirmed in the meantime.
+  if (drifted.length > 0 && !activeTrial(services) && readApplied(services.paths.root).digest === digest) {
+    const text = msg('sdnNode.drifted')`SDN interfaces have lost their gateway address or have another MTU.`;
+    findings.push(finding('sdn-settings', 'warning', text, { evidence: listOf(drifted), remedy }));
   }
   if (serviceFailure !== undefined) {
     const text = msg(

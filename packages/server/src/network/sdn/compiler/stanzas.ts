@@ -71,9 +71,14 @@ export const portsOf = (stanza: PlannedInterface): string[] =>
 export const ownInterfaces = (plan: NodePlan): PlannedInterface[] =>
   plan.interfaces.filter(({ extendsHost }) => !extendsHost);
 
-/** ifupdown2 runs the file through a template engine as root, and an alias is free text. */
+/** ifupdown2 runs the file through a template engine as root, and an alias is free text. The kernel takes 255 bytes. */
 const withoutTemplateSyntax = (line: string): string =>
-  line.startsWith('alias ') ? line.replace(/[^\w ().,:/-]/g, ' ').trimEnd() : line;
+  line.startsWith('alias ')
+    ? line
+        .replace(/[^\w().,:/-]+/g, ' ')
+        .slice(0, 255)
+        .trimEnd()
+    : line;
 
 export function formatStanzas(interfaces: readonly PlannedInterface[]): string {
   const merged = new Map<string, string[]>();

@@ -17,6 +17,7 @@ import {
   findById,
   hasLocalGateways,
   isOnNode,
+  minIpv6Mtu,
   parseEach,
   type SdnConfig,
   type Subnet,
@@ -174,6 +175,14 @@ function* subnetsProblems(config: SdnConfig): Problems {
       );
     if (vnet.vlanaware)
       yield error('vlanaware', msg('sdnConfig.vlanAwareSubnet')`a VLAN-aware VNet cannot have subnets`);
+    const hasGateway = subnet.gateway && (hasLocalGateways(zone) || zone.type === 'evpn');
+    if (hasGateway && network.family === 6 && (zone.mtu ?? minIpv6Mtu) < minIpv6Mtu)
+      yield error(
+        'gateway',
+        msg(
+          'sdnConfig.ipv6Mtu',
+        )`an IPv6 gateway needs an MTU of at least 1280. Raise the MTU of zone '${zone.id}'`,
+      );
     yield* addressProblems(subnet, network);
     yield* subnetWarnings(subnet, zone);
     valid.push({ subnet, network, nodes: routingNodes(subnet, zone) });

@@ -3,15 +3,17 @@ import { writeFileSync } from 'node:fs';
 import { parseIp } from '@ryokan/api/ip-address.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import { bridgePorts, deviceAttribute, interfaceExists } from '../../bridge.ts';
+import { bridgePorts, deviceAttribute, interfaceExists, interfaces } from '../../bridge.ts';
 import { ensureVlanBridge, isUplink, removeUnusedVlanBridges } from '../../vlan-bridge.ts';
 import type { NodePlan, PlannedInterface } from '../compiler/plan.ts';
 import { isRouted } from '../compiler/ruleset.ts';
 import { optionValues, ownInterfaces, portsOf } from '../compiler/stanzas.ts';
+import { hostInterfaceNames } from './host-facts.ts';
 import type { LinkChange } from './reload.ts';
 import { groupOf, isolationCommand, vnetGroups } from './vnet-group.ts';
 
 const isUp = (device: string) => (Number(deviceAttribute(device, 'flags')) & 1) === 1;
+const mtuOf = (device: string) => Number(deviceAttribute(device, 'mtu'));
 
 /** Returns the devices and ports that are missing or down, and the bridges that lack one of their ports. */
 export const brokenDevices = (plan: NodePlan): string[] =>
@@ -34,6 +36,18 @@ export const vnetsWithoutGateway = (
       ?.addresses.map(({ address }) => parseIp(address)?.value);
     return subnets.some(({ gateway }) => gateway && !own?.includes(parseIp(gateway)?.value)) ? [name] : [];
   });
+
+/** Returns the devices that exist, but no longer have the MTU or a gateway address of the plan. */
+export async function driftedDevices(plan: NodePlan): Promise<string[]> {
+  const withoutGateway = plan.vnets.some(isRouted) ? vnetsWithoutGateway(plan, await interfaces()) : [];
+  // The node's own stanza for a device may set another MTU.
+  const overridden = hostInterfaceNames();
+  const withOtherMtu = ownInterfaces(plan).flatMap((stanza) => {
+    const [mtu] = overridden.includes(stanza.name) ? [] : optionValues(stanza, 'mtu');
+    return mtu === undefined || Number(mtu) === mtuOf(stanza.name) ? [] : stanza.name;
+  });
+  return [...new Set([...withoutGateway, ...withOtherMtu])].filter(interfaceExists);
+}
 
 /** The kernel cannot change these settings of an existing device. */
 const fixedOptions = [
@@ -160,18 +174,24 @@ export function adjustLink({ name, mtu, alias }: LinkChange): boolean {
   }
 }
 
-/** Labels the VNets, and applies `isolate-ports` to the guests that are already connected. */
+/** Labels the VNets, and applies `isolate-ports` and a larger MTU to the guests that are already connected. */
 export async function labelVnets({ vnets }: NodePlan): Promise<void> {
   const lines = vnets
     .filter(({ name }) => interfaceExists(name))
-    .flatMap(({ name, isolatePorts }) => {
+    .flatMap((vnet) => {
+      const { name, isolatePorts } = vnet;
       const group = isolatePorts ? vnetGroups.isolating : vnetGroups.open;
-      const outdated = bridgePorts(name)
-        .filter((port) => /^(?:tap|veth)\d+i\d+$/.test(port))
-        .filter((port) => (deviceAttribute(port, 'brport/isolated') === '1') !== isolatePorts);
+      const mtu = mtuOf(name);
+      // Until its MTU has been changed once, a bridge follows its smallest port. One guest could disable IPv6 that way.
+      const pinning = isRouted(vnet) ? [`mtu ${mtu + 1}`, `mtu ${mtu}`] : [];
+      const settings = groupOf(name) === group ? [] : [...pinning, `group ${group}`];
+      const ports = bridgePorts(name).filter((port) => /^(?:tap|veth)\d+i\d+$/.test(port));
       return [
-        ...(groupOf(name) === group ? [] : [`link set dev ${name} group ${group}`]),
-        ...outdated.map((port) => isolationCommand(port, isolatePorts)),
+        ...settings.map((setting) => `link set dev ${name} ${setting}`),
+        ...ports
+          .filter((port) => (deviceAttribute(port, 'brport/isolated') === '1') !== isolatePorts)
+          .map((port) => isolationCommand(port, isolatePorts)),
+        ...ports.filter((port) => mtuOf(port) < mtu).map((port) => `link set dev ${port} mtu ${mtu}`),
       ];
     });
   await runEach(lines);

@@ -6,6 +6,7 @@
 import { InterfacesFile } from '../../interfaces-file.ts';
 import type { NodePlan } from '../compiler/plan.ts';
 import { ownInterfaces, portsOf } from '../compiler/stanzas.ts';
+import { minIpv6Mtu } from '../model.ts';
 
 export interface ReloadStep {
   readonly program: 'ifup' | 'ifdown';
@@ -116,8 +117,6 @@ function devicesOf({ from, to, plans, hostFiles }: ReloadInput) {
   };
 }
 
-/** The kernel removes the IPv6 addresses of a device with a smaller MTU, and only ifupdown2 adds them again. */
-const minIpv6Mtu = 1280;
 const linkOptions = /^[ \t]*(?:mtu|alias) .*\n/gm;
 const mtuOf = (device?: Device) => Number(/^[ \t]*mtu (\d+)$/m.exec(device?.text ?? '')?.[1] ?? 0);
 

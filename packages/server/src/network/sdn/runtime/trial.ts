@@ -18,6 +18,7 @@ import { type AppliedSdn, appliedFile, isAppliedDamaged, readApplied, sdnInterfa
 import {
   adjustLink,
   brokenDevices,
+  driftedDevices,
   removeLeftovers,
   removeOutdated,
   vnetsWithoutGateway,
@@ -124,7 +125,8 @@ export class SdnTrial {
       devicesInUntaggedVlans(plan, bridges).map(({ name }) => name),
     );
     await releaseHostLinks(from.plan, to.plan);
-    const input = reloadInput(from, to, excluded);
+    const planned = reloadInput(from, to, excluded);
+    const input = { ...planned, broken: [...planned.broken, ...(await driftedDevices(from.plan))] };
     const adjusted = linkChanges(input).flatMap((change) => (adjustLink(change) ? change.name : []));
     for (const step of reloadSteps({ ...input, adjusted })) {
       await writeFile(file, step.text);

@@ -19,6 +19,8 @@ export const sdnConfig = {
     'サブネットがあるため、ゾーンを変更できません。先に「{0}」のサブネットを削除してください',
   'sdnConfig.vlanAwareSubnet': 'VLAN 対応の VNet にはサブネットを設定できません',
   'sdnConfig.gatewayReserved': 'サブネットの先頭と末尾のアドレスはゲートウェイに使えません',
+  'sdnConfig.ipv6Mtu':
+    'IPv6 のゲートウェイには 1280 以上の MTU が必要です。ゾーン「{0}」の MTU を大きくしてください',
   'sdnConfig.dnsFamily': 'DNS サーバには、サブネットと同じ IPv{0} のアドレスを指定してください',
   'sdnConfig.badRange': '{0} は有効な範囲ではありません。小さいアドレスから順に指定してください',
   'sdnConfig.notRouted':
