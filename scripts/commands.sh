@@ -30,6 +30,7 @@ look_up_command() {
     build) kind=development ;;
     package) kind=development ;;
     iso) kind=development needs_root=yes ;;
+    release) kind=development needs_root=yes ;;
     bench) kind=development ;;
   esac
 }
@@ -76,6 +77,7 @@ screenshots
 build [--packages]
 package [--key FILE] [--output DIR]
 iso [--output DIR] [--packages DIR] [--cache DIR]
+release --output DIR --base-url URL [--key FILE] [--accept-skips]
 bench [NAME...]
 bench --against COMMIT [NAME...]'
 
@@ -272,6 +274,13 @@ USAGE:
                              packages from a folder instead of building them. Debian is cached for a week; default: in
                              /var/cache/ryokan-iso
 END
+    release) cat <<'END' ;;
+USAGE:
+  sudo ./ryokan release --output DIR --base-url URL [--key FILE] [--accept-skips]
+                             Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository,
+                             signed checksums, bill of materials, manual and download page. The build must have passed
+                             all tests
+END
     bench) cat <<'END' ;;
 USAGE:
   ./ryokan bench [NAME...]   Runs the benchmarks
@@ -411,6 +420,10 @@ Ryokan, a virtualization platform for Debian.
                              Builds the installer ISO and its checksum; default: in dist. --packages takes the Debian
                              packages from a folder instead of building them. Debian is cached for a week; default: in
                              /var/cache/ryokan-iso
+  sudo ./ryokan release --output DIR --base-url URL [--key FILE] [--accept-skips]
+                             Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository,
+                             signed checksums, bill of materials, manual and download page. The build must have passed
+                             all tests
   ./ryokan bench [NAME...]   Runs the benchmarks
   ./ryokan bench --against COMMIT [NAME...]
                              Compares with an earlier commit
