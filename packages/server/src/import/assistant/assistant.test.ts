@@ -361,6 +361,24 @@ describe('the plan', () => {
     });
   });
 
+  test('needs a confirmation for a cutover to a storage that may be too small', async () => {
+    const { storage } = world.services;
+    const status = async () => ({ total: 2 ** 40, used: 0, available: world.disk.length / 2, active: true });
+    vi.spyOn(storage, 'driver').mockResolvedValue({ ...(await storage.driver('local')), status });
+    expect(await plan()).toMatchObject({ ready: 1, risky: 1 });
+    await expect(world.enqueue()).rejects.toThrow(/can be used.*--accept-risk/);
+    expect(world.entry(await world.enqueue({ 'accept-risk': true })).state).toBe('queued');
+  });
+
+  test('needs a confirmation for a guest that was imported before', async () => {
+    const smbios1 = 'uuid=22114d56-4433-6655-7788-99aabbccddee';
+    world.description = { config: { memory: '64', scsi0: 'local:vm-1-disk-0', smbios1 } };
+    const id = await world.enqueue();
+    await world.run(id);
+    await forgetEntry(world.services, id, false);
+    await expect(world.enqueue()).rejects.toThrow('Guest 120 has the same MAC address or UUID');
+  });
+
   test('omits and reports everything in a VM config that reaches the node', async () => {
     const unsafe = {
       args: '-drive file=/dev/example',

@@ -9,7 +9,7 @@ import { usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts
 import { runDryRun } from '../../config-store/dry-run.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { claimGuest, guestOwner, usedVmids } from '../../guests/core/guest-store.ts';
+import { claimGuest, guestOwner, parseGuestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
 import { authorizeOnGuest } from '../../guests/core/permissions.ts';
@@ -155,7 +155,7 @@ export async function checkGuest(
   reserved = new Map<string, number>(),
 ): Promise<GuestPlan> {
   const { services, source } = context;
-  const notes = [...guest.notes, ...firewallNotes(services, guest)];
+  const notes = [...guest.notes, ...firewallNotes(services, guest), ...twinNotes(services, guest)];
   const attempt = (check: () => Promise<unknown>, key?: string) =>
     check().catch((error: unknown) => notes.push(refusal(error, key)));
   const rates: number[] = [];
@@ -248,7 +248,26 @@ function firewallNotes({ store }: GuestServices, { firewall = '' }: Translation)
   return messages.map((message) => ({ level: 'warning', key: 'firewall', message }));
 }
 
-/** Returns the space that each volume needs. A shortage is a blocker only if it is certain. */
+/** Finds the guests with a MAC address or SMBIOS UUID of this one. That of a reverted import is locked, and cannot start. */
+function twinNotes({ store }: GuestServices, { config }: Translation): SourceNote[] {
+  const ids = Object.entries(config)
+    .filter(([key]) => /^(?:net\d+|smbios1)$/.test(key))
+    .flatMap(([, text]) => text.toLowerCase().match(/(?:[\da-f]{2}:){5}[\da-f]{2}|uuid=[\da-f-]{36}/g) ?? []);
+  return store.list('nodes/').flatMap(({ path, text }): SourceNote[] => {
+    const vmid = parseGuestPath(path)?.vmid;
+    const current = (text.split(/^\[/m)[0] ?? '').toLowerCase();
+    if (vmid === undefined || /^lock:/m.test(current) || !ids.some((id) => current.includes(id))) return [];
+    const message = msg(
+      'assistant.twin',
+    )`Guest ${vmid} has the same MAC address or UUID, and may be an earlier import. The two must not run at the same time.`;
+    return [{ level: 'warning', isRisk: true, message }];
+  });
+}
+
+/**
+ * Returns the space that each volume needs. A shortage is a blocker only if it is certain. Otherwise it is a risk,
+ * because the copy would fill the storage of other guests while the source is off.
+ */
 async function checkSpace(
   services: GuestServices,
   { volumes }: Translation,
@@ -271,6 +290,7 @@ async function checkSpace(
     if (total > available)
       notes.push({
         level: certain > available || available === 0 ? 'blocker' : 'warning',
+        isRisk: true,
         message: msg(
           'assistant.noSpace',
         )`The import needs up to ${readableSize(total)} on the storage '${storage}', but only ${readableSize(Math.floor(available))} can be used.`,
@@ -286,6 +306,7 @@ export function describePlan(plan: GuestPlan): ImportGuestPlan {
   return {
     ...{ guest: id, name, type, power, vmid, nics },
     ready: notes.some(({ level }) => level === 'blocker') ? 0 : 1,
+    risky: notes.some(({ isRisk }) => isRisk) ? 1 : 0,
     manual: plan.isManual ? 1 : 0,
     config: Object.fromEntries(Object.entries(plan.config).filter(([key]) => !hidden.includes(key))),
     volumes: volumes.map(({ key, from, storage, size }, index) => ({

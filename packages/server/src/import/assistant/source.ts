@@ -35,6 +35,8 @@ export interface SourceNote {
   /** Config key or device name. */
   readonly key?: string | undefined;
   readonly message: AnyText;
+  /** Marks a warning that the user must accept before a cutover. */
+  readonly isRisk?: boolean;
 }
 
 /** A disk, EFI or TPM state, or container volume whose data is copied. */

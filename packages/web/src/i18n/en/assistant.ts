@@ -67,6 +67,8 @@ export const assistant = {
   'assistant.cutoverManual':
     'This source cannot shut guests down. Shut them down yourself, and disable their HA and automatic start. A copy of a running guest is inconsistent.',
   'assistant.isOff': 'The originals are off and will stay off',
+  'assistant.acceptRisk':
+    'I accept the warnings of the plan about free space or a guest with the same identity',
   'assistant.start': 'Start the new guests',
   'assistant.startAsBefore': 'Unless the original was already off',
   'importQueue.title': 'Queue',

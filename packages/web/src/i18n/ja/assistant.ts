@@ -70,6 +70,7 @@ export const assistant = {
   'assistant.cutoverManual':
     'このインポート元のゲストは自動でシャットダウンできません。手動でシャットダウンし、HA と自動起動を無効にしてください。実行中にコピーすると整合性が失われます。',
   'assistant.isOff': '元のゲストは停止しており、今後も起動しません',
+  'assistant.acceptRisk': '計画に表示された、空き容量や同じ識別情報のゲストに関する警告を了承します',
   'assistant.start': '新しいゲストの起動',
   'assistant.startAsBefore': '元のゲストが停止済みの場合を除いて起動',
   'importQueue.title': 'キュー',

@@ -37,6 +37,10 @@ export const assistant = {
   'assistant.firewallOff':
     'データセンターのファイアウォールを有効にするまで、ゲストのルールは適用されません。',
   'assistant.noSpace': 'インポートにはストレージ「{1}」に最大 {0} が必要ですが、使用できる容量は {2} です。',
+  'assistant.twin':
+    'ゲスト {0} は MAC アドレスまたは UUID が同じで、以前にインポートしたゲストの可能性があります。2 台を同時に実行しないでください。',
+  'assistant.risky':
+    '「{0}」の切り替えにはリスクがあります: {1} 原因を解消するか、--accept-risk を指定してください。',
   'assistant.storageFull':
     '{0}: ストレージ「{1}」に空きがありません。空き容量を増やしてから、インポートを再開してください。',
   'assistant.unusedMapping':
@@ -62,7 +66,7 @@ export const assistant = {
   'assistant.imported':
     '「{0}」をゲスト {1} としてインポートしました。インポート元のゲストは残っていますが、起動しないでください。',
   'assistant.manualShutdown':
-    'このインポート元では「{0}」をシャットダウンできません。手動でシャットダウンして自動起動を無効にし、source-is-off を指定してください。',
+    'このインポート元では「{0}」をシャットダウンできません。手動でシャットダウンして自動起動を無効にし、--source-is-off を指定してください。',
   'assistant.powerUnknown': 'インポート元で「{0}」が実行中かどうか判別できません。ホストを確認してください。',
   'assistant.shuttingDown': 'インポート元で「{0}」をシャットダウンしています',
   'assistant.stillOn':

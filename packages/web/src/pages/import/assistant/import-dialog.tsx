@@ -58,11 +58,14 @@ export function ImportDialog(props: {
   const isCutover = step === 'assistant.cutover';
   const isManual = plans.some(({ manual }) => manual);
   const [isOff, setOff] = useShownState(isCutover && isManual, false);
+  const isRisky = plans.some(({ risky }) => risky);
+  const [acceptsRisk, setAcceptsRisk] = useShownState(isCutover && isRisky, false);
   const [start, setStart] = useShownState(isCutover, '');
   const [bootSeconds, setBootSeconds] = useShownState(!isCutover, '');
   const go = async (to: Step) => {
     setStep(to);
     setOff(false);
+    setAcceptsRisk(false);
     return stayOpen;
   };
   const createPlan = async () => {
@@ -81,6 +84,7 @@ export function ImportDialog(props: {
       'vmid-map': isCutover ? plans.map(({ guest, vmid }) => `${guest}=${vmid}`) : [],
       ...(bootSeconds === '' ? {} : { timeout: Number(bootSeconds) }),
       ...(isOff ? { 'source-is-off': true } : {}),
+      ...(acceptsRisk ? { 'accept-risk': true } : {}),
       ...(start === '' ? {} : { start: start === '1' }),
     });
     await invalidate(importQueue);
@@ -140,7 +144,7 @@ export function ImportDialog(props: {
     'assistant.cutover': {
       submit: t('assistant.startCutover'),
       danger: true,
-      ready: !isManual || isOff,
+      ready: (!isManual || isOff) && (!isRisky || acceptsRisk),
       others: [back('assistant.plan')],
       onSubmit: enqueue,
       children: (
@@ -160,6 +164,14 @@ export function ImportDialog(props: {
           />
           {isManual ? (
             <CheckField id="cutover-off" label={t('assistant.isOff')} value={isOff} onChange={setOff} />
+          ) : null}
+          {isRisky ? (
+            <CheckField
+              id="cutover-risk"
+              label={t('assistant.acceptRisk')}
+              value={acceptsRisk}
+              onChange={setAcceptsRisk}
+            />
           ) : null}
         </>
       ),
