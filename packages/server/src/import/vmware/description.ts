@@ -67,6 +67,13 @@ function* stateNotes({ power }: SourceGuest, { disks, machine }: VmwareVm): Gene
         )`While the VM is running, a rehearsal uses the state of its latest snapshot`,
       };
   }
+  if (power === 'on' && disks.some(({ layers }) => layers.length === 1))
+    yield {
+      level: 'info',
+      message: msg(
+        'vmware.rehearsalNeedsSnapshot',
+      )`To rehearse while the VM is running, take a snapshot in VMware first`,
+    };
   for (const { key, isTransient } of machine.drives)
     if (isTransient)
       yield {

@@ -28,8 +28,12 @@ const entriesOf = (folder: string) =>
     );
   });
 
+/** Also yields each subfolder that cannot be read, with a final slash, because it may hold a VM. */
 async function* findVmxFiles(root: string, folder = '', depth = 0): AsyncGenerator<string> {
-  for (const entry of await entriesOf(join(root, folder))) {
+  const reading = entriesOf(join(root, folder));
+  const entries = await (depth === 0 ? reading : reading.catch(() => undefined));
+  if (!entries) return yield `${folder}/`;
+  for (const entry of entries) {
     if (ignoredName.test(entry.name)) continue;
     const path = join(folder, entry.name);
     if (entry.isFile() && vmxName.test(path)) yield path;
@@ -72,6 +76,15 @@ export function openFolderSource(root: string, signal: AbortSignal): ImportSourc
       return guests;
     },
     async describe(id) {
+      // Node.js puts this character in place of bytes that are not UTF-8.
+      if (id.includes('\ufffd'))
+        throw new RyokanError(
+          'unsupported',
+          msg(
+            'vmware.nameNotUtf8',
+          )`The name '${printable(id)}' is not in UTF-8. Rename it, or mount the share with iocharset=utf8`,
+        );
+      if (id.endsWith('/') && normalize(`/${id}`) === `/${id}`) await entriesOf(join(root, id));
       const vm = await load(id);
       const description = describeVm(await guestOf(id, vm.vmx.get('displayname')), vm, () => basename(root));
       const lock = await lockOf(id);

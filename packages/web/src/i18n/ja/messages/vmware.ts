@@ -27,6 +27,8 @@ export const vmware = {
   'vmware.isoImage': 'CD/DVD ドライブは、ISO イメージ「{0}」を除いてインポートされます',
   'vmware.folderUnreadable':
     'フォルダ「{0}」を読み取れません ({1})。このノードにマウントされていることと、root に読み取り権限があることを確認してください',
+  'vmware.nameNotUtf8':
+    '名前「{0}」は UTF-8 ではありません。名前を変更するか、iocharset=utf8 を指定して共有をマウントしてください',
   'vmware.lockFile':
     'ロック「{0}」があるため、VMware がこの VM を使用中です。シャットダウンしてください。すでに停止している場合は、ロックを削除してください',
   'vmware.lockedWhileRunning': 'VM の実行中は VMware がこのディスクをロックするため、記述子のみ確認しました',
@@ -59,6 +61,8 @@ export const vmware = {
   'vmware.readOnlyLicense':
     'この ESXi ホストのライセンスでは、API による変更ができません。切り替えの前に VMware で VM をシャットダウンして自動起動を無効にし、切り戻しの後は両方を元に戻してください',
   'vmware.rehearsesSnapshot': 'VM の実行中は、最新のスナップショットの状態でリハーサルを行います',
+  'vmware.rehearsalNeedsSnapshot':
+    'VM の実行中にリハーサルを行うには、先に VMware でスナップショットを作成してください',
   'vmware.running':
     'インポート元の VM「{0}」が停止していないため、コピーに不整合が生じるおそれがあります。シャットダウンしてから、もう一度インポートしてください',
   'vmware.serialPort': 'シリアルポートは VM のコンソールに接続されます',
