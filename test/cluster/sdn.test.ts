@@ -34,6 +34,7 @@ beforeAll(async () => {
   await lab.create('zones', { zone: 'routed', type: 'simple', ipam: 'pve', dhcp: 'dnsmasq' });
   await lab.create('private-network', { vnet: 'private', subnet: '10.4.0.0/24', snat: 1 });
   await lab.create('vnets', { vnet: 'nat', zone: 'routed' });
+  await lab.create('vnets', { vnet: 'plain', zone: 'routed' });
   await subnet('nat', '10.1.0.0/24', '10.1.0.1', 1);
   await subnet('nat', 'fd00:1::/64', 'fd00:1::1');
   expect(await apply()).toContain('full-size frames pass');
@@ -109,7 +110,7 @@ describe('traffic', slow, () => {
     const settings = () => lab.host('pve2').shell('cd /sys/class/net; cat vxlan_red/mtu red/mtu red/ifalias');
     await put('sdn/vnets/red', { alias: '営業部 2F' });
     await put('sdn/zones/overlay', { mtu: 1400 });
-    expect(await apply(/^WARNINGS/)).toMatch(/pve1: These guests keep their MTU, so VNet 'blue'/);
+    expect(await apply(/^WARNINGS/)).toMatch(/pve1: These guests keep their MTU, and VNet 'blue'/);
     expect(await settings()).toBe('1400\n1400\n2F\n');
     const late = await lab.plug('pve2', 'blue', '10.0.0.20/24');
     await put('sdn/vnets/red', { delete: 'alias' });
@@ -123,8 +124,8 @@ describe('traffic', slow, () => {
 
   test('keeps an IPv6 gateway despite a small MTU of a guest, and refuses such an MTU for the zone', async () => {
     const output = await lab.host('pve2').shell(`ip link add small mtu 1200 master nat type veth
-      ip -brief address show nat; ip link delete small`);
-    expect(output).toContain('fd00:1::1/64');
+      ip -brief address show nat; ip link set small master plain; cat /sys/class/net/plain/mtu; ip link delete small`);
+    expect(output).toMatch(/fd00:1::1\/64.*\n1500\n$/);
     await expect(put('sdn/zones/routed', { mtu: 1200 })).rejects.toThrow('an MTU of at least 1280');
   });
 

@@ -150,7 +150,7 @@ export function changeWarnings({ old, next }: NodeChange): AnyText[] {
       ? []
       : msg(
           'sdnNode.guestsKeepMtu',
-        )`These guests keep their MTU, so VNet '${name}' drops their large packets: ${listOf(guests)}. Set their MTU to ${mtu}, or shut them down and start them again.`;
+        )`These guests keep their MTU, and VNet '${name}' drops their packets if it is larger than ${mtu}: ${listOf(guests)}. Lower or remove a larger 'mtu' of their network devices, then shut them down and start them again.`;
   });
   return [...next.plan.problems.map(({ text }) => text), ...lowered];
 }

@@ -178,13 +178,11 @@ export function adjustLink({ name, mtu, alias }: LinkChange): boolean {
 export async function labelVnets({ vnets }: NodePlan): Promise<void> {
   const lines = vnets
     .filter(({ name }) => interfaceExists(name))
-    .flatMap((vnet) => {
-      const { name, isolatePorts } = vnet;
+    .flatMap(({ name, isolatePorts }) => {
       const group = isolatePorts ? vnetGroups.isolating : vnetGroups.open;
       const mtu = mtuOf(name);
       // Until its MTU has been changed once, a bridge follows its smallest port. One guest could disable IPv6 that way.
-      const pinning = isRouted(vnet) ? [`mtu ${mtu + 1}`, `mtu ${mtu}`] : [];
-      const settings = groupOf(name) === group ? [] : [...pinning, `group ${group}`];
+      const settings = groupOf(name) === group ? [] : [`mtu ${mtu + 1}`, `mtu ${mtu}`, `group ${group}`];
       const ports = bridgePorts(name).filter((port) => /^(?:tap|veth)\d+i\d+$/.test(port));
       return [
         ...settings.map((setting) => `link set dev ${name} ${setting}`),
