@@ -176,7 +176,7 @@ const guestPlan = Type.Object({
   vmid: Type.Integer(),
   ready: Bit('No note is a blocker.'),
   risky: Bit(
-    'The storage may be too small, or a guest here has the same identity, so the cutover needs accept-risk.',
+    'The storage may be too small, or a guest here has the same identity, so the import needs accept-risk.',
   ),
   manual: Bit('The source cannot shut the guest down, so the import needs source-is-off.'),
   config: Type.Record(Type.String(), Type.String(), { description: 'The other options that carry over.' }),
@@ -232,7 +232,7 @@ export const importRunOptions = Type.Object({
       description: 'Confirms that the guests are off and stay off, if the source cannot tell.',
     }),
   ),
-  'accept-risk': Optional(Type.Boolean({ description: 'Cut over although the plan reports a risk.' })),
+  'accept-risk': Optional(Type.Boolean({ description: 'Continue although the plan reports a risk.' })),
   checksum: Optional(
     Type.Boolean({
       description:

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { forbidden, RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
+import { registerGuest, removeGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import * as network from '../../network/bridge.ts';
 import * as placement from '../../placement/start-checks.ts';
 import * as images from '../../storage/images/image-server.ts';
@@ -361,13 +361,31 @@ describe('the plan', () => {
     });
   });
 
-  test('needs a confirmation for a cutover to a storage that may be too small', async () => {
+  async function shrinkStorage() {
     const { storage } = world.services;
     const status = async () => ({ total: 2 ** 40, used: 0, available: world.disk.length / 2, active: true });
     vi.spyOn(storage, 'driver').mockResolvedValue({ ...(await storage.driver('local')), status });
+  }
+
+  test('needs a confirmation for a storage that may be too small', async () => {
+    await shrinkStorage();
     expect(await plan()).toMatchObject({ ready: 1, risky: 1 });
     await expect(world.enqueue()).rejects.toThrow(/can be used.*--accept-risk/);
-    expect(world.entry(await world.enqueue({ 'accept-risk': true })).state).toBe('queued');
+    await expect(world.enqueue({ action: 'rehearsal' })).rejects.toThrow('--accept-risk');
+    const id = await world.enqueue({ 'accept-risk': true });
+    await world.run(id);
+    expectImported(id);
+  });
+
+  test('leaves the source running if the storage has filled up while the cutover was queued', async () => {
+    const id = await world.enqueue();
+    await shrinkStorage();
+    await world.run(id);
+    expect(world.entry(id)).toMatchObject({
+      state: 'failed',
+      problem: expect.stringContaining('has a risk'),
+    });
+    expect(world.power).toBe('on');
   });
 
   test('needs a confirmation for a guest that was imported before', async () => {
@@ -376,6 +394,10 @@ describe('the plan', () => {
     const id = await world.enqueue();
     await world.run(id);
     await forgetEntry(world.services, id, false);
+    await updateGuestConfigFile(world.services, 120, 'test', (file) => ({
+      ...file,
+      properties: { ...file.properties, lock: 'backup' },
+    }));
     await expect(world.enqueue()).rejects.toThrow('Guest 120 has the same MAC address or UUID');
   });
 

@@ -55,10 +55,10 @@ export async function cutOver(job: Job): Promise<void> {
 async function prepare(job: Job): Promise<void> {
   const { source, entry } = job;
   await job.enter('check');
-  const { config, notes: checked } = await job.check();
+  const { config } = await job.check();
   const notes = (await source.checkFiles?.(entry.guest)) ?? [];
   assertNoBlocker({ name: entry.name, notes });
-  job.logNotes({ notes: [...checked.filter(({ isRisk }) => isRisk), ...notes] });
+  job.logNotes({ notes });
   const power = await source.powerState(entry.guest);
   if (source.control && power === 'unknown') throw powerUnknown(job);
   if (!source.control && (await job.sourcePower()) !== 'off') throw needsManualShutdown(entry.name);

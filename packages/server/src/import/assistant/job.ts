@@ -5,7 +5,7 @@ import type { Caller } from '../../access/caller.ts';
 import type { BackupServices } from '../../backup/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { GuestControl } from './guest-control.ts';
-import { assertNoBlocker, checkGuest, noteText, type PlanContext, sum } from './plan.ts';
+import { assertNoBlocker, assertRisksAccepted, checkGuest, noteText, type PlanContext, sum } from './plan.ts';
 import { type Entry, updateEntry } from './queue.ts';
 import type { ImportSource, PowerState, SourceView } from './source.ts';
 import { type MappedVolume, type Translation, translate } from './translate.ts';
@@ -108,6 +108,7 @@ export class Job implements PlanContext {
   async check(): Promise<Translation> {
     const plan = await checkGuest(this, await this.describe(), this.entry.vmid);
     assertNoBlocker(plan);
+    assertRisksAccepted(plan, this.targets);
     return plan;
   }
 

@@ -68,6 +68,20 @@ export function assertNoBlocker({ name, notes }: Pick<Translation, 'name' | 'not
     );
 }
 
+export function assertRisksAccepted(
+  { name, notes }: GuestPlan,
+  options: { readonly 'accept-risk'?: boolean },
+): void {
+  const risks = notes.filter(({ isRisk }) => isRisk).map(noteText);
+  if (risks.length > 0 && !options['accept-risk'])
+    throw new RyokanError(
+      'state',
+      msg(
+        'assistant.risky',
+      )`The import of '${name}' has a risk: ${joinTexts(risks, ' ')} Remove the cause, or queue the import with --accept-risk.`,
+    );
+}
+
 export const isVmidFree = async ({ store, storage }: GuestServices, vmid: number): Promise<boolean> =>
   /^[1-9]\d{2,8}$/.test(String(vmid)) &&
   !(guestOwner(store, vmid) ?? leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid)) &&
@@ -248,7 +262,7 @@ function firewallNotes({ store }: GuestServices, { firewall = '' }: Translation)
   return messages.map((message) => ({ level: 'warning', key: 'firewall', message }));
 }
 
-/** Finds the guests with a MAC address or SMBIOS UUID of this one. That of a reverted import is locked, and cannot start. */
+/** Finds the guests with a MAC address or SMBIOS UUID of this one. It omits reverted and unfinished imports and rehearsals. */
 function twinNotes({ store }: GuestServices, { config }: Translation): SourceNote[] {
   const ids = Object.entries(config)
     .filter(([key]) => /^(?:net\d+|smbios1)$/.test(key))
@@ -256,7 +270,12 @@ function twinNotes({ store }: GuestServices, { config }: Translation): SourceNot
   return store.list('nodes/').flatMap(({ path, text }): SourceNote[] => {
     const vmid = parseGuestPath(path)?.vmid;
     const current = (text.split(/^\[/m)[0] ?? '').toLowerCase();
-    if (vmid === undefined || /^lock:/m.test(current) || !ids.some((id) => current.includes(id))) return [];
+    if (
+      vmid === undefined ||
+      /^(?:lock: (?:rollback|create)$|(?:host)?name: rehearsal-)/m.test(current) ||
+      !ids.some((id) => current.includes(id))
+    )
+      return [];
     const message = msg(
       'assistant.twin',
     )`Guest ${vmid} has the same MAC address or UUID, and may be an earlier import. The two must not run at the same time.`;
@@ -266,7 +285,7 @@ function twinNotes({ store }: GuestServices, { config }: Translation): SourceNot
 
 /**
  * Returns the space that each volume needs. A shortage is a blocker only if it is certain. Otherwise it is a risk,
- * because the copy would fill the storage of other guests while the source is off.
+ * because the copy could fill the storage of other guests, and fail while the source is off.
  */
 async function checkSpace(
   services: GuestServices,

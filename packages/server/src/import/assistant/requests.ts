@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImportQueueEntry } from '@ryokan/api/methods/migration/import-assistant.ts';
-import { joinTexts, msg } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import type { BackupServices } from '../../backup/services.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -12,8 +12,7 @@ import { needsManualShutdown } from './cutover.ts';
 import { totalBytes } from './job.ts';
 import {
   assertNoBlocker,
-  type GuestPlan,
-  noteText,
+  assertRisksAccepted,
   type PlanContext,
   planImport,
   type Selection,
@@ -49,7 +48,7 @@ export async function enqueue(
     assertNoBlocker(plan);
     const isOff = plan.power === 'off' || (plan.power === 'unknown' && options['source-is-off']);
     if (action === 'cutover' && plan.isManual && !isOff) throw needsManualShutdown(plan.name);
-    if (action === 'cutover' && !options['accept-risk']) assertNoRisk(plan);
+    assertRisksAccepted(plan, options);
   }
   return withQueueLock(services, async () => {
     const present = listEntries(services.paths);
@@ -77,17 +76,6 @@ export async function enqueue(
     for (const entry of entries) await writeEntry(services.paths, entry);
     return entries.map(({ id }) => id);
   });
-}
-
-function assertNoRisk({ name, notes }: GuestPlan): void {
-  const risks = notes.filter(({ isRisk }) => isRisk).map(noteText);
-  if (risks.length > 0)
-    throw new RyokanError(
-      'state',
-      msg(
-        'assistant.risky',
-      )`The cutover of '${name}' has a risk: ${joinTexts(risks, ' ')} Remove the cause, or confirm with --accept-risk.`,
-    );
 }
 
 /** A second cutover would run beside the first copy, and record the disabled autostart as the original one. */

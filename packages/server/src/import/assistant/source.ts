@@ -35,7 +35,7 @@ export interface SourceNote {
   /** Config key or device name. */
   readonly key?: string | undefined;
   readonly message: AnyText;
-  /** Marks a warning that the user must accept before a cutover. */
+  /** Marks a warning that the user must accept with `accept-risk`. */
   readonly isRisk?: boolean;
 }
 

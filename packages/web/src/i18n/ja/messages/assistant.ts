@@ -40,7 +40,7 @@ export const assistant = {
   'assistant.twin':
     'ゲスト {0} は MAC アドレスまたは UUID が同じで、以前にインポートしたゲストの可能性があります。2 台を同時に実行しないでください。',
   'assistant.risky':
-    '「{0}」の切り替えにはリスクがあります: {1} 原因を解消するか、--accept-risk を指定してください。',
+    '「{0}」のインポートにはリスクがあります: {1} 原因を解消するか、--accept-risk を指定してキューに追加してください。',
   'assistant.storageFull':
     '{0}: ストレージ「{1}」に空きがありません。空き容量を増やしてから、インポートを再開してください。',
   'assistant.unusedMapping':

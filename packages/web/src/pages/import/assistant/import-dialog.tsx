@@ -59,7 +59,7 @@ export function ImportDialog(props: {
   const isManual = plans.some(({ manual }) => manual);
   const [isOff, setOff] = useShownState(isCutover && isManual, false);
   const isRisky = plans.some(({ risky }) => risky);
-  const [acceptsRisk, setAcceptsRisk] = useShownState(isCutover && isRisky, false);
+  const [acceptsRisk, setAcceptsRisk] = useShownState(isRisky, false);
   const [start, setStart] = useShownState(isCutover, '');
   const [bootSeconds, setBootSeconds] = useShownState(!isCutover, '');
   const go = async (to: Step) => {
@@ -93,6 +93,15 @@ export function ImportDialog(props: {
   const ready = plans.filter((plan) => plan.ready);
   const isBlocked = ready.length < plans.length;
   const skip = { text: t('assistant.skipBlocked'), run: () => setPlanned({ plans: ready, params }) };
+  const isAccepted = !isRisky || acceptsRisk;
+  const riskField = isRisky ? (
+    <CheckField
+      id="import-risk"
+      label={t('assistant.acceptRisk')}
+      value={acceptsRisk}
+      onChange={setAcceptsRisk}
+    />
+  ) : null;
   const pages: Record<Step, StepProps> = {
     'assistant.mapping': {
       submit: t('storageWizard.next'),
@@ -114,7 +123,7 @@ export function ImportDialog(props: {
     },
     'assistant.plan': {
       submit: t('assistant.rehearse'),
-      ready: true,
+      ready: isAccepted,
       checks: isBlocked
         ? [{ state: 'error', text: t('assistant.someBlocked'), remedy: ready.length > 0 ? skip : undefined }]
         : [],
@@ -138,13 +147,14 @@ export function ImportDialog(props: {
             value={bootSeconds}
             onChange={setBootSeconds}
           />
+          {riskField}
         </>
       ),
     },
     'assistant.cutover': {
       submit: t('assistant.startCutover'),
       danger: true,
-      ready: (!isManual || isOff) && (!isRisky || acceptsRisk),
+      ready: (!isManual || isOff) && isAccepted,
       others: [back('assistant.plan')],
       onSubmit: enqueue,
       children: (
@@ -165,14 +175,7 @@ export function ImportDialog(props: {
           {isManual ? (
             <CheckField id="cutover-off" label={t('assistant.isOff')} value={isOff} onChange={setOff} />
           ) : null}
-          {isRisky ? (
-            <CheckField
-              id="cutover-risk"
-              label={t('assistant.acceptRisk')}
-              value={acceptsRisk}
-              onChange={setAcceptsRisk}
-            />
-          ) : null}
+          {riskField}
         </>
       ),
     },
