@@ -24,7 +24,7 @@ The node gets its updates from this site.`,
     key: 'Fingerprint of the signing key:',
     debian: 'Install on Debian 13',
     versions: 'All versions',
-    licenses: `The software bill of materials (\`${billName}\`, CycloneDX) lists each component with its license.
+    licenses: `The software bill of materials (\`${billName}\`, CycloneDX) lists each component with its license, or with the file that states it.
 Debian provides the source code of its packages.`,
   },
   ja: {
@@ -35,7 +35,7 @@ Debian provides the source code of its packages.`,
     key: '署名鍵のフィンガープリント:',
     debian: 'Debian 13 にインストール',
     versions: 'すべてのバージョン',
-    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントとそのライセンスを記載しています。Debian のパッケージのソースコードは Debian が提供しています。`,
+    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。Debian のパッケージのソースコードは Debian が提供しています。`,
   },
 };
 

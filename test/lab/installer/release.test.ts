@@ -47,8 +47,8 @@ test('lists the licenses of npm packages, installed packages and the pool', asyn
   const { components } = JSON.parse(await readFile(inSite(version, 'sbom.cdx.json'), 'utf8'));
   const licensesOf = (wanted: string) =>
     JSON.stringify(components.find(({ name }: { name: string }) => name === wanted)?.licenses);
-  expect(['react', 'qemu-system-x86', 'zfs-dkms'].map(licensesOf)).toEqual(
-    ['MIT', 'GPL', 'CDDL'].map((name) => expect.stringContaining(name)),
+  expect(['react', 'bash', 'zfs-dkms', 'qemu-system-x86'].map(licensesOf)).toEqual(
+    ['MIT', 'GPL', 'CDDL', '/copyright'].map((name) => expect.stringContaining(name)),
   );
 });
 
