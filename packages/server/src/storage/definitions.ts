@@ -222,6 +222,14 @@ export async function removeDefinition(
     (configs, text) => {
       if (digest !== undefined && digest !== configDigest(text)) throw digestMismatch();
       removed = find(configs, storage);
+      const dependent = configs.find(({ properties }) => properties.base?.startsWith(`${storage}:`));
+      if (dependent)
+        throw new RyokanError(
+          'state',
+          msg(
+            'storage.isBase',
+          )`can't remove storage - storage is used as base of another storage. Remove '${dependent.storage}' first`,
+        );
       return configs.filter((config) => config.storage !== storage);
     },
     relatedWritesOf(context, storage, noSecrets, []),

@@ -54,6 +54,8 @@ export const storage = {
   'storage.flatVolumeName': '「{1}」は {0} のボリューム名として正しくありません。',
   'storage.folderLink': '{0} は、シンボリックリンクでストレージの外を指しています。',
   'storage.foreignReferences': '受信したイメージが壊れているか、ほかのファイルを参照しています。',
+  'storage.isBase':
+    '別のストレージのベースとして使用されているため、削除できません。先に「{0}」を削除してください',
   'storage.baseType': 'ストレージ「{0}」のタイプは iscsi でも nvmeof でもありません。',
   'storage.foreignContent':
     'タイプ「{0}」のストレージには、コンテンツタイプ「{1}」を保存できません (対応: {2})。',
