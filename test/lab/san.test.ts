@@ -124,6 +124,20 @@ test('erases a VMFS datastore with the wizard only after its WWID is typed', asy
   );
 });
 
+test('keeps the base storage of a volume group', async () => {
+  await expect(node.sh('pvesm remove web-base')).rejects.toThrow("Remove 'web' first");
+});
+
+test('probes the volume group of another host without activating it', async () => {
+  await array.sh(`lvm='--config devices{global_filter=["a|^/dev/loop6$|","r|.*|"]}'
+    losetup /dev/loop6 /srv/nvmeof3
+    vgcreate $lvm stranger /dev/loop6; lvcreate $lvm --size 4M --zero n --activate n stranger
+    sync; losetup --detach /dev/loop6`);
+  const probe = 'pvesm san probe --portal 192.0.2.13:4420 --target nqn.2014-08.org.example:wizard';
+  expect(await node.sh(probe)).toContain('stranger');
+  expect(await node.sh('dmsetup ls; cat /sys/class/nvme/*/subsysnqn')).not.toMatch(/stranger|wizard/);
+});
+
 const onBothDisks = (command: string) =>
   node.sh(`for disk in /dev/{iscsi,nvmeof}/vm-200-disk-0; do ${command}; done`);
 const verifyDisks = () => onBothDisks("qemu-io -f raw -r -U --nocache -c 'read -P 7 1M 1M' $disk");

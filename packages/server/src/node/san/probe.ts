@@ -6,6 +6,7 @@ import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { sanProbe } from '@ryokan/api/methods/storage/san.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withoutAutoActivation } from '../../storage/san/auto-activation.ts';
 import { enabledStorages, targetOf } from '../../storage/san/configured.ts';
 import { localUserOf } from '../../storage/san/contents.ts';
 import { IscsiSessions } from '../../storage/san/iscsi-sessions.ts';
@@ -114,7 +115,9 @@ export function withConnection<T>(
       }
     }
   };
-  return services.locks.with('san-connection', connected);
+  return services.locks.with('san-connection', () =>
+    chosen ? withoutAutoActivation(chosen.target, connected) : connected(),
+  );
 }
 
 /** A multipath device would stay behind without paths. */
