@@ -129,10 +129,10 @@ test('keeps the base storage of a volume group', async () => {
 });
 
 test('probes the volume group of another host without activating it', async () => {
-  await array.sh(`lvm='--config devices{global_filter=["a|^/dev/loop6$|","r|.*|"]}'
-    losetup /dev/loop6 /srv/nvmeof3
-    vgcreate $lvm stranger /dev/loop6; lvcreate $lvm --size 4M --zero n --activate n stranger
-    sync; losetup --detach /dev/loop6`);
+  await array.sh(`disk=$(losetup --find --show --sector-size 4096 /srv/nvmeof3)
+    lvm='--config devices{global_filter=["a|^'$disk'$|","r|.*|"]}'
+    vgcreate $lvm stranger $disk; lvcreate $lvm --size 4M --zero n --activate n stranger
+    sync; losetup --detach $disk`);
   const probe = 'pvesm san probe --portal 192.0.2.13:4420 --target nqn.2014-08.org.example:wizard';
   expect(await node.sh(probe)).toContain('stranger');
   expect(await node.sh('dmsetup ls; cat /sys/class/nvme/*/subsysnqn')).not.toMatch(/stranger|wizard/);
