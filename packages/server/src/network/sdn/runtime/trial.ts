@@ -125,10 +125,10 @@ export class SdnTrial {
       devicesInUntaggedVlans(plan, bridges).map(({ name }) => name),
     );
     await releaseHostLinks(from.plan, to.plan);
-    const planned = reloadInput(from, to, excluded);
-    const input = { ...planned, broken: [...planned.broken, ...(await driftedDevices(from.plan))] };
+    const input = reloadInput(from, to, excluded);
     const adjusted = linkChanges(input).flatMap((change) => (adjustLink(change) ? change.name : []));
-    for (const step of reloadSteps({ ...input, adjusted })) {
+    const broken = [...input.broken, ...(await driftedDevices(to.plan))];
+    for (const step of reloadSteps({ ...input, adjusted, broken })) {
       await writeFile(file, step.text);
       const stepResult = await ifupdown(step.program, reloadArguments(step, file));
       if (step.program === 'ifup') result = stepResult;
