@@ -2,13 +2,12 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
-import { run } from '@ryokan/server/host/process/exec.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
-import { projectRoot } from '../checkout.ts';
 import { buildIso, defaultIsoCache } from '../iso/iso.ts';
 import { buildPackages, preparePackaging } from '../package/package.ts';
 import { aptSource, keyringName, publish } from '../package/repository.ts';
 import { SigningKey } from '../package/signing-key.ts';
+import { uncommittedChanges } from '../test/changed.ts';
 import { printReleaseStatus } from '../test/run-tests.ts';
 import { billOfMaterials } from './bill-of-materials.ts';
 import { aptFolder, billName, sourceName } from './layout.ts';
@@ -32,17 +31,9 @@ export async function releaseCommand(args: string[]): Promise<number> {
   if (values['base-url'] === undefined || values.output === undefined)
     throw new Problem('specify the folder with --output, and its public address with --base-url', 2);
   const baseUrl = parseBaseUrl(values['base-url']);
-  const status = await run(
-    'git',
-    ['-c', `safe.directory=${projectRoot}`, '--no-optional-locks', 'status', '--porcelain'],
-    {
-      cwd: projectRoot,
-    },
-  );
-  if (status.stdout !== '')
-    throw new Problem(
-      `the checkout has uncommitted changes; commit or remove them:\n${status.stdout.trimEnd()}`,
-    );
+  const changes = await uncommittedChanges();
+  if (changes.length > 0)
+    throw new Problem(`the checkout has uncommitted changes; commit or remove them:\n${changes.join('\n')}`);
   if ((await printReleaseStatus(values['accept-skips'] === true)) !== 0)
     throw new Problem(
       "this build has not passed all tests; run 'sudo ./ryokan test release --resume'. " +

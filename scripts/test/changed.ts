@@ -22,6 +22,10 @@ async function gitPaths(...args: string[]): Promise<string[]> {
   return stdout.split('\0').filter(Boolean);
 }
 
+/** Returns one line of `git status` for each changed or untracked file. */
+export const uncommittedChanges = (): Promise<string[]> =>
+  gitPaths('--no-optional-locks', 'status', '--porcelain', '--no-renames', '-z');
+
 /** Returns the files that changed since the history left `commit`, including uncommitted ones. */
 export async function changedSince(commit: string): Promise<string[]> {
   return [
