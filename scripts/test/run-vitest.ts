@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
+import { linesOf } from '@ryokan/server/util/lines.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import type { Job, System } from './jobs.ts';
 import type { ResultStore } from './result-store.ts';
@@ -166,7 +166,7 @@ async function execute(
       process.stdout.write(text);
       appendFileSync(join(logFolder, 'test.log'), stripVTControlCharacters(text));
     });
-  createInterface(child.stdio[resultDescriptor] as Readable).on('line', (line) => {
+  linesOf(child.stdio[resultDescriptor] as Readable).on('data', (line: string) => {
     const result = parseResult(line);
     if (result) onResult(result);
   });

@@ -9,10 +9,7 @@ import { deadlineVariable, type FileResult, resultDescriptor, type SkippedTest }
 
 const maxErrorLength = 500;
 
-/** The readline module of Node.js 24 also ends a line at these characters, which a test title may contain. */
-const unicodeLineBreaks = /[\u2028\u2029]/g;
-const send = (result: FileResult) =>
-  writeFileSync(resultDescriptor, `${JSON.stringify(result).replace(unicodeLineBreaks, ' ')}\n`);
+const send = (result: FileResult) => writeFileSync(resultDescriptor, `${JSON.stringify(result)}\n`);
 
 export default class ResultReporter implements Reporter {
   #cancel = () => {};

@@ -2,7 +2,6 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -13,6 +12,7 @@ import type { DataPaths } from '../host/paths.ts';
 import { gatewayFlags } from '../host/process/heap-tuning.ts';
 import { gatewayUser, requireUser } from '../host/process/users.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
+import { linesOf } from '../util/lines.ts';
 import type { GatewayFiles } from './gateway-files.ts';
 
 export interface GatewayOptions {
@@ -111,7 +111,7 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
       ),
     );
     if (!child.stdout) return;
-    createInterface(child.stdout).on('line', (line) => {
+    linesOf(child.stdout).on('data', (line: string) => {
       const gatewayMessage = parseGatewayMessage(line);
       if (gatewayMessage.unexpected)
         recordUnexpected(

@@ -3,10 +3,10 @@ import type { EventEmitter } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer, type ServerOptions } from 'node:https';
 import { createServer } from 'node:net';
-import { createInterface } from 'node:readline';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
+import { linesOf } from '../util/lines.ts';
 import { consoleUpgrades } from './console.ts';
 import { DaemonLink } from './daemon-link.ts';
 import { handleRequest, maxHeaderSize, refuseMalformed } from './http.ts';
@@ -38,7 +38,7 @@ export async function runGatewayServer(): Promise<void> {
       },
     }),
   );
-  const lines = createInterface(process.stdin)[Symbol.asyncIterator]();
+  const lines = linesOf(process.stdin)[Symbol.asyncIterator]();
   const settings = JSON.parse((await lines.next()).value ?? '') as GatewaySettings;
   let dynamicSettings: GatewayDynamicSettings = settings;
   const link = await DaemonLink.open(settings.socket, () => process.exit(0));

@@ -2,9 +2,9 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { createInterface } from 'node:readline';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { linesOf } from '../../util/lines.ts';
 import { auditFiles, firstRecord, linesBackwards } from './audit-files.ts';
 import { gapOperation, readChainCheckpoint } from './audit-log.ts';
 import {
@@ -105,10 +105,7 @@ export async function verifyAudit(folder: string, store: ConfigStore, node: stri
   for (const path of await auditFiles(folder)) {
     const name = basename(path);
     let isHead = true;
-    for await (const line of createInterface({
-      input: createReadStream(path),
-      crlfDelay: Number.POSITIVE_INFINITY,
-    })) {
+    for await (const line of linesOf(createReadStream(path))) {
       if (isHead) {
         isHead = false;
         const head = readFileHead(line);

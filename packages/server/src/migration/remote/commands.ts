@@ -2,10 +2,10 @@
  * Implements the command protocol of a tunnel between clusters. Each line is one JSON object. Requests have a
  * `cmd` member and responses have a `success` member.
  */
-import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { linesOf } from '../../util/lines.ts';
 import { writeInTunnelChunks } from './endpoint.ts';
 
 /** The parameters of a command, or its response. */
@@ -20,7 +20,7 @@ export async function serveTunnelCommands(
 ): Promise<void> {
   const reply = (values: TunnelValues) =>
     writeInTunnelChunks(connection, Buffer.from(`${JSON.stringify(values)}\n`));
-  for await (const line of createInterface({ input: connection })) {
+  for await (const line of linesOf(connection)) {
     try {
       const { cmd, ...params } = JSON.parse(line) as TunnelValues;
       if (typeof cmd !== 'string') throw new Error("'cmd' missing");
@@ -37,7 +37,7 @@ export class TunnelCommands {
   private last: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly connection: Duplex) {
-    this.lines = createInterface({ input: connection })[Symbol.asyncIterator]();
+    this.lines = linesOf(connection)[Symbol.asyncIterator]();
   }
 
   /**
