@@ -210,6 +210,14 @@ describe('adoption in place', () => {
     expect(configOf(200).properties.ide0).toBe('old-local:200/vm-200-cloudinit.qcow2,media=cdrom');
   });
 
+  test('replaces a lost cloud-init drive on the storage of the disk', async () => {
+    await oldHost({ [vmPath]: `${vm}ide0: gone:vm-100-cloudinit,media=cdrom\n` });
+    await adopt({ 'vmid-map': ['100=200'] });
+    const volid = 'old-local:200/vm-200-cloudinit.qcow2';
+    expect(configOf(200).properties.ide0).toBe(`${volid},media=cdrom,size=4M`);
+    expect(await bed.services.storage.info(volid)).toMatchObject({ format: 'qcow2' });
+  });
+
   test('leaves out a missing disk only on request', async () => {
     await oldHost({ [vmPath]: `${vm}scsi1: gone:vm-100-disk-1\n` });
     expect(await refusal()).toContain('--skip-missing');

@@ -4,16 +4,18 @@
  * guest refers to it. After a failure, the same request continues the work.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
-import { serializeConfigFile } from '../../guests/core/config/config-file.ts';
+import { type ConfigProperties, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestLabel, guestOwner, registerGuest } from '../../guests/core/guest-store.ts';
 import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
+import { cloudInitKey, createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import { markImportedConfig } from '../../guests/qemu/command-line/hardware-version.ts';
+import { formatDrive } from '../../guests/qemu/drive-value.ts';
 import { createDefinition } from '../../storage/definitions.ts';
 import { type SetAsideRecord, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
@@ -154,9 +156,10 @@ async function assertIdle(
 async function adoptGuest(
   services: GuestServices,
   { db }: AdoptionPlan,
-  { old, vmid, volumes, notes }: PlannedGuest,
+  guest: PlannedGuest,
   task: TaskContext,
 ): Promise<void> {
+  const { old, vmid, volumes, notes } = guest;
   const { store, settings, storage } = services;
   const renamed = new Map<string, string>();
   for (const { volid, renameTo } of volumes) {
@@ -168,7 +171,11 @@ async function adoptGuest(
   }
   const volids = new Map(volumes.map(({ oldVolid, volid }) => [oldVolid, renamed.get(volid) ?? volid]));
   const { file } = convertConfig(old, volids);
-  const properties = withAdoptedUid(store, file.properties, identityOf(file.properties).uid);
+  const properties = withAdoptedUid(
+    store,
+    await withCloudInitDrive(services, guest, file.properties, task),
+    identityOf(file.properties).uid,
+  );
   const text = serializeConfigFile({ ...file, properties }, old.type);
   const rules = firewallOf(db, old)?.text;
   await registerGuest(
@@ -191,6 +198,31 @@ async function adoptGuest(
         ': ',
       ),
     );
+}
+
+/** Replaces a lost cloud-init drive next to the VM's disks. Replication, for example, never copies that drive. */
+async function withCloudInitDrive(
+  services: GuestServices,
+  { old, vmid, volumes }: PlannedGuest,
+  properties: ConfigProperties,
+  task: TaskContext,
+): Promise<ConfigProperties> {
+  const key = cloudInitKey(old.file.properties);
+  const storage = volumes.find(({ info }) => info.content === 'images')?.storage.config.storage;
+  if (key === undefined || storage === undefined || cloudInitKey(properties) !== undefined) return properties;
+  try {
+    // The failure of a later guest must not remove the drive. A repeated adoption reuses it.
+    const context = { log: task.log.bind(task), undo: () => {} };
+    const drive = await createCloudInitDrive(services, vmid, { file: 'none' }, storage, context);
+    return { ...properties, [key]: formatDrive(key, drive) };
+  } catch (error) {
+    task.warn(
+      msg(
+        'adopt.noCloudInit',
+      )`Add a cloud-init drive to VM ${vmid} before you start it. It could not be created: ${textOf(error)}`,
+    );
+    return properties;
+  }
 }
 
 /** A guest that was restored from a backup has other disks, so the old ones stay protected. */

@@ -15,6 +15,7 @@ import { usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
+import { isCloudInit } from '../../guests/qemu/drive-value.ts';
 import { ownName } from '../../storage/deletion/set-aside-records.ts';
 import type { VolumeInfo } from '../../storage/driver.ts';
 import { standaloneFirewall } from '../pve/firewall.ts';
@@ -108,6 +109,14 @@ async function planGuest(context: Context, old: OldGuest): Promise<PlannedGuest>
   for (const [oldVolid, key] of volumeReferences(old)) {
     const volume = findVolume(context, old, key, oldVolid);
     if (volume) volumes.push(volume);
+    else if (isCloudInit({ file: oldVolid }))
+      notes.push(
+        note(
+          'warning',
+          msg('adopt.newCloudInit')`'${oldVolid}' was not found. A new cloud-init drive replaces it.`,
+          key,
+        ),
+      );
     else if (context.selection['skip-missing'] || /^[^:]+:iso\//.test(oldVolid))
       notes.push(note('omitted', msg('adopt.volumeOmitted')`'${oldVolid}' was not found.`, key));
     else

@@ -70,6 +70,9 @@ export const adopt = {
   'adopt.vmidTaken': 'VMID {0} は使用中です。--vmid-map {1}=VMID で別の番号を指定してください。',
   'adopt.volumeMissing':
     '「{0}」が見つかりません。ストレージの場所を確認するか、--skip-missing で除外してください。',
+  'adopt.newCloudInit': '「{0}」が見つかりません。代わりに新しい cloud-init ドライブを作成します。',
+  'adopt.noCloudInit':
+    'VM {0} を起動する前に、cloud-init ドライブを追加してください。作成に失敗しました: {1}',
   'adopt.volumeOmitted': '「{0}」が見つかりません。',
   'adopt.volumeTaken': '「{0}」はこのクラスタのゲスト {1} のものです。旧ストレージの場所を確認してください。',
   'adopt.watching': 'ほかのホストからの書き込みがないか、共有ディスクを {0} 秒間監視します',
