@@ -128,14 +128,45 @@ test('keeps the base storage of a volume group', async () => {
   await expect(node.sh('pvesm remove web-base')).rejects.toThrow("Remove 'web' first");
 });
 
-test('probes the volume group of another host without activating it', async () => {
-  await array.sh(`disk=$(losetup --find --show --sector-size 4096 /srv/nvmeof3)
-    lvm='--config devices{global_filter=["a|^'$disk'$|","r|.*|"]}'
-    vgcreate $lvm stranger $disk; lvcreate $lvm --size 4M --zero n --activate n stranger
-    sync; losetup --detach $disk`);
-  const probe = 'pvesm san probe --portal 192.0.2.13:4420 --target nqn.2014-08.org.example:wizard';
-  expect(await node.sh(probe)).toContain('stranger');
-  expect(await node.sh('dmsetup ls; cat /sys/class/nvme/*/subsysnqn')).not.toMatch(/stranger|wizard/);
+const others = { iscsi: 'iqn.2003-01.org.example:others', nvme: 'nqn.2014-08.org.example:others' };
+const activeVolumes = () =>
+  node.sh(`udevadm settle
+    while systemctl is-active --quiet 'lvm-activate-*'; do sleep 1; done
+    dmsetup ls; [ ! -e /proc/mdstat ] || cat /proc/mdstat`);
+
+test("does not write to another host's thin pools and md array in a probe or through a storage", async () => {
+  const checksums = () => array.sh('sync; cksum /srv/{iscsi,nvmeof}{5,6}');
+  const before = await checksums();
+  expect(await node.sh(`pvesm san probe --portal 192.0.2.15:4420 --target ${others.nvme}`)).toContain(
+    'other_nvmeof',
+  );
+  expect(await node.sh('cat /sys/class/nvme/*/subsysnqn')).not.toContain(others.nvme);
+  await node.sh(
+    `pvesm add nvmeof others-nvme --portals 192.0.2.15 --subsysnqn ${others.nvme} --content none
+    pvesm add iscsi others-iscsi --portal 192.0.2.15 --target ${others.iscsi} --content none --managed-multipath 1
+    until [ $(dmsetup ls | grep -c '^36001405[56]') = 2 ]; do sleep 5; done`,
+    900,
+  );
+  expect(await activeVolumes()).not.toMatch(/other_|^md/m);
+  expect(await checksums()).toBe(before);
+});
+
+test('activates a volume group and an md array again that the administrator has activated once', async () => {
+  const members = '/dev/mapper/360014056* /dev/disk/by-id/nvme-uuid.*6';
+  await node.sh(
+    `vgchange --activate y other_nvmeof; mdadm --assemble /dev/md0 ${members}
+    until ls /var/lib/ryokan-autoactivate/{vg-other_nvmeof,md-*}; do sleep 5; done`,
+    600,
+  );
+  // LVM activates a group only once per boot, unless its records are removed.
+  await node.sh(`vgchange --activate n other_nvmeof; mdadm --stop --scan; rm /run/lvm/vgs_online/other_*
+    udevadm trigger --action add --settle ${members} /dev/mapper/360014055* /dev/disk/by-id/nvme-uuid.*5`);
+  const active = await activeVolumes();
+  expect(active).toMatch(/other_nvmeof-pool.*\nmd\d+ : /s);
+  expect(active).not.toContain('other_iscsi');
+  await node.sh(
+    'vgchange --activate n other_nvmeof; mdadm --stop --scan; rm /var/lib/ryokan-autoactivate/{vg-other_nvmeof,md-*}',
+  );
 });
 
 const onBothDisks = (command: string) =>
@@ -185,6 +216,8 @@ test('reconnects after the reboot, and starts a VM whose data is intact', async 
   for (const storage of ['web', 'iscsi', 'nvmeof'])
     expect(luns).toContainEqual(expect.objectContaining({ 'used-by-storage': storage, state: 'optimal' }));
   expect(await node.sh('vgs --noheadings --options vg_name web')).toBe('web');
+  await node.sh('until vgs other_iscsi other_nvmeof; do sleep 5; done', 600);
+  expect(await activeVolumes()).not.toMatch(/other_|^md/m);
   expect(
     await node.sh('cat /sys/class/iscsi_session/*/initiatorname /sys/class/nvme/*/hostnqn | sort -u'),
   ).toBe('iqn.2003-01.org.example:node\nnqn.2014-08.org.example:node');

@@ -64,6 +64,7 @@ import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { unmountUnusedCephFs } from '../storage/activation/unused-mounts.ts';
 import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cleanup.ts';
 import { watchMultipath } from '../storage/san/apply.ts';
+import { watchAutoActivation } from '../storage/san/auto-activation.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
 import { assembleDaemon, type Daemon } from './assemble.ts';
 import {
@@ -172,6 +173,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('SDN addresses', () => watchAddresses(services)),
     fromStarter('port forwarding', () => watchPortForwards(services)),
     fromStarter('multipath', () => watchMultipath(services)),
+    fromStarter('auto-activation', () => watchAutoActivation(services)),
     fromStarter('Ceph', () => followCephConfig(services)),
     // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover
     // file.

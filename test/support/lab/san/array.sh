@@ -1,16 +1,38 @@
 #!/bin/bash
 # Exports the files /srv/{iscsi,nvmeof}N with the kernel's targets. Both protocols have a target `disks` with the LUNs
-# 1 and 2, and a target `wizard` with 3 and 4. The portals of a target have the addresses 192.0.2.1N of its LUNs.
+# 1 and 2, a target `wizard` with 3 and 4, and a target `others` with 5 and 6. The portals of a target have the
+# addresses 192.0.2.1N of its LUNs.
 set -eu
 modprobe -a loop iscsi_target_mod target_core_file nvmet-tcp
 echo 'devices { global_filter = ["r|/dev/loop|"] }' >/etc/lvm/lvmlocal.conf
 truncate --size 256M /srv/{iscsi,nvmeof}{1..4}
+truncate --size 32M /srv/{iscsi,nvmeof}{5,6}
 # These LUNs have the partition table of a VMware datastore.
 for n in 2 4; do sgdisk --new=1:0:0 --typecode=1:fb00 /srv/iscsi$n; done
 # A namespace in a file has the block size of its file system.
 losetup --sector-size 4096 /dev/loop7 /srv/nvmeof2
 sgdisk --new=1:0:0 --typecode=1:fb00 /dev/loop7
 losetup --detach /dev/loop7
+
+# Another host has a thin pool on each LUN 5, and an md mirror across the LUNs 6.
+ln -s /dev/null /etc/udev/rules.d/64-md-raid-assembly.rules
+udevadm control --reload
+for protocol in iscsi nvmeof; do
+  losetup --sector-size 4096 /dev/loop7 /srv/${protocol}5
+  lvm=(--config 'devices { global_filter = ["a|^/dev/loop7$|", "r|.*|"] }')
+  vgcreate "${lvm[@]}" other_$protocol /dev/loop7
+  lvcreate "${lvm[@]}" --size 8M --monitor n --thinpool pool other_$protocol
+  vgchange "${lvm[@]}" --activate n other_$protocol
+  udevadm settle
+  losetup --detach /dev/loop7
+done
+losetup /dev/loop6 /srv/iscsi6
+losetup /dev/loop7 /srv/nvmeof6
+mdadm --create /dev/md0 --run --assume-clean --bitmap none --level 1 --raid-devices 2 /dev/loop{6,7}
+udevadm settle
+mdadm --stop /dev/md0
+udevadm settle
+losetup --detach /dev/loop{6,7}
 
 # Usage: add_targets NAME N...
 add_targets() {
@@ -47,6 +69,7 @@ add_targets() {
 cd /sys/kernel/config
 add_targets disks 1 2
 add_targets wizard 3 4
+add_targets others 5 6
 
 # The tests in the node control the array through this shell. Only the two machines are on the cable.
 busybox nc -ll -p 23 -e /usr/bin/env --default-signal bash &>/dev/null &

@@ -8,7 +8,7 @@ ln -s /usr/bin/true /usr/sbin/update-initramfs
 
 apt-get update -q
 apt-get install -q -y --no-install-recommends -o Acquire::Retries=3 \
-  linux-image-amd64 gdisk lvm2 multipath-tools nvme-cli open-iscsi qemu-guest-agent
+  linux-image-amd64 gdisk lvm2 mdadm multipath-tools nvme-cli open-iscsi qemu-guest-agent thin-provisioning-tools
 apt-get clean
 cat /etc/nvme/hostnqn /etc/nvme/hostid >/root/generated-names
 sed -n 's/^InitiatorName=//p' /etc/iscsi/initiatorname.iscsi >>/root/generated-names

@@ -1,5 +1,5 @@
 /**
- * Two emulated Debian 13 machines on one cable: a node, and an array with the portals 192.0.2.11 to 192.0.2.14.
+ * Two emulated Debian 13 machines on one cable: a node, and an array with the portals 192.0.2.11 to 192.0.2.16.
  * Both see the checkout at /checkout. If `RYOKAN_KEEP_MACHINE` names a folder, they are paused there after the
  * tests, and the next run resumes them.
  */
@@ -17,7 +17,7 @@ import { qmp } from '../../vm/qmp.ts';
 
 export const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
 const sources = inProject('test/support/lab/san');
-const hosts = { array: [1, 11, 12, 13, 14], node: [2] };
+const hosts = { array: [1, 11, 12, 13, 14, 15, 16], node: [2] };
 
 export async function sanImage(): Promise<string> {
   const iso = inProject('packaging/iso');

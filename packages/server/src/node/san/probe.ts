@@ -6,7 +6,7 @@ import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { sanProbe } from '@ryokan/api/methods/storage/san.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withoutAutoActivation } from '../../storage/san/auto-activation.ts';
+import { restrictAutoActivation } from '../../storage/san/auto-activation.ts';
 import { enabledStorages, targetOf } from '../../storage/san/configured.ts';
 import { localUserOf } from '../../storage/san/contents.ts';
 import { IscsiSessions } from '../../storage/san/iscsi-sessions.ts';
@@ -101,6 +101,7 @@ export function withConnection<T>(
     const runFolder = join(services.paths.run, 'san-probe');
     const properties = chosen ? propertiesOf(chosen) : {};
     const sessions = new IscsiSessions(target, withPort(properties.portal ?? ''), runFolder);
+    await restrictAutoActivation();
     try {
       const existing = storage();
       if (existing !== undefined) await services.storage.driver(existing);
@@ -115,9 +116,7 @@ export function withConnection<T>(
       }
     }
   };
-  return services.locks.with('san-connection', () =>
-    chosen ? withoutAutoActivation(chosen.target, connected) : connected(),
-  );
+  return services.locks.with('san-connection', connected);
 }
 
 /** A multipath device would stay behind without paths. */

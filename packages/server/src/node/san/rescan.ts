@@ -7,6 +7,7 @@ import type { ClusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { applyMultipath, growMap } from '../../storage/san/apply.ts';
+import { restrictAutoActivation } from '../../storage/san/auto-activation.ts';
 import { enabledStorages, targetOf, wantedWwids } from '../../storage/san/configured.ts';
 import { dropStalePartitions } from '../../storage/san/contents.ts';
 import { ensureMap } from '../../storage/san/multipathd.ts';
@@ -42,6 +43,7 @@ export async function scanBuses(): Promise<void> {
     ),
   ];
   if (files.length === 0) return;
+  await restrictAutoActivation();
   // These writes can block, so a child process makes them. Only `scan` reads the text: any channel, target and LUN.
   await run('tee', files, { input: '- - -\n', timeout: 60_000 * storageTimeoutFactor(), okCodes: [0, 1] });
   await waitForUdev();

@@ -7,6 +7,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readTextIfPresent } from '../../host/files.ts';
 import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
+import { restrictAutoActivation } from '../san/auto-activation.ts';
 import { isVolumeOf } from '../san/configured.ts';
 import { IscsiSessions } from '../san/iscsi-sessions.ts';
 import { ensureMap } from '../san/multipathd.ts';
@@ -40,8 +41,9 @@ class IscsiTarget implements LunBackend {
     this.sessions = new IscsiSessions(this.target, withPort(properties.portal ?? ''), host.runFolder);
   }
 
-  activate(): Promise<void> {
-    return this.sessions.connect();
+  async activate(): Promise<void> {
+    await restrictAutoActivation(this.root);
+    await this.sessions.connect();
   }
 
   deactivate(): Promise<void> {

@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { DriverHost, StorageConfig, StorageDriver } from '../driver.ts';
+import { restrictAutoActivation } from '../san/auto-activation.ts';
 import { connectSubsystem } from '../san/nvme.ts';
 import { attribute, blockFolder, isOfTarget, kernelNameOf, readSanDevices } from '../san/topology.ts';
 import { grantDeviceToGuestUser } from './device.ts';
@@ -17,7 +18,10 @@ export function createNvmeDriver(config: StorageConfig, host: DriverHost): Stora
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   };
   return createLunDriver(config, {
-    activate: () => connectSubsystem(config.properties, host.runFolder),
+    async activate() {
+      await restrictAutoActivation();
+      await connectSubsystem(config.properties, host.runFolder);
+    },
     // A disconnect would succeed even while a guest uses a namespace.
     deactivate: async () => {},
     list: async () =>

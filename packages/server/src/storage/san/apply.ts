@@ -11,6 +11,7 @@ import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import { missingToolText } from '../../host/process/tools.ts';
 import type { Locks } from '../../tasks/locks.ts';
 import { storageConfigPath } from '../storage-config.ts';
+import { restrictAutoActivation } from './auto-activation.ts';
 import { type SanContext, wantedWwids } from './configured.ts';
 import {
   assertValidOverrides,
@@ -83,6 +84,7 @@ export async function applyMultipath(context: ApplyContext): Promise<void> {
     return;
   assertOwnsSan(context);
   if (missing) throw new RyokanError('state', missing);
+  await restrictAutoActivation();
   const apply = async () => {
     const [luns, entries, overrides] = [
       readSanDevices(),

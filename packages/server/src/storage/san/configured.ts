@@ -8,7 +8,15 @@ import type { StorageConfig } from '../driver.ts';
 import { readStorageConfig } from '../relative-paths.ts';
 import { isForNode, isOn } from '../storage-config.ts';
 import { entriesOfNode } from './multipath-config.ts';
-import { devicesOf, displayNameOf, isOfTarget, kernelNameOf, type SanDevice, stackOn } from './topology.ts';
+import {
+  devicesOf,
+  displayNameOf,
+  groupOfMapping,
+  isOfTarget,
+  kernelNameOf,
+  type SanDevice,
+  stackOn,
+} from './topology.ts';
 
 export interface SanContext {
   readonly store: ConfigStore;
@@ -47,11 +55,7 @@ export const stackOnLun = (lun: SanDevice, root = '/'): string[] => [
 export function consumerOf(storages: readonly StorageConfig[], lun: SanDevice, root = '/') {
   const groups = stackOnLun(lun, root)
     .filter((device) => device !== lun.device)
-    .map((device) =>
-      displayNameOf(device, root)
-        .split(/(?<!-)-(?!-)/)[0]
-        ?.replaceAll('--', '-'),
-    );
+    .map((device) => groupOfMapping(displayNameOf(device, root)));
   return storages.find(
     ({ properties: { base, vgname } }) =>
       vgname !== undefined &&

@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
 import { writeConfigFiles } from './apply.ts';
+import { restrictAutoActivation, watchAutoActivation } from './auto-activation.ts';
 import { waitForBaseLun } from './base-lun.ts';
 import { combineReports } from './cluster-status.ts';
 import { readContents } from './contents.ts';
@@ -252,4 +253,58 @@ test('reads NVMe portals in canonical form, and drops announced ones that are in
   expect(parseDiscovery(JSON.stringify({ records }))).toEqual([
     { subsysnqn: 'nqn.a', portals: '192.0.2.1:4420' },
   ]);
+});
+
+const allowedVolumes = () =>
+  readdirSync(join(root, 'var/lib/ryokan-autoactivate'))
+    .filter((name) => !name.startsWith('.'))
+    .sort();
+
+function addMapping(device: string, name: string): void {
+  put(`sys/class/block/${device}/dm`, { uuid: 'LVM-abc', name });
+  put('sys/class/block/dm-9', { 'dm/uuid': 'mpath-36001', [`holders/${device}`]: '' });
+}
+
+test('lets udev activate the groups and arrays that the node uses, but not those with only guest disks', async () => {
+  const uuid = '01234567-89ab-cdef-0123-456789abcdef';
+  addMapping('dm-0', 'my--data-home');
+  addMapping('dm-1', 'shared-vm--100--disk--0');
+  addMapping('dm-2', 'shared-snap_vm--100--disk--0_one.qcow2');
+  put('sys/class/block/dm-3/dm', { uuid: 'LVM-abc', name: 'local-root' });
+  put('sys/devices/host1/rport-1:0-0/sda', { 'holders/md0': '', dev: '8:0' });
+  symlinkSync(join(root, 'sys/devices/host1/rport-1:0-0/sda'), join(root, 'sys/class/block/sda'));
+  put('run/udev', { control: '', 'data/b8:0': `E:ID_FS_UUID_ENC=${uuid}` });
+  put('etc', {
+    fstab: '/dev/mapper/a--b-c /a ext4\n/dev/d/e\t/d xfs\n#/dev/old/e /o xfs\n/dev/md/0 /m xfs',
+    'mdadm/mdadm.conf': 'ARRAY /dev/md/1 metadata=1.2 UUID=F1234567:89abcdef:01234567:89abcdef',
+  });
+  await restrictAutoActivation(root);
+  expect(allowedVolumes()).toEqual([`md-${uuid}`, `md-f${uuid.slice(1)}`, 'vg-a-b', 'vg-d', 'vg-my-data']);
+});
+
+test('restricts the activation once the node has a LUN, and records a group at the stop of the daemon', async () => {
+  put('run/udev', { control: '' });
+  await watchAutoActivation(testServices(), root)();
+  expect(readdirSync(join(root, 'run/udev'))).toEqual(['control']);
+  const stop = watchAutoActivation(testServices(), root);
+  await sleep(20);
+  addMapping('dm-1', 'late-home');
+  await stop();
+  expect(allowedVolumes()).toEqual(['vg-late']);
+  expect(readdirSync(join(root, 'run/udev/rules.d'))).toHaveLength(2);
+});
+
+test('does not exempt the arrays that a later installation of mdadm has found', async () => {
+  put('run/udev', { control: '' });
+  await restrictAutoActivation(root);
+  put('etc/mdadm', { 'mdadm.conf': 'ARRAY /dev/md/1 UUID=01234567:89abcdef:01234567:89abcdef' });
+  await watchAutoActivation(testServices(), root)();
+  expect(allowedVolumes()).toEqual([]);
+});
+
+test('restricts the activation although the system disk is not writable', async () => {
+  put('', { 'run/udev/control': '', var: 'not a folder' });
+  addMapping('dm-0', 'data-home');
+  await restrictAutoActivation(root);
+  expect(readdirSync(join(root, 'run/udev/rules.d'))).toHaveLength(2);
 });

@@ -43,7 +43,8 @@ export function attribute(...path: readonly string[]): string {
   }
 }
 
-function resolved(...path: readonly string[]): string {
+/** Returns '' if the path does not exist. */
+export function resolved(...path: readonly string[]): string {
   try {
     return realpathSync.native(join(...path));
   } catch {
@@ -62,6 +63,15 @@ export const holdersOf = (device: string, root = '/'): string[] =>
 
 export const displayNameOf = (device: string, root = '/'): string =>
   attribute(blockFolder(device, root), 'dm/name') || device;
+
+/** Returns the volume group in the device-mapper name of a logical volume. */
+export const groupOfMapping = (name: string): string =>
+  (name.split(/(?<!-)-(?!-)/)[0] ?? '').replaceAll('--', '-');
+
+export function udevProperty(device: string, name: string, root = '/'): string | undefined {
+  const record = attribute(root, 'run/udev/data', `b${attribute(blockFolder(device, root), 'dev')}`);
+  return new RegExp(`^E:${name}=(.+)$`, 'm').exec(record)?.[1];
+}
 
 /** The partitions of a multipath device are device-mapper devices of their own. */
 export const partitionsOf = (device: string, root = '/'): string[] => [
@@ -134,9 +144,8 @@ const transports = [
 /** multipathd identifies a disk by udev's ID_SERIAL. Until udev has seen the disk, the kernel's ID is used. */
 function scsiWwid(device: string, root: string): string {
   const folder = blockFolder(device, root);
-  const record = attribute(root, 'run/udev/data', `b${attribute(folder, 'dev')}`);
   const [, kind, id] = /^(naa|eui)\.(\w+)$/.exec(attribute(folder, 'device/wwid')) ?? [];
-  return /^E:ID_SERIAL=(.+)$/m.exec(record)?.[1] ?? (id ? `${kind === 'naa' ? 3 : 2}${id}` : '');
+  return udevProperty(device, 'ID_SERIAL', root) ?? (id ? `${kind === 'naa' ? 3 : 2}${id}` : '');
 }
 
 function readScsiPath(device: string, place: string, root: string): LunPath {

@@ -108,6 +108,16 @@ function translateError(error: ExecError): unknown {
       { cause: error },
     );
   }
+  const duplicate = /Multiple VGs found with the same name: skipping (\S+)/.exec(stderr)?.[1];
+  if (duplicate !== undefined) {
+    return new RyokanError(
+      'state',
+      msg(
+        'storage.duplicateVolumeGroup',
+      )`Several volume groups are named '${duplicate}'. Find their disks with 'pvs -o +vg_uuid'. Unmap or unplug those of another host, or run 'vgrename UUID NAME' if that host is gone.`,
+      { cause: error },
+    );
+  }
   if (/in use|is used by another device/i.test(stderr)) {
     return imageInUseError(error);
   }

@@ -56,6 +56,11 @@ it('lets copies skip zeros only if the thin pool zeroes new blocks', async () =>
   expect(await canSkipZeros(thin())).toBe(false);
 });
 
+it("explains what to do if another host's volume group has the same name", async () => {
+  await install('lvs', 'echo "  Multiple VGs found with the same name: skipping test" >&2; exit 5');
+  await expect(thin().status()).rejects.toThrow(/named 'test'.*Unmap/);
+});
+
 it('keeps the snapshots of a thin disk that cannot be removed', async () => {
   await setVolumes([{ lv_name: disk }, { lv_name: `snap_${disk}_one` }]);
   await fake('lvremove', 'echo "Logical volume in use." >&2; exit 5');

@@ -152,6 +152,8 @@ export const storage = {
   'storage.noUnpacker': 'このノードには「{0}」がインストールされていません。',
   'storage.noUpload': 'ファイルがアップロードされていません。',
   'storage.noVolumeAccess': 'ストレージ「{0}」のこのボリュームにアクセスする権限がありません。',
+  'storage.duplicateVolumeGroup':
+    '「{0}」という名前のボリュームグループが複数あります。「pvs -o +vg_uuid」でディスクを確認し、ほかのホストのものはマップを解除するか取り外してください。そのホストがもうない場合は「vgrename UUID NAME」を実行してください。',
   'storage.noVolumeGroup': 'このノードにボリュームグループ「{0}」がありません。',
   'storage.nodeCopyFailed': 'ノード「{0}」でコピーを作成できませんでした: {1}',
   'storage.nodeFetches': 'ノード「{0}」が「{1}」を取得しています: {2}',
