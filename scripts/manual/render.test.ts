@@ -53,6 +53,17 @@ it.each([
   ['en', 'test watchdog', '/manual/ha.html#test-the-watchdog'],
   ['ja', 'ウォッチドッグをテスト', '/manual/ha.ja.html#ウォッチドッグのテスト'],
   ['ja', 'ﾘﾑｰﾊﾞﾌﾞﾙ', '/manual/removable-disk.ja.html'],
+  ['en', 'create VM', '/manual/vms.html#create'],
+  ['en', 'delete VM', '/manual/vms.html#remove'],
+  ['en', 'create user', '/manual/users.html#add-users'],
+  ['en', 'backup job', '/manual/backup.html#jobs'],
+  ['en', 'How do I restore a file?', '/manual/restore.html#restore-individual-files'],
+  ['en', '2FA', '/manual/users.html#two-factor-authentication'],
+  ['ja', 'ＶＭ　作成', '/manual/vms.ja.html#作成'],
+  ['ja', 'ファイルの復元', '/manual/restore.ja.html#ファイル単位のリストア'],
+  ['ja', 'ファイアウォールルール', '/manual/firewall.ja.html#ルール'],
+  ['ja', 'ファイアーウォール', '/manual/firewall.ja.html'],
+  ['ja', 'バックアップジョブ', '/manual/backup.ja.html#ジョブ'],
 ])('ranks the matching task first in a search (%s): %s', (language, query, url) => {
   expect(find(language, query)[0]).toBe(url);
 });

@@ -1,5 +1,6 @@
 /** Searches the sections of the manual. It matches substrings, because Japanese has no spaces between words. */
-import { fold, searchWords } from '../util/search-text.ts';
+import { fold } from '../util/search-text.ts';
+import { type Term, termsOf } from './query.ts';
 
 export interface Section {
   readonly url: string;
@@ -19,36 +20,48 @@ export interface Match {
 const kindWeights = { task: 3, background: 2, appendix: 1 };
 const excerptLength = 160;
 
-function termsOf(query: string): string[] {
-  return (
-    query
-      .normalize('NFKC')
-      .split(/\s+/)
-      // Split where the script changes. Hiragana next to other scripts is a particle or an inflection.
-      .flatMap((word) => word.match(/[ァ-ヶ][ァ-ヶー]*|\p{Script=Han}+|[!-~]+/gu) ?? [word])
-      .flatMap(searchWords)
-  );
-}
+type FoldedSection = Readonly<Record<'heading' | 'page' | 'text', string>>;
 
 /** Folding the whole manual is too slow to repeat at each keystroke. */
-const foldedSections = new WeakMap<Section, readonly string[]>();
+const foldedSections = new WeakMap<Section, FoldedSection>();
+
+function foldSection(section: Section): FoldedSection {
+  const folded = foldedSections.get(section) ?? {
+    heading: fold(section.heading || section.page),
+    page: fold(section.page),
+    text: fold(section.text),
+  };
+  foldedSections.set(section, folded);
+  return folded;
+}
+
+/** Rates a match from 0 to 1: the typed word is best, then a synonym, then part of a longer word. */
+function matchQuality(text: string, { spellings, wholeWord }: Term): number {
+  const index = spellings.findIndex((spelling) => text.includes(spelling));
+  if (index < 0) return 0;
+  if (wholeWord.test(text)) return index === 0 ? 1 : 0.9;
+  return index === 0 ? 0.1 : 0;
+}
 
 /** Returns 0 unless the section contains every term. */
-function scoreOf(section: Section, terms: readonly string[]): number {
-  const folded =
-    foldedSections.get(section) ?? [section.heading || section.page, section.page, section.text].map(fold);
-  foldedSections.set(section, folded);
-  const [heading = '', page = '', text = ''] = folded;
-  const scores = terms.map((term): number => {
-    if (heading.includes(term)) return page.includes(term) ? 7 : 6;
-    return (page.includes(term) ? 1 : 0) + (text.includes(term) ? 1 : 0);
+function scoreOf(section: Section, terms: readonly Term[]): number {
+  const { heading, page, text } = foldSection(section);
+  // A short heading is about the term, while a long one only mentions it. The top of a page wins a near tie.
+  const headingWeight = (section.heading ? 5 : 5.2) + 10 / (5 + heading.length);
+  const scores = terms.map((term) => {
+    const inPage = matchQuality(page, term);
+    return (
+      inPage + Math.max(headingWeight * matchQuality(heading, term), 4.5 * inPage, matchQuality(text, term))
+    );
   });
   return scores.includes(0) ? 0 : scores.reduce((sum, score) => sum + score, 0) * kindWeights[section.kind];
 }
 
-function excerptOf(text: string, terms: readonly string[]): string {
-  const folded = fold(text);
-  const position = terms.map((term) => folded.indexOf(term)).find((index) => index >= 0) ?? 0;
+function excerptOf(section: Section, terms: readonly Term[]): string {
+  const { text } = section;
+  const folded = foldSection(section).text;
+  const positions = terms.flatMap(({ spellings }) => spellings.map((spelling) => folded.indexOf(spelling)));
+  const position = positions.find((index) => index >= 0) ?? 0;
   const start = Math.max(0, position - excerptLength / 4);
   const end = start + excerptLength;
   return `${start > 0 ? '…' : ''}${text.slice(start, end)}${end < text.length ? '…' : ''}`;
@@ -56,16 +69,17 @@ function excerptOf(text: string, terms: readonly string[]): string {
 
 /** Returns the sections that contain all words of the query, best first. */
 export function search(sections: readonly Section[], query: string, limit = Infinity): Match[] {
-  const terms = termsOf(query);
+  const titles = sections.map(({ heading, page }) => heading || page);
+  const terms = termsOf(query, titles);
   return sections
-    .map((section) => ({ ...section, score: scoreOf(section, terms) }))
+    .map((section) => ({ section, score: scoreOf(section, terms) }))
     .filter(({ score }) => score > 0)
     .sort((a, b) => b.score - a.score)
     .slice(0, limit)
-    .map(({ url, page, heading, text }) => ({
-      url,
-      title: heading ? `${page} › ${heading}` : page,
-      excerpt: excerptOf(text, terms),
+    .map(({ section }) => ({
+      url: section.url,
+      title: section.heading ? `${section.page} › ${section.heading}` : section.page,
+      excerpt: excerptOf(section, terms),
     }));
 }
 
