@@ -144,3 +144,19 @@ test('checks a template before it is pulled, built or uploaded', async () => {
     expect(changes).toEqual([]);
   });
 });
+
+test.each([
+  ['ann@pam', 'ann@pam'],
+  ['ann@example.com', 'ann@example.com@pam'],
+])('adds the user name %s as %s', async (typed, userid) => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/users');
+    const changes = recordChanges(page);
+    await page.getByRole('button', { name: 'Add user' }).click();
+    await page.locator('#user-realm').selectOption('pam');
+    await page.locator('#user-name').fill(typed);
+    await page.keyboard.press('Enter');
+    await expect.poll(() => changes, patience).toHaveLength(1);
+    expect(changes[0]?.match(/ann[\w@.]+/)?.[0]).toBe(userid);
+  });
+});

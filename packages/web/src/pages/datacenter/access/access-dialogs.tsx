@@ -22,10 +22,15 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const commentText = useComment();
   const [name, setName] = useState('');
-  const [realm, setRealm] = useState('pve');
+  const [chosenRealm, setRealm] = useState('pve');
+  const realms = useCall(accessRealms, {}).data ?? [];
+  // A typed realm, as in `ann@pve`, overrides the dropdown. With a dot, the name may be an email address instead.
+  const suffix = /.@([^@.]+)$/.exec(name.trim())?.[1];
+  const typedRealm = realms.find((entry) => entry.realm === suffix)?.realm;
+  const realm = typedRealm ?? chosenRealm;
+  const userid = typedRealm ? name.trim() : `${name.trim()}@${realm}`;
   const [password, setPassword] = useShownState(realm === 'pve', noPassword);
   const form = useEditForm(userCreate, undefined);
-  const realms = useCall(accessRealms, {}).data ?? [];
   const isPve = realm === 'pve';
   return (
     <FormDialog
@@ -37,7 +42,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       onSubmit={async () => {
         await api.call(userCreate, {
           ...form.values,
-          userid: `${name.trim()}@${realm}`,
+          userid,
           ...(isPve ? { password: password.password } : {}),
         });
         await invalidate(userList, groupList);
@@ -46,9 +51,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       <TextField
         id="user-name"
         name={['userid', 'access.userExists']}
-        check={(text) =>
-          schemaProblem(userCreate.params.properties.userid, `${text}@${realm}`) && t('form.userName')
-        }
+        check={() => schemaProblem(userCreate.params.properties.userid, userid) && t('form.userName')}
         label={t('login.user')}
         required
         value={name}
@@ -59,6 +62,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
         label={t('login.realm')}
         help={isPve ? undefined : realm === 'pam' ? t('access.pamHelp') : t('access.realmHelp')}
         value={realm}
+        disabled={typedRealm !== undefined}
         onChange={setRealm}
         choices={realms.map((entry) => ({
           value: entry.realm,
