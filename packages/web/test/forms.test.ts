@@ -160,3 +160,17 @@ test.each([
     expect(changes[0]?.match(/ann[\w@.]+/)?.[0]).toBe(userid);
   });
 });
+
+test('shows a rejected current password at its field', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/account/password');
+    await page.route('**/access/password', (route) =>
+      route.fulfill({ status: 400, json: { data: null, errors: { 'confirmation-password': 'not this' } } }),
+    );
+    for (const label of ['Current password', 'New password', 'Confirm password'])
+      await page.getByLabel(label).fill('long enough');
+    await page.keyboard.press('Enter');
+    await page.getByText('not this').waitFor();
+    expect(await page.getByLabel('Current password').getAttribute('aria-invalid')).toBe('true');
+  });
+});

@@ -7,6 +7,7 @@ import { invalidate } from '../../api/query.ts';
 import { api, login, useSession } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { toast } from '../../components/feedback/toasts.tsx';
+import { FormContext, useFormState } from '../../forms/core/form-state.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormError } from '../../forms/form-dialog.tsx';
 import { isValidNewPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
@@ -25,6 +26,8 @@ export function Password() {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const ready = isValidNewPassword(next) && currentPassword !== '' && !busy;
+  // Passing `ready` would mark the fields as missing once a successful change has cleared them.
+  const form = useFormState(true);
   const save = async () => {
     setBusy(true);
     setError(undefined);
@@ -42,7 +45,7 @@ export function Password() {
       setNext(noPassword);
       toast({ variant: 'success', title: t('account.passwordChanged') });
     } catch (failure) {
-      setError(failure);
+      setError(form.reject(failure));
     }
     setBusy(false);
   };
@@ -54,19 +57,22 @@ export function Password() {
         <Form
           onSubmit={(event) => {
             event.preventDefault();
-            if (ready) void save();
+            if (ready && form.check()) void save();
           }}
         >
           <div aria-live="assertive">{error ? <FormError error={error} /> : null}</div>
-          <TextField
-            id="own-password"
-            type="password"
-            label={t('account.currentPassword')}
-            required
-            value={currentPassword}
-            onChange={setCurrentPassword}
-          />
-          <PasswordFields value={next} onChange={setNext} />
+          <FormContext value={form.context}>
+            <TextField
+              id="own-password"
+              name="confirmation-password"
+              type="password"
+              label={t('account.currentPassword')}
+              required
+              value={currentPassword}
+              onChange={setCurrentPassword}
+            />
+            <PasswordFields value={next} onChange={setNext} />
+          </FormContext>
           <p className="ry-subtle">{t('account.passwordEndsSessions')}</p>
           <div>
             <Button type="submit" isLoading={busy} isDisabled={!ready}>
