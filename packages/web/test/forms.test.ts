@@ -174,3 +174,13 @@ test('shows a rejected current password at its field', async () => {
     expect(await page.getByLabel('Current password').getAttribute('aria-invalid')).toBe('true');
   });
 });
+
+test('proposes the language of the Web UI for a new notification target', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/notifications');
+    await page.evaluate(() => localStorage.setItem('ryokan.preferences', '{"language":"ja"}'));
+    await page.reload();
+    await page.getByRole('button', { name: 'ターゲットを追加' }).click();
+    expect(await page.getByRole('dialog').getByLabel('言語').inputValue()).toBe('ja');
+  });
+});

@@ -11,7 +11,7 @@ import { api } from '../../../api/session.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { useT } from '../../../i18n/index.ts';
+import { currentLanguage, useT } from '../../../i18n/index.ts';
 import { changedValues } from '../changed-values.ts';
 import { WithStored } from './stored-options.tsx';
 import { defaultMatcher, setSubscribed } from './subscription.ts';
@@ -59,7 +59,9 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
   const [stored] = useState(loaded);
   const { data: rules = [] } = useCall(matchers.list, {});
   const [kind, setKind] = useState<TargetKind>(target?.type ?? 'smtp');
-  const [draft, setDraft] = useState(() => draftOf(stored));
+  const [draft, setDraft] = useState(() =>
+    draftOf(!target && currentLanguage() === 'ja' ? { language: 'ja' } : stored),
+  );
   const [subscribed, chooseSubscribed] = useState(target ? undefined : true);
   const change = (changes: Partial<TargetDraft>) => setDraft((current) => ({ ...current, ...changes }));
   const { name, comment, token } = draft;
