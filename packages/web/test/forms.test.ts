@@ -184,3 +184,12 @@ test('proposes the language of the Web UI for a new notification target', async 
     expect(await page.getByRole('dialog').getByLabel('言語').inputValue()).toBe('ja');
   });
 });
+
+test('offers CephFS as a shared storage, not as one for backups only', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/storage');
+    await page.getByRole('button', { name: 'Add storage' }).click();
+    expect(await page.getByRole('group', { name: 'Shared by all nodes' }).textContent()).toContain('CephFS');
+    expect(await page.getByRole('group', { name: 'For backups only' }).textContent()).not.toContain('CephFS');
+  });
+});

@@ -7,19 +7,19 @@ import { storageTypeName } from '../../../util/storage-type.ts';
 const typeNames = Object.keys(storageTypes) as StorageTypeName[];
 
 const isShared = (type: StorageTypeName) => storageTypeInfo(type)?.shared ?? false;
-const supportsDiskImages = (type: StorageTypeName) =>
-  storageTypeInfo(type)?.content.some((content) => content === 'images') ?? false;
+const isForBackupsOnly = (type: StorageTypeName) =>
+  storageTypeInfo(type)?.content.every((content) => content === 'backup') ?? false;
 
 /** Storage types grouped by use case, because users start their choice from the use case. */
 const typeGroups = [
   { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
   {
     title: 'storageHelp.ofAll',
-    types: typeNames.filter((type) => isShared(type) && supportsDiskImages(type)),
+    types: typeNames.filter((type) => isShared(type) && !isForBackupsOnly(type) && type !== 'esxi'),
   },
   {
     title: 'storageHelp.ofBackups',
-    types: typeNames.filter((type) => !supportsDiskImages(type) && type !== 'esxi'),
+    types: typeNames.filter(isForBackupsOnly),
   },
   { title: 'storageHelp.ofImports', types: ['esxi'] },
 ] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
