@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { mountBtrfs } from '../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
+import { writeConfigDb } from '../support/import/old-host.ts';
 import { manualCommands } from '../support/node/manual-commands.ts';
 import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
@@ -19,11 +20,18 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^sudo |^\.\/ryokan |^ryokan status/, 'works on the service of the whole machine: ryokan-command.test.ts'],
   [/^pvecm |\/cluster\/config\/| pve2\b/, 'needs several nodes: test/cluster'],
   [/^pvenode updates /, 'changes the packages of the machine: test/integration/node/debian-package.test.ts'],
+  [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
+  [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
+  [/^ryokan selftest(?! --plan)/, 'takes minutes: test/integration/node/selftest.test.ts'],
+  [/^ryokan sdn apply/, 'changes the network: test/cluster/sdn.test.ts'],
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],
   [/^pveam download /, 'needs a mirror: templates.test.ts'],
   [/^qm shutdown 120/, 'is typed on the old node'],
   [/^qmrestore |^pct restore /, 'names an archive of the reader'],
-  [/realm|--schedule/, 'needs a directory or a schedule of the reader: realms-node.test.ts'],
+  [
+    /realm|^(?!ryokan snapshot-job).*--schedule/,
+    'needs a directory or a schedule of the reader: realms-node.test.ts',
+  ],
   [
     /^pvesm (scan|add) (lvm|lvmthin|zfspool|nfs|cifs|cephfs|rbd|iscsi|pbs|s3)\b/,
     'needs a storage of the reader',
@@ -36,7 +44,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/test-watchdog/, 'restarts the machine'],
   [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
   [/^ryokan port-forward /, 'needs a NAT bridge: test/integration/network/port-forwards.test.ts'],
-  [/^pveum user ssh-key add /, 'names a key file of the reader'],
+  [/^pveum user ssh-key add |--signing-key/, 'names a key file of the reader'],
   [/nat-bridge/, 'changes the network: test/integration/network/nat-bridge.test.ts'],
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
   [/^pveceph |\/ceph\/|^pvesm set ceph/, 'needs a Ceph cluster: test/ceph'],
@@ -44,7 +52,10 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^pvenode (service restart|time-sync set) /, 'needs systemd: test/lab/node-system.test.ts'],
   [/^ryokan installer prepare-iso /, 'needs the ISO: test/lab/installer'],
   [/^ryokan metrics add /, 'needs a metric server: test/integration/node/metrics.test.ts'],
-  [/^ryokan notification (add|test|retry) /, 'needs a server: test/integration/node/notifications.test.ts'],
+  [
+    /^ryokan notification (add|authorize|test|retry) /,
+    'needs a server: test/integration/node/notifications.test.ts',
+  ],
   [/-aside-/, 'names a volume of the reader'],
 ];
 
@@ -52,6 +63,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
 const substitutions: readonly (readonly [string, string])[] = [
   ['debian-12-standard_12_amd64.tar.zst', 'busybox.tar.gz'],
   ['/mnt/usb1', '"$BTRFS"'],
+  ['local:64', 'local:1'],
   ['local:32', 'local:1'],
   ['local:8', 'local:1'],
   ['fast:32', 'fast:1'],
@@ -87,13 +99,26 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     `printf '%s\\n' 'memory: 64' 'scsi0: local:120/vm-120-disk-0.qcow2' 'scsi1: local-lvm:vm-120-disk-0' > 120.conf`,
   ],
   health: [vm],
+  'many-guests': [vm, ct.replace('101', '200')],
   metrics: ['ryokan metrics add carbon --type graphite --server 127.0.0.1 --port 2003 --disable 1'],
   'network-reference': [vm, ct],
   notifications: [
     'pvesh create /cluster/notifications/endpoints/sendmail --name chat --mailto-user root@pam --disable 1',
   ],
+  quotas: [
+    'pveum pool add web',
+    'pveum group add students && pveum user add student@pve --groups students',
+    `${vm.replace('100', '500')} && qm template 500`,
+  ],
   'recover-guests': [vm],
   'removable-disk': [vm],
+  sdn: ['pveum pool add team'],
+  'sdn-addresses': [
+    vm,
+    'pvesh create /cluster/sdn/zones --zone home --type simple --ipam pve',
+    'pvesh create /cluster/sdn/vnets --vnet net1 --zone home',
+    'pvesh create /cluster/sdn/vnets/net1/subnets --subnet 10.0.0.0/24 --type subnet',
+  ],
   snapshots: [vm, ct, fastStorage],
   'storage-reference': [vm, iso, 'pvesm add dir fast --path "$HOME/fast"'],
   system: [vm],
@@ -105,6 +130,9 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   users: [vm, ct],
   vms: [iso],
   volumes: [vm, 'pvesm add dir fast --path "$HOME/fast"'],
+  windows: ['windows', 'virtio-win'].map(
+    (name) => `xorriso -as mkisofs -o ${name}.iso disk1.qcow2 && pvesm upload local ./${name}.iso`,
+  ),
 };
 
 let node: TestNode;
@@ -122,6 +150,11 @@ beforeAll(async () => {
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', image, '16M']);
   await copyFile(image, join(folder, 'disk1.qcow2'));
   await mkdir(join(folder, 'fast'));
+  await writeConfigDb(join(folder, 'old'), {
+    'nodes/pve/qemu-server/300.conf': 'memory: 64\n',
+    'storage.cfg': 'dir: local\n\tpath /var/lib/vz\n',
+    'user.cfg': 'user:adopted@pve:1:0::::::\n',
+  });
   await writeBusyboxTemplate(join(folder, 'busybox.tar.gz'));
   await shell('pvesm upload local ./busybox.tar.gz --content vztmpl');
 });
@@ -167,6 +200,8 @@ async function cleanUp(): Promise<void> {
   for (const command of [
     'pvenode cert delete',
     'pvesh delete /cluster/notifications/matchers/default-matcher',
+    'pvesh delete /cluster/notifications/endpoints/smtp/office',
+    'pveum pool delete web',
     'pvesm remove fast',
     'pvesm remove backup',
     'pvesm remove usb1',
