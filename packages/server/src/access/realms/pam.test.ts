@@ -12,3 +12,12 @@ it.each([
   vi.spyOn(exec, 'run').mockImplementation(() => run(program, ['10'], { timeout: 20 }));
   await expect(checkPamPassword('alice', 'secret', '')).rejects.toThrow(advice);
 });
+
+it('waits beyond the timeout for a password check that is still computing', async () => {
+  const { run } = exec;
+  const busy = ['-e', 'while (performance.now() < 300);'];
+  vi.spyOn(exec, 'run').mockImplementation((_program, _args, options) =>
+    run(process.execPath, busy, { ...options, timeout: 20 }),
+  );
+  expect(await checkPamPassword('alice', 'secret', '')).toEqual({ ok: true });
+});

@@ -8,14 +8,15 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 import type { Verdict } from './realm.ts';
 
 const service = 'ryokan';
 /**
  * A failed login takes about 2 s because of pam_unix's delay. Exceeding this timeout means that the PAM stack
- * is hanging.
+ * is hanging, unless it is busy: an overloaded node must still let its administrator in.
  */
-const timeoutMs = 15_000;
+const timeLimit = () => ({ timeout: 15_000 * cpuSlowdown(), waitsWhileWorking: true });
 /** Limits concurrent pamtester processes. Further logins are queued. */
 const concurrency = new ConcurrencyLimit(8, 64);
 
@@ -47,9 +48,7 @@ export async function checkPamPassword(name: string, password: string, remote: s
   const rhost = remote.replace(/[^\w.:-]/g, '');
   const args = [...(rhost ? ['-I', `rhost=${rhost}`] : []), service, name, 'authenticate', 'acct_mgmt'];
   try {
-    await concurrency.run(() =>
-      run('/usr/bin/pamtester', args, { input: `${password}\n`, timeout: timeoutMs }),
-    );
+    await concurrency.run(() => run('/usr/bin/pamtester', args, { input: `${password}\n`, ...timeLimit() }));
     return { ok: true };
   } catch (error) {
     // pamtester exits with 1 if authentication fails. Any other failure means that the check could not be
@@ -95,7 +94,7 @@ export async function setPamPassword(name: string, password: string): Promise<vo
     );
   }
   try {
-    await run('/usr/sbin/chpasswd', [], { input: `${name}:${password}\n`, timeout: timeoutMs });
+    await run('/usr/sbin/chpasswd', [], { input: `${name}:${password}\n`, ...timeLimit() });
   } catch (cause) {
     throw new RyokanError(
       'failed',

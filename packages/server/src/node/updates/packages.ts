@@ -156,7 +156,7 @@ export class Packages {
 
   private async output(program: string, args: readonly string[]): Promise<string> {
     try {
-      const options = { timeout: 120_000, env: { ...process.env, LC_ALL: 'C' } };
+      const options = { timeout: 120_000, waitsWhileWorking: true, env: { ...process.env, LC_ALL: 'C' } };
       return (await this.runProgram(program, args, options)).stdout;
     } catch (error) {
       // apt quotes the URL of a faulty source with its password, and auditors can read the error.
