@@ -1,8 +1,9 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import * as lvm from '../tools/lvm.ts';
 import { isOnDevice } from './disk.ts';
 import { mountUnitName } from './mount-unit.ts';
 import { readPoolStatus } from './pool-status.ts';
-import { poolLayout } from './prepare.ts';
+import { assertVolumeGroupNameUnused, poolLayout } from './prepare.ts';
 
 const request = { name: 'tank', ashift: 12, compression: 'on' };
 const disks = (count: number) => Array.from({ length: count }, (_, i) => `/dev/sd${'abcdefgh'[i]}`);
@@ -80,4 +81,11 @@ errors: No known data errors
     { name: 'sda', state: 'ONLINE', read: 0, write: 0, cksum: 2, msg: '', leaf: 1 },
     { name: 'sdb', state: 'UNAVAIL', read: 0, write: 0, cksum: 0, msg: 'corrupted data', leaf: 1 },
   ]);
+});
+
+it('rejects a volume group name that exists in /dev', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(lvm, 'lvmReport').mockResolvedValue([]);
+  await assertVolumeGroupNameUnused('unused-name');
+  await expect(assertVolumeGroupNameUnused('zero')).rejects.toThrow('/dev/zero');
 });

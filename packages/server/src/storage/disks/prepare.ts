@@ -110,8 +110,14 @@ export async function createThinPool(device: string, name: string, task: TaskCon
 const roundUp = (size: number, unit: number): number => Math.ceil(size / unit) * unit;
 
 export async function assertVolumeGroupNameUnused(name: string): Promise<void> {
-  if (!(await lvmReport('vgs', ['vg_name'])).some((row) => row.vg_name === name)) return;
-  throw new RyokanError('exists', msg('disk.groupExists')`The volume group '${name}' already exists.`);
+  if ((await lvmReport('vgs', ['vg_name'])).some((row) => row.vg_name === name))
+    throw new RyokanError('exists', msg('disk.groupExists')`The volume group '${name}' already exists.`);
+  // vgcreate would refuse the name too, but only after the disk was erased.
+  if (existsSync(`/dev/${name}`))
+    throw new RyokanError(
+      'exists',
+      msg('disk.groupNameInDev')`A volume group cannot be named like /dev/${name}. Choose another name.`,
+    );
 }
 
 export interface PoolRequest {

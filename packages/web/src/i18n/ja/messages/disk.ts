@@ -47,6 +47,8 @@ export const disk = {
   'disk.folderInUse': '{0} にはすでに何かがマウントされています。',
   'disk.gptCreated': '{0} ({1}) に GUID パーティションテーブルを作成しました',
   'disk.groupCreated': '{1} ({2}) にボリュームグループ「{0}」を作成しました',
+  'disk.groupNameInDev':
+    'ボリュームグループに /dev/{0} と同じ名前は付けられません。別の名前を指定してください。',
   'disk.groupExists': 'ボリュームグループ「{0}」はすでにあります。',
   'disk.groupNotEmpty': 'ボリュームグループ「{0}」にはまだ論理ボリュームがあります: {1}',
   'disk.groupRemoved': 'ボリュームグループ「{0}」を削除しました',
