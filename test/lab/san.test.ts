@@ -242,3 +242,13 @@ test('reboots with queued writes while the array is down, and reconnects when it
   await node.sh('lvchange --activate y {iscsi,nvmeof}/vm-200-disk-0');
   await verifyDisks();
 });
+
+test('gives each LUN of an existing volume group a multipath entry', async () => {
+  const wwids = [5, 6].map((lun) => `36001405${lun}`.padEnd(33, '0'));
+  await node.sh(`until [ -e /dev/mapper/${wwids[1]} ]; do sleep 5; done
+    wipefs --all /dev/mapper/${wwids[1]}; vgextend other_iscsi /dev/mapper/${wwids[1]}
+    pvesm san setup kept --portal 192.0.2.15:3260 --target ${others.iscsi} --wwid ${wwids[0]} --vgname other_iscsi`);
+  const entries = await node.sh('cat /etc/pve/multipath.cfg');
+  for (const id of wwids) expect(entries).toContain(id);
+  expect(await node.sh('lvs --noheadings --options lv_name other_iscsi')).toBe('pool');
+});

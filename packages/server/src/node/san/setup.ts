@@ -96,19 +96,30 @@ export async function setUpSan(services: Services, request: Request, client: San
   const [target] = targets;
   await assertDistinctInitiators(client, nodes, target);
   await withConnection(services, target, async () => {
-    const lun = chooseLun(await listLuns(services, isBehind(target)), request.wwid);
+    const visible = await listLuns(services, isBehind(target));
+    const lun = chooseLun(visible, request.wwid);
     const { wwid } = lun;
-    assertLunAvailable(lun, request);
     const volume = target && volumeNameOf(lun, target);
-    await assertUnusedElsewhere(client, nodes, wwid, request);
-    const isNewEntry = await addEntry(services, lun, request, task);
+    const isNewGroup = !keepsGroup(lun, request);
+    // An existing group may span several LUNs, each of which needs redundant paths on every node.
+    const members = isNewGroup ? [lun] : visible.filter((other) => keepsGroup(other, request));
+    for (const member of members) {
+      assertLunAvailable(member, request);
+      if (target) assertUnambiguous(member, target);
+      await assertUnusedElsewhere(client, nodes, member.wwid, request);
+    }
+    const added: SanLun[] = [];
+    for (const member of members) if (await addEntry(services, member, request, task)) added.push(member);
     const base = target && `${await ensureBaseStorage(services, target, request, task)}:${volume}`;
 
     task.progress(0.3, msg('san.checkingNodes')`checking the LUN on every node`);
-    const paths = await checkNodes(client, nodes, lun, request, task);
-    if (isNewEntry && paths > 1)
-      await updateEntry(services.store, { wwid, 'paths-expected': paths }, [], { author: task.user });
-    const isNewGroup = !keepsGroup(lun, request);
+    for (const member of members) {
+      const paths = await checkNodes(client, nodes, member, request, task);
+      if (added.includes(member) && paths > 1)
+        await updateEntry(services.store, { wwid: member.wwid, 'paths-expected': paths }, [], {
+          author: task.user,
+        });
+    }
     task.progress(0.6);
     if (isNewGroup) await initializeLun(services, { wwid, group, erase }, task);
     task.keep();
@@ -180,8 +191,7 @@ function chooseLun(luns: readonly SanLun[], wwid: string | undefined): SanLun {
   );
 }
 
-function volumeNameOf({ wwid }: SanLun, { transport, target }: Target): string {
-  if (transport === 'nvmeof') return `nvme-${wwid}`;
+function assertUnambiguous({ wwid }: SanLun, { target }: Target): void {
   const lun = readSanDevices().find((other) => other.wwid === wwid);
   // Some software targets give the same WWID to different disks, and a multipath device would mix their data.
   if (lun?.multipath === 'none' && lun.paths.some((path) => path.target !== target))
@@ -191,6 +201,11 @@ function volumeNameOf({ wwid }: SanLun, { transport, target }: Target): string {
         'san.ambiguousWwid',
       )`Another target also has a LUN with the WWID ${wwid}. If it is the same disk, add the WWID to the multipath settings first. Otherwise, change its ID on the array.`,
     );
+}
+
+function volumeNameOf({ wwid }: SanLun, { transport, target }: Target): string {
+  if (transport === 'nvmeof') return `nvme-${wwid}`;
+  const lun = readSanDevices().find((other) => other.wwid === wwid);
   const path = lun?.paths.find((other) => other.target === target);
   if (!path) throw absentError(wwid);
   return `${path.unit}.dm-uuid-mpath-${wwid}`;
