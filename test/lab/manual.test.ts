@@ -23,7 +23,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
   [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
   [/^ryokan selftest(?! --plan)/, 'takes minutes: test/integration/node/selftest.test.ts'],
-  [/^ryokan sdn apply/, 'changes the network: test/cluster/sdn.test.ts'],
+  [/^ryokan sdn apply|^pvesh set \/cluster\/sdn$/, 'changes the network: test/cluster/sdn.test.ts'],
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],
   [/^pveam download /, 'needs a mirror: templates.test.ts'],
   [/^qm shutdown 120/, 'is typed on the old node'],
