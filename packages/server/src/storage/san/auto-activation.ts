@@ -58,7 +58,7 @@ const ruleFiles = {
   '/run/udev/rules.d/69-ryokan-san.rules': onSharedDisks(
     'ENV{LVM_VG_NAME_COMPLETE}=="?*"',
     `TEST!="${allowFolder}/vg-$env{LVM_VG_NAME_COMPLETE}"`,
-    'RUN="/usr/bin/logger --tag ryokan Not activating volume group $env{LVM_VG_NAME_COMPLETE}, which other hosts may use"',
+    'RUN="/usr/bin/logger --socket-errors=off --tag ryokan Not activating volume group $env{LVM_VG_NAME_COMPLETE}, which other hosts may use"',
   ),
 };
 
@@ -91,7 +91,8 @@ export function watchAutoActivation(
 ): () => Promise<void> {
   const round = async () => {
     if (isLabNode(settings)) return;
-    if (readSanDevices(root).length > 0) await restrictAutoActivation(root);
+    const hasFibreChannel = readDirOrEmpty(join(root, 'sys/class/fc_host')).length > 0;
+    if (hasFibreChannel || readSanDevices(root).length > 0) await restrictAutoActivation(root);
     if (existsSync(join(root, loadedFile))) await allowOwnVolumes(root);
   };
   const timer = every('the activation rules for LUNs', 30_000, round, {

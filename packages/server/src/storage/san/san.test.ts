@@ -294,6 +294,12 @@ test('restricts the activation once the node has a LUN, and records a group at t
   expect(readdirSync(join(root, 'run/udev/rules.d'))).toHaveLength(2);
 });
 
+test('restricts the activation before the first LUN of a Fibre Channel adapter appears', async () => {
+  put('', { 'run/udev/control': '', 'sys/class/fc_host/host1': '' });
+  await watchAutoActivation(testServices(), root)();
+  expect(readdirSync(join(root, 'run/udev/rules.d'))).toHaveLength(2);
+});
+
 test('does not exempt the arrays that a later installation of mdadm has found', async () => {
   put('run/udev', { control: '' });
   await restrictAutoActivation(root);
