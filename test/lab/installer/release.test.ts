@@ -4,6 +4,7 @@ import { copyFile, mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promise
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { baseSystem } from '../../../scripts/iso/base-system.ts';
 import { publish } from '../../../scripts/package/repository.ts';
 import { SigningKey } from '../../../scripts/package/signing-key.ts';
 import { buildRelease } from '../../../scripts/release/release.ts';
@@ -21,15 +22,17 @@ import { buildNextVersion } from '../../support/package/debian-packages.ts';
 
 let folder: string;
 let version: string;
+let kvmEmulatorRoot: string;
 let machine: TestMachine;
 const inSite = (...path: string[]) => join(folder, 'www/ryokan', ...path);
-const release = () =>
-  buildRelease({ baseUrl: 'http://10.86.0.1/ryokan/', output: inSite(), cache: join(testCacheDir(), 'iso') });
+const cache = join(testCacheDir(), 'iso');
+const release = () => buildRelease({ baseUrl: 'http://10.86.0.1/ryokan/', output: inSite(), cache });
 
 beforeAll(async () => {
   folder = await mkdtemp('/var/tmp/ryokan-release-');
   vi.stubEnv('XDG_CONFIG_HOME', join(folder, 'config'));
   await release();
+  kvmEmulatorRoot = (await baseSystem(cache, folder)).root;
   version = String((await readdir(inSite())).find((name) => name.includes('+')));
   lab.iso = inSite(version, `ryokan-${version}-amd64.iso`);
 }, hourMs);
@@ -63,7 +66,9 @@ test('installs a node from the ISO', { timeout: 2 * hourMs }, async () => {
   });
   const answer = answerFor(1, { 'disk-setup': { filesystem: 'ext4', filter: { ID_SERIAL: 'SYSTEM' } } });
   await installUnattended(machine, { cd: await lab.isoWithAnswer(machine, answer) });
-  await bootNode(machine);
+  // The machine's clock falls behind after the boot, and apt rejects a signature from the future.
+  await publishNextVersion();
+  await bootNode(machine, { kvmEmulatorRoot });
   expect(await machine.run('ryokan --version')).toBe(`ryokan ${version}`);
 });
 
@@ -78,7 +83,6 @@ async function publishNextVersion(): Promise<void> {
 }
 
 test('installs the next version with the requests of the update page', { timeout: hourMs }, async () => {
-  await publishNextVersion();
   const [program = '', ...prefix] = lab.network.namespace.prefix;
   const httpd = ['busybox', 'httpd', '-f', '-p', '10.86.0.1:80', '-h', join(folder, 'www')];
   const server = spawn(program, [...prefix, ...httpd], { stdio: 'ignore' });
@@ -104,7 +108,16 @@ test('installs the next version with the requests of the update page', { timeout
   expect(offered.split('\n')).toEqual([`${version}+next`, `${version}+next`, version]);
 });
 
-// This machine has no KVM, and cannot boot the VMs of the other checks in time. See test/lab/kvm-machine.test.ts.
-test('passes the self-test of containers', { timeout: hourMs }, async () => {
-  expect(await machine.run('ryokan selftest --yes --checks container', 3000)).toMatch(/container.*local-lvm/);
+test('passes the self-test with KVM and skips only the migration', { timeout: 2 * hourMs }, async () => {
+  await machine.run('ryokan selftest --yes', 6600);
+  const report = await machine.run('ryokan selftest --last --output-format json');
+  const { checks } = JSON.parse(report) as { checks: { check: string; outcome: string }[] };
+  const passed = checks.filter(({ outcome }) => outcome === 'passed');
+  expect(new Set(passed.map(({ check }) => check))).toEqual(
+    new Set(['kvm', 'preset', 'cpu', 'write', 'snapshot', 'backup', 'container']),
+  );
+  expect(passed).toContainEqual(expect.objectContaining({ title: "Run a container on 'local-lvm'" }));
+  expect(checks.filter(({ outcome }) => outcome !== 'passed' && outcome !== 'info')).toMatchObject([
+    { check: 'migration', outcome: 'skipped' },
+  ]);
 });

@@ -1,6 +1,7 @@
 /** An emulated machine with empty disks, on which tests run the installer ISO and then the installed node. */
 import { copyFile, mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { writeEmulator } from '../lab/kvm/assets.ts';
 import type { PrivateNetwork } from '../network/private-network.ts';
 import { sleep, waitFor } from '../node/wait.ts';
 import { type RawQemu, startRawQemu } from '../vm/raw-qemu.ts';
@@ -38,6 +39,11 @@ export interface BootOptions {
   readonly beforeInstaller?: string;
   /** Error of the hardware clock. */
   readonly hoursAhead?: number;
+  /**
+   * A Debian 13 root folder whose QEMU emulates the machine with AMD-V, as in lab/kvm/machine.ts. The machine's clock
+   * then falls behind while its CPU is busy.
+   */
+  readonly kvmEmulatorRoot?: string;
 }
 
 /**
@@ -146,15 +152,19 @@ export class TestMachine {
     const { vlan } = this.spec;
     const clock = new Date(Date.now() + (options.hoursAhead ?? 0) * 3_600_000).toISOString().slice(0, 19);
     if (vlan) for (const { tap } of this.#cards()) void serveVlanPort(join(this.directory, tap), vlan);
+    const { kvmEmulatorRoot } = options;
+    const emulator = kvmEmulatorRoot ? await this.#prepareKvmEmulator(kvmEmulatorRoot) : [];
+    const cpu = `max,${kvmEmulatorRoot ? '-fsrm' : '-cx16,-svm'},-la57,-erms,-smap,-mpx,-pku`;
     this.#qemu = await startRawQemu({
       directory: this.directory,
-      prefix: this.network.namespace.prefix,
+      prefix: [...this.network.namespace.prefix, ...emulator],
+      countsInstructions: kvmEmulatorRoot !== undefined,
       memory: 3072,
       serialInput: true,
       args: [
         // See lab/debian-machine.ts. Without SVM, the installer must point out the missing virtualization.
         // With ERMS, the kernel copies and clears memory one emulated byte at a time. The protections cost time too.
-        ...['-cpu', 'max,-cx16,-la57,-svm,-erms,-smap,-mpx,-pku', '-smp', '1', '-device', 'virtio-rng-pci'],
+        ...['-cpu', cpu, '-smp', '1', '-device', 'virtio-rng-pci'],
         ...['-chardev', `socket,id=shell,path=${shell},server=on,wait=off,logfile=${shell}.log`],
         ...['-serial', 'chardev:shell'],
         ...Object.entries(unitsFor(options)).flatMap(([name, text]) => [
@@ -268,6 +278,15 @@ export class TestMachine {
   async remove(): Promise<void> {
     await this.powerOff();
     await rm(this.directory, { recursive: true, force: true });
+  }
+
+  /** Returns a command prefix under which QEMU, its libraries and its firmware are those of `root`. */
+  async #prepareKvmEmulator(root: string): Promise<string[]> {
+    const program = join(this.directory, 'qemu');
+    await writeEmulator(program, root);
+    const script =
+      'mount --bind -o ro "$1/usr" /usr; mount --bind "$2" /usr/bin/qemu-system-x86_64; shift 2; exec "$@"';
+    return ['unshare', '--mount', 'sh', '-ec', script, 'sh', root, program];
   }
 
   #cards(): { tap: string; mac: string }[] {

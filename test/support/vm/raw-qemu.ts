@@ -23,6 +23,8 @@ export interface RawQemuOptions {
   readonly memory?: number;
   /** Also connects the serial port to the Unix socket `serial` in the directory. */
   readonly serialInput?: boolean;
+  /** Lets the guest's clock count instructions, 2 ns each, so that its timeouts do not depend on the host's load. */
+  readonly countsInstructions?: boolean;
 }
 
 export class RawQemu {
@@ -105,7 +107,10 @@ export async function startRawQemu(options: RawQemuOptions): Promise<RawQemu> {
   const { directory } = options;
   const log = join(directory, 'serial.log');
   const args = [
-    ...['-accel', 'tcg,thread=multi', '-cpu', 'max', '-smp', '2', '-m', String(options.memory ?? 512)],
+    ...(options.countsInstructions
+      ? ['-accel', 'tcg', '-icount', 'shift=1']
+      : ['-accel', 'tcg,thread=multi']),
+    ...['-cpu', 'max', '-smp', '2', '-m', String(options.memory ?? 512)],
     ...['-nodefaults', '-vga', 'std', '-display', 'none', '-no-reboot'],
     ...['-qmp', `unix:${join(directory, 'qmp')},server=on,wait=off`],
     ...(options.serialInput

@@ -33,9 +33,11 @@ export async function machineImage(): Promise<string> {
  * Copies Debian 13's QEMU and removes one instruction, which is much faster than compiling it. In QEMU 10.0, `helper_vmrun`
  * (target/i386/tcg/system/svm_helper.c) leaves `exception_index` set after it has injected an interrupt. The nested guest
  * then receives the interrupt again, even with interrupts disabled, and deadlocks. The QEMU under test is not changed.
+ * `root` is a Debian 13 system to use instead of the layers of the tests.
  */
-export async function writeEmulator(path: string): Promise<void> {
-  const candidates = (await debian13Layers('node')).map((layer) => join(layer, 'usr/bin/qemu-system-x86_64'));
+export async function writeEmulator(path: string, root?: string): Promise<void> {
+  const layers = root ? [root] : await debian13Layers('node');
+  const candidates = layers.map((layer) => join(layer, 'usr/bin/qemu-system-x86_64'));
   const program = await readFile(candidates.find((file) => existsSync(file)) ?? '');
   const storeErrorCode = Buffer.from('4489abe0330000', 'hex');
   const storeExceptionIndex = Buffer.from('89b310d7ffff', 'hex');
