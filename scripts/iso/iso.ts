@@ -3,11 +3,9 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
@@ -18,6 +16,7 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import { ensurePackages, unusedServices } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
 import { packageCommand } from '../package/package.ts';
+import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
 import { type BaseSystem, baseSystem } from './base-system.ts';
 import { inOverlay, isoFile, runIsolated } from './overlay.ts';
 
@@ -68,7 +67,7 @@ export async function buildIso({
   mkdirSync(output, { recursive: true });
   // The base system has setuid programs that get no updates, so other users must not reach it.
   mkdirSync(cache, { recursive: true, mode: 0o700 });
-  const work = mkdtempSync(join(cache, 'work-'));
+  const work = createScratchFolder(join(cache, 'work-'));
   const [, version = ''] = requirePackage(packages, 'ryokan').split('_');
   try {
     for (const name of debs) cpSync(join(packages, name), join(work, 'packages', name));
@@ -93,7 +92,7 @@ export async function buildIso({
     renameSync(`${image}.partial`, image);
     return { image, base };
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    removeScratchFolder(work);
   }
 }
 

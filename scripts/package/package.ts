@@ -1,5 +1,5 @@
 /** Implements `./ryokan package`, which builds the Debian packages and their apt repository. */
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
@@ -8,6 +8,7 @@ import { build } from '../build/build.ts';
 import { ensurePackages } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
 import { publish } from './repository.ts';
+import { createScratchFolder, removeScratchFolder } from './scratch-folder.ts';
 import { SigningKey } from './signing-key.ts';
 import { compilerPackages, writeSourceTree } from './source-tree.ts';
 
@@ -18,7 +19,7 @@ export async function packageCommand(args: string[]): Promise<number> {
   const output = resolve(values.output ?? inProject('dist', 'packages'));
   await preparePackaging();
   const key = await SigningKey.open(values.key);
-  const work = mkdtempSync(join(tmpdir(), 'ryokan-package-'));
+  const work = createScratchFolder(join(tmpdir(), 'ryokan-package-'));
   try {
     const debs = await buildPackages(work, key);
     mkdirSync(output, { recursive: true });
@@ -30,7 +31,7 @@ export async function packageCommand(args: string[]): Promise<number> {
     printLine(`apt repository: ${output}`);
     return 0;
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    removeScratchFolder(work);
     await key.close();
   }
 }

@@ -1,12 +1,13 @@
 /** The OpenPGP key that signs the apt repository and the checksums of a release. It is used in a temporary keyring, never in the user's own. */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import { createScratchFolder, removeScratchFolder } from './scratch-folder.ts';
 
 export class SigningKey {
-  readonly #home = mkdtempSync(join(tmpdir(), 'ryokan-gpg-'));
+  readonly #home = createScratchFolder(join(tmpdir(), 'ryokan-gpg-'));
 
   /** Loads the secret key from `file`. Without a file, uses the default key and creates it if it is missing. */
   static async open(file: string | undefined): Promise<SigningKey> {
@@ -60,7 +61,7 @@ export class SigningKey {
 
   async close(): Promise<void> {
     await run('gpgconf', ['--homedir', this.#home, '--kill', 'gpg-agent']);
-    rmSync(this.#home, { recursive: true, force: true });
+    removeScratchFolder(this.#home);
   }
 
   async #gpg(...args: string[]): Promise<string> {

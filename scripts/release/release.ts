@@ -1,11 +1,12 @@
 /** Implements `./ryokan release`, which adds a tested build to a folder that any static web server can publish. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
 import { buildIso, defaultIsoCache } from '../iso/iso.ts';
 import { buildPackages, preparePackaging } from '../package/package.ts';
 import { aptSource, keyringName, publish } from '../package/repository.ts';
+import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
 import { SigningKey } from '../package/signing-key.ts';
 import { uncommittedChanges } from '../test/changed.ts';
 import { printReleaseStatus } from '../test/run-tests.ts';
@@ -63,7 +64,7 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
     throw new Problem(`${output} already has version ${version}; a released version must not change`);
   mkdirSync(cache, { recursive: true, mode: 0o700 });
   const key = await SigningKey.open(keyFile);
-  const work = mkdtempSync(join(cache, 'release-'));
+  const work = createScratchFolder(join(cache, 'release-'));
   try {
     const repository = join(output, aptFolder);
     await assertSameKey(key, repository, work);
@@ -78,7 +79,7 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
     await addVersion(output, version, [image, join(work, billName)], key);
     await writePages(output, baseUrl, key);
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    removeScratchFolder(work);
     await key.close();
   }
 }
