@@ -1,5 +1,5 @@
 /** Implements `./ryokan release`, which adds a tested build to a folder that any static web server can publish. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
@@ -67,7 +67,7 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
   const work = createScratchFolder(join(cache, 'release-'));
   try {
     const repository = join(output, aptFolder);
-    await assertSameKey(key, repository, work);
+    await assertSameKey(key, repository);
     const source = aptSource(`${baseUrl}${aptFolder}`);
     const debs = await buildPackages(work, key);
     const { image, base } = await buildIso({ packages: work, output: work, cache, aptSource: source });
@@ -84,11 +84,9 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
   }
 }
 
-async function assertSameKey(key: SigningKey, repository: string, work: string): Promise<void> {
+async function assertSameKey(key: SigningKey, repository: string): Promise<void> {
   const published = join(repository, keyringName);
-  if (!existsSync(published)) return;
-  await key.exportPublicKey(join(work, keyringName));
-  if (!readFileSync(published).equals(readFileSync(join(work, keyringName))))
+  if (existsSync(published) && !(await key.isInKeyring(published)))
     throw new Problem(
       `${repository} is signed with another key, and nodes would reject their updates; pass that key with --key`,
     );
