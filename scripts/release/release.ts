@@ -1,18 +1,17 @@
 /** Implements `./ryokan release`, which adds a tested build to a folder that any static web server can publish. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
 import { buildIso, defaultIsoCache } from '../iso/iso.ts';
 import { buildPackages, preparePackaging } from '../package/package.ts';
-import { aptSource, keyringName, publish } from '../package/repository.ts';
 import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
 import { SigningKey } from '../package/signing-key.ts';
 import { uncommittedChanges } from '../test/changed.ts';
 import { printReleaseStatus } from '../test/run-tests.ts';
 import { billOfMaterials } from './bill-of-materials.ts';
-import { aptFolder, billName, sourceName } from './layout.ts';
-import { addVersion, writePages } from './site.ts';
+import { billName } from './layout.ts';
+import { addVersion, aptSourceOf, prepareSite } from './site.ts';
 
 export interface ReleaseOptions {
   /** Ends with a slash. */
@@ -60,34 +59,24 @@ export function parseBaseUrl(text: string): string {
 export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseOptions): Promise<void> {
   await preparePackaging();
   const version = installedVersion();
-  if (existsSync(join(output, version)))
-    throw new Problem(`${output} already has version ${version}; a released version must not change`);
   mkdirSync(cache, { recursive: true, mode: 0o700 });
   const key = await SigningKey.open(keyFile);
   const work = createScratchFolder(join(cache, 'release-'));
   try {
-    const repository = join(output, aptFolder);
-    await assertSameKey(key, repository);
-    const source = aptSource(`${baseUrl}${aptFolder}`);
+    const site = { output, baseUrl, key };
+    await prepareSite(site, version);
     const debs = await buildPackages(work, key);
-    const { image, base } = await buildIso({ packages: work, output: work, cache, aptSource: source });
+    const { image, base } = await buildIso({
+      packages: work,
+      output: work,
+      cache,
+      aptSource: aptSourceOf(site),
+    });
     note('listing the components and their licenses');
     writeFileSync(join(work, billName), await billOfMaterials(version, base, work));
-
-    await publish(repository, debs, key);
-    writeFileSync(join(repository, sourceName), source);
-    await addVersion(output, version, [image, join(work, billName)], key);
-    await writePages(output, baseUrl, key);
+    await addVersion(site, { version, downloads: [image, join(work, billName)], debs });
   } finally {
     removeScratchFolder(work);
     await key.close();
   }
-}
-
-async function assertSameKey(key: SigningKey, repository: string): Promise<void> {
-  const published = join(repository, keyringName);
-  if (existsSync(published) && !(await key.isInKeyring(published)))
-    throw new Problem(
-      `${repository} is signed with another key, and nodes would reject their updates; pass that key with --key`,
-    );
 }
