@@ -21,7 +21,7 @@ const texts = {
     iso: 'Install on an empty machine',
     isoSteps: `Download these files and check them. Then follow the [installation guide](${manualFolder}/installer.html).
 The node gets its updates from this site.`,
-    key: 'Fingerprint of the signing key:',
+    key: 'The last line must end with `OK`, and `gpgv` (from the package of that name) must print this fingerprint:',
     debian: 'Install on Debian 13',
     versions: 'All versions',
     licenses: `The software bill of materials (\`${billName}\`, CycloneDX) lists each component with its license, or with the file that states it.
@@ -32,7 +32,7 @@ Debian provides the source code of its packages.`,
     intro: `Debian 13 (x86_64) で KVM 仮想マシンと LXC コンテナを実行します。[マニュアル](${manualFolder}/index.ja.html)と[検証状況](${manualFolder}/support.ja.html)をお読みください。[English](${downloadPageNames.en})`,
     iso: '空のマシンにインストール',
     isoSteps: `次のファイルをダウンロードして検証し、[インストール手順](${manualFolder}/installer.ja.html)に従ってください。ノードはこのサイトからアップデートを取得します。`,
-    key: '署名鍵のフィンガープリント:',
+    key: '最後の行が `OK` (日本語環境では「完了」) で終わり、`gpgv` (同名のパッケージに含まれます) が次のフィンガープリントを表示することを確認してください:',
     debian: 'Debian 13 にインストール',
     versions: 'すべてのバージョン',
     licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。Debian のパッケージのソースコードは Debian が提供しています。`,
@@ -58,8 +58,8 @@ export function downloadPage(
     text.isoSteps,
     list([...downloadsOf(versions[0] ?? ''), fileLink(aptFolder, keyringName)]),
     codeBlock(
-      `gpgv --keyring ./${keyringName} ${signatureName} ${checksumsName}`,
-      `sha256sum --check --ignore-missing ${checksumsName}`,
+      `gpgv --keyring ./${keyringName} ${signatureName} ${checksumsName} &&`,
+      `  grep '\\.iso$' ${checksumsName} | sha256sum --check`,
     ),
     `${text.key} \`${fingerprint}\``,
     `## ${text.debian}`,

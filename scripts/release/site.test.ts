@@ -131,3 +131,19 @@ test('refuses another key, and warns about another base URL', async () => {
   await prepareSite({ ...site, baseUrl: 'https://example.org/' }, second);
   expect(stderr).toHaveBeenCalledWith(expect.stringContaining('from https://example.com/ryokan/apt'));
 });
+
+test("fails the download page's commands if the ISO is missing or the checksums are not signed", async () => {
+  await release(first);
+  const block = /<pre><code>([^<]+)/.exec(read('index.html'))?.[1] ?? '';
+  const commands = block.replaceAll('&#39;', "'").replaceAll('&amp;', '&');
+  const verifyAfter = (change: string) =>
+    run('sh', ['-c', `${change}\n${commands}`], {
+      cwd: inSite(first),
+      env: { PATH: process.env.PATH, HOME: folder },
+    });
+  const { stdout, stderr } = await verifyAfter(`cp ../${keyring} .`);
+  expect(stdout).toContain('.iso: OK');
+  expect(read('index.html')).toContain(/key (\w{40})/.exec(stderr)?.[1]);
+  await expect(verifyAfter('mv *.iso renamed.iso')).rejects.toThrow();
+  await expect(verifyAfter('sha256sum *.iso >SHA256SUMS')).rejects.toThrow();
+});
