@@ -6,6 +6,9 @@ interface LockedPackage {
   readonly version?: string;
   readonly license?: string;
   readonly dev?: boolean;
+  /** A development dependency that is also an optional peer of another package, as TypeScript is. */
+  readonly devOptional?: boolean;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
   readonly link?: boolean;
 }
 
@@ -16,15 +19,30 @@ export function bundledPackages(): {
   license: string | undefined;
 }[] {
   const lock = JSON.parse(readFileSync(inProject('package-lock.json'), 'utf8'));
-  return Object.entries<LockedPackage>(lock.packages)
+  const locked = Object.entries<LockedPackage>(lock.packages);
+  const tools = locked
+    .filter(([, { devOptional }]) => devOptional)
+    .flatMap(([folder, { optionalDependencies = {} }]) => [
+      folder,
+      ...Object.keys(optionalDependencies).map((name) => `node_modules/${name}`),
+    ]);
+  return locked
     .filter(([folder, { dev, link }]) => folder.includes('node_modules/') && !dev && !link)
-    .filter(([folder]) => existsSync(inProject(folder)))
+    .filter(([folder]) => !tools.includes(folder) && existsSync(inProject(folder)))
     .map(([folder, { version = '', license }]) => ({
       folder,
       name: folder.split('node_modules/').at(-1) ?? '',
       version,
-      license,
+      license: license ?? legacyLicense(folder),
     }));
+}
+
+/** The lock file omits the deprecated field `licenses`. */
+function legacyLicense(folder: string): string | undefined {
+  const { licenses }: { licenses?: { type: string }[] } = JSON.parse(
+    readFileSync(inProject(folder, 'package.json'), 'utf8'),
+  );
+  return licenses?.map(({ type }) => type).join(' OR ');
 }
 
 export function thirdPartyLicenses(): string {

@@ -1,5 +1,5 @@
 /** Lists the npm packages in Ryokan and the Debian packages on the ISO, with their licenses, as CycloneDX. */
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -9,6 +9,7 @@ import { bundledPackages } from '../package/third-party-licenses.ts';
 
 const component = (name: string, version: string, purl: string, licenses: readonly string[]) => ({
   type: 'library',
+  'bom-ref': purl,
   name,
   version,
   purl,
@@ -25,22 +26,29 @@ export async function billOfMaterials(version: string, base: BaseSystem, work: s
   const all = [...npm, ...(await debianComponents(base, join(work, 'pool')))];
   const { license } = JSON.parse(readTextIfPresent(inProject('package.json')) ?? '{}') as { license: string };
   const ryokan = component('ryokan', version, `pkg:generic/ryokan@${encodeURIComponent(version)}`, [license]);
+  // Without this component, vulnerability scanners ignore all Debian packages.
+  const debian = { type: 'operating-system', 'bom-ref': 'debian', name: 'debian', version: '13' };
   const document = {
     bomFormat: 'CycloneDX',
     specVersion: '1.5',
     version: 1,
-    metadata: { component: { ...ryokan, type: 'application' } },
-    components: [...new Map(all.map((entry) => [entry.purl, entry])).values()],
+    metadata: { timestamp: new Date().toISOString(), component: { ...ryokan, type: 'application' } },
+    components: [debian, ...new Map(all.map((entry) => [entry.purl, entry])).values()],
   };
   return `${JSON.stringify(document, null, 1)}\n`;
 }
 
-const fields = ['Package', 'Version', 'Architecture'].map((name) => `\${${name}}`);
+const fields = ['Package', 'Version', 'Architecture', 'source:Package', 'source:Version'].map(
+  (name) => `\${${name}}`,
+);
 const showFormat = `--showformat=${fields.join(' ')}\n`;
 
 /** Covers the installed system, and the pool from which the installer adds packages. */
 async function debianComponents({ root, medium }: BaseSystem, unpacked: string) {
   let { stdout: rows } = await run('dpkg-query', [`--admindir=${root}/var/lib/dpkg`, showFormat, '--show']);
+  // The documentation folder of a package in the pool can be a link to that of an installed package.
+  mkdirSync(unpacked);
+  await run('cp', ['--archive', '--parents', 'usr/share/doc', unpacked], { cwd: root });
   const pool = join(medium, 'pool');
   for (const file of readdirSync(pool, { recursive: true, encoding: 'utf8' }).sort()) {
     if (!file.endsWith('.deb')) continue;
@@ -50,14 +58,24 @@ async function debianComponents({ root, medium }: BaseSystem, unpacked: string) 
   return rows
     .trim()
     .split('\n')
-    .map((row) => {
-      const [name = '', version = '', arch] = row.split(' ');
-      const path = `/usr/share/doc/${name}/copyright`;
-      const copyright = readTextIfPresent(join(root, path)) ?? readTextIfPresent(join(unpacked, path)) ?? '';
-      const licenses = licensesIn(copyright);
-      const purl = `pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?arch=${arch}&distro=trixie`;
-      return component(name, version, purl, licenses.length > 0 ? licenses : [`See ${path}`]);
-    });
+    .map((row) => debianComponent(row, unpacked));
+}
+
+function debianComponent(row: string, root: string) {
+  const [name = '', version = '', arch, source = '', sourceVersion = ''] = row.split(' ');
+  const path = `/usr/share/doc/${name}/copyright`;
+  const licenses = licensesIn(readTextIfPresent(join(root, path)) ?? '');
+  // Debian's security tracker knows only source packages.
+  // `upstream` is the notation of Syft, and the properties are those of Trivy.
+  const qualifiers = `arch=${arch}&distro=debian-13&upstream=${encodeURIComponent(`${source}@${sourceVersion}`)}`;
+  const purl = `pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?${qualifiers}`;
+  return {
+    ...component(name, version, purl, licenses.length > 0 ? licenses : [`See ${path}`]),
+    properties: [
+      { name: 'aquasecurity:trivy:SrcName', value: source },
+      { name: 'aquasecurity:trivy:SrcVersion', value: sourceVersion },
+    ],
+  };
 }
 
 /** Returns the licenses of a machine-readable copyright file of Debian. Those of a free text are not guessed. */

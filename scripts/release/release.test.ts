@@ -1,5 +1,9 @@
-import { expect, test } from 'vitest';
-import { licensesIn } from './bill-of-materials.ts';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { run } from '@ryokan/server/host/process/exec.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { billOfMaterials, licensesIn } from './bill-of-materials.ts';
 import { parseBaseUrl } from './release.ts';
 
 test.each([
@@ -20,3 +24,30 @@ test('reads licenses only from a machine-readable copyright file', () => {
   expect(licensesIn(`Format: 1.0\n\n${body}`)).toEqual(['GPL-2+ or MIT', 'MIT']);
   expect(licensesIn(body)).toEqual([]);
 });
+
+test('lists the operating system, source packages and licenses, but no compiler of the checkout', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'ryokan-bill-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const setup = String.raw`umask 022
+    mkdir -p root/var/lib/dpkg root/usr/share/doc/grub-common medium/pool deb/DEBIAN deb/usr/share/doc
+    printf 'Package: grub-common\nStatus: install ok installed\nVersion: 2\nArchitecture: all\n' >root/var/lib/dpkg/status
+    printf 'Format: 1.0\n\nLicense: GPL-3+\n' >root/usr/share/doc/grub-common/copyright
+    printf 'Package: grub-pc\nSource: grub2 (1:2-3)\nVersion: 1:2-3+b1\nArchitecture: amd64\n' >deb/DEBIAN/control
+    ln -s grub-common deb/usr/share/doc/grub-pc
+    dpkg-deb --build deb medium/pool`;
+  await run('sh', ['-ec', setup], { cwd: folder });
+  const base = { root: join(folder, 'root'), medium: join(folder, 'medium'), bootFiles: folder };
+  const { components }: { components: { name: string }[] } = JSON.parse(
+    await billOfMaterials('1', base, folder),
+  );
+  expect(Object.fromEntries(components.map((entry) => [entry.name, entry]))).toMatchObject({
+    debian: { type: 'operating-system', version: '13' },
+    busboy: { licenses: [{ license: { name: 'MIT' } }] },
+    'grub-pc': {
+      purl: 'pkg:deb/debian/grub-pc@1%3A2-3%2Bb1?arch=amd64&distro=debian-13&upstream=grub2%401%3A2-3',
+      licenses: [{ license: { name: 'GPL-3+' } }],
+      properties: [{ value: 'grub2' }, { value: '1:2-3' }],
+    },
+  });
+  expect(components.filter(({ name }) => name.includes('typescript'))).toEqual([]);
+}, 60_000);
