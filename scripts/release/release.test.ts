@@ -1,10 +1,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { expect, onTestFinished, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import * as packaging from '../package/package.ts';
+import * as changed from '../test/changed.ts';
+import * as runTests from '../test/run-tests.ts';
 import { billOfMaterials, licensesIn } from './bill-of-materials.ts';
-import { parseBaseUrl } from './release.ts';
+import { parseBaseUrl, releaseCommand } from './release.ts';
 
 test.each([
   ['https://example.com', 'https://example.com/'],
@@ -18,6 +22,40 @@ test.each([
   'https://example.com/?a',
   'https://example.com/$(a)',
 ])('rejects the base URL %s', (text) => expect(() => parseBaseUrl(text)).toThrow('is not an HTTP address'));
+
+describe('the release command', () => {
+  const release = (output = 'site') =>
+    releaseCommand(['--base-url=https://example.com', `--output=${output}`]);
+
+  beforeEach(() => {
+    vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    vi.spyOn(changed, 'uncommittedChanges').mockResolvedValue([]);
+    vi.spyOn(runTests, 'printReleaseStatus').mockResolvedValue(0);
+    vi.spyOn(packaging, 'preparePackaging').mockImplementation(() => writeFile('/dev/full', 'x'));
+    return () => vi.restoreAllMocks().unstubAllEnvs();
+  });
+
+  test('refuses an empty --output', () => expect(release('')).rejects.toThrow('specify the folder'));
+
+  test('refuses uncommitted changes', async () => {
+    vi.mocked(changed.uncommittedChanges).mockResolvedValue([' M ryokan']);
+    await expect(release()).rejects.toThrow('uncommitted changes');
+  });
+
+  test.each([1, 3])('refuses a build whose test status is %i', async (code) => {
+    vi.mocked(runTests.printReleaseStatus).mockResolvedValue(code);
+    await expect(release()).rejects.toThrow('has not passed all tests');
+  });
+
+  test('reports a full disk in one line', () =>
+    expect(release()).rejects.toThrow('could not write the release: ENOSPC'));
+
+  test('warns if the packages would name no maintainer', async () => {
+    vi.stubEnv('DEBEMAIL', undefined);
+    await expect(release()).rejects.toThrow();
+    expect(process.stderr.write).toHaveBeenCalledWith(expect.stringContaining('DEBEMAIL is not set'));
+  });
+});
 
 test('reads licenses only from a machine-readable copyright file', () => {
   const body = 'Files: *\nLicense: GPL-2+ or MIT\n License: quoted\n\nLicense: MIT\n\nLicense: MIT\n';

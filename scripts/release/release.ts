@@ -28,19 +28,31 @@ export async function releaseCommand(args: string[]): Promise<number> {
     key: { type: 'string' },
     output: { type: 'string' },
   });
-  if (values['base-url'] === undefined || values.output === undefined)
+  if (!values['base-url'] || !values.output)
     throw new Problem('specify the folder with --output, and its public address with --base-url', 2);
   const baseUrl = parseBaseUrl(values['base-url']);
+  if (!process.env.DEBEMAIL)
+    note(
+      'DEBEMAIL is not set, so the packages will name no address for security reports; see docs/contributing.md',
+    );
   const changes = await uncommittedChanges();
   if (changes.length > 0)
     throw new Problem(`the checkout has uncommitted changes; commit or remove them:\n${changes.join('\n')}`);
   if ((await printReleaseStatus(values['accept-skips'] === true)) !== 0)
     throw new Problem(
       "this build has not passed all tests; run 'sudo ./ryokan test release --resume'. " +
-        'If only skipped tests remain, read their reasons and add --accept-skips',
+        'If only skipped tests remain, read their reasons and add --accept-skips. ' +
+        'A file that skips all its tests is never accepted',
     );
   const output = resolve(values.output);
-  await buildRelease({ baseUrl, output, cache: defaultIsoCache, keyFile: values.key });
+  await buildRelease({ baseUrl, output, cache: defaultIsoCache, keyFile: values.key }).catch(
+    (error: unknown) => {
+      // A full disk or a wrong path needs no stack trace.
+      throw error instanceof Error && 'syscall' in error
+        ? new Problem(`could not write the release: ${error.message}`)
+        : error;
+    },
+  );
   printLine(`publish ${output} at ${baseUrl}`);
   return 0;
 }
