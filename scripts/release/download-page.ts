@@ -16,7 +16,8 @@ interface Facts {
 const texts = {
   en: {
     title: 'Download Ryokan',
-    intro: `KVM virtual machines and LXC containers on Debian 13 (x86_64). Read the [manual](${manualFolder}/index.html) and
+    intro: `KVM virtual machines and LXC containers on Debian 13 (x86_64). Read the [manual](${manualFolder}/index.html),
+[what has changed](${manualFolder}/CHANGELOG.html) and
 [what has been tested](${manualFolder}/support.html). [日本語](${downloadPageNames.ja})`,
     iso: 'Install on an empty machine',
     isoSteps: `Download these files and check them. Then follow the [installation guide](${manualFolder}/installer.html).
@@ -29,7 +30,7 @@ Debian provides the source code of its packages.`,
   },
   ja: {
     title: 'Ryokan のダウンロード',
-    intro: `Debian 13 (x86_64) で KVM 仮想マシンと LXC コンテナを実行します。[マニュアル](${manualFolder}/index.ja.html)と[検証状況](${manualFolder}/support.ja.html)をお読みください。[English](${downloadPageNames.en})`,
+    intro: `Debian 13 (x86_64) で KVM 仮想マシンと LXC コンテナを実行します。[マニュアル](${manualFolder}/index.ja.html)、[変更履歴](${manualFolder}/CHANGELOG.ja.html)、[検証状況](${manualFolder}/support.ja.html)をお読みください。[English](${downloadPageNames.en})`,
     iso: '空のマシンにインストール',
     isoSteps: `次のファイルをダウンロードして検証し、[インストール手順](${manualFolder}/installer.ja.html)に従ってください。ノードはこのサイトからアップデートを取得します。`,
     key: '最後の行が `OK` (日本語環境では「完了」) で終わり、`gpgv` (同名のパッケージに含まれます) が次のフィンガープリントを表示することを確認してください:',
@@ -39,8 +40,9 @@ Debian provides the source code of its packages.`,
   },
 };
 
-/** Some object stores read a plus sign in a path as a space. */
-const fileLink = (...path: string[]) => `[\`${path.at(-1)}\`](${path.map(encodeURIComponent).join('/')})`;
+/** Some object stores read a plus sign in a path as a space. Without `download`, a browser may only display the file. */
+const fileLink = (...path: string[]) =>
+  `<a href="${path.map(encodeURIComponent).join('/')}" download><code>${path.at(-1)}</code></a>`;
 const codeBlock = (...lines: string[]) => ['```', ...lines, '```'].join('\n');
 const list = (items: readonly string[]) => items.map((item) => `- ${item}`).join('\n');
 const downloadsOf = (version: string) =>
@@ -64,8 +66,10 @@ export function downloadPage(
     `${text.key} \`${fingerprint}\``,
     `## ${text.debian}`,
     codeBlock(
-      `sudo wget -O ${keyringPath} ${baseUrl}${aptFolder}/${keyringName}`,
-      `sudo wget -O /etc/apt/sources.list.d/${sourceName} ${baseUrl}${aptFolder}/${sourceName}`,
+      `sudo wget -O ${keyringPath} \\`,
+      `  ${baseUrl}${aptFolder}/${keyringName}`,
+      `sudo wget -O /etc/apt/sources.list.d/${sourceName} \\`,
+      `  ${baseUrl}${aptFolder}/${sourceName}`,
       'sudo apt update',
       'sudo apt install ryokan ryokan-archive-keyring',
     ),

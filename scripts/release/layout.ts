@@ -5,5 +5,6 @@ export const manualFolder = 'manual';
 
 /** These files are in the folder of each version, next to its ISO. */
 export const billName = 'sbom.cdx.json';
-export const checksumsName = 'SHA256SUMS';
+/** Chromium adds this extension to a text file that has none, and the commands of the download page would not find it. */
+export const checksumsName = 'SHA256SUMS.txt';
 export const signatureName = `${checksumsName}.asc`;

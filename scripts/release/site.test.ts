@@ -70,12 +70,16 @@ test('keeps earlier versions with signed checksums, and offers the highest first
   const versions = [second, candidate, first];
   for (const version of versions) await release(version);
   for (const cwd of versions.map((version) => inSite(version))) {
-    await run('gpgv', ['--homedir', folder, '--keyring', inSite(keyring), 'SHA256SUMS.asc', 'SHA256SUMS'], {
-      cwd,
-    });
-    expect((await run('sha256sum', ['--check', 'SHA256SUMS'], { cwd })).stdout.match(/: OK/g)).toHaveLength(
-      2,
+    await run(
+      'gpgv',
+      ['--homedir', folder, '--keyring', inSite(keyring), 'SHA256SUMS.txt.asc', 'SHA256SUMS.txt'],
+      {
+        cwd,
+      },
     );
+    expect(
+      (await run('sha256sum', ['--check', 'SHA256SUMS.txt'], { cwd })).stdout.match(/: OK/g),
+    ).toHaveLength(2);
   }
   expect(read('index.html').match(/(?<=>)ryokan-\d[^<]+/g)).toEqual([second, ...versions].map(isoName));
   expect(packagedVersions()).toEqual(versions);
@@ -83,7 +87,8 @@ test('keeps earlier versions with signed checksums, and offers the highest first
 
 test('links only to files in the folder, all of which a web server can read', async () => {
   await release(first);
-  expect(read('index.ja.html')).toContain('https://example.com/ryokan/apt/ryokan.sources');
+  expect(read('index.ja.html')).toContain('\\\n  https://example.com/ryokan/apt/ryokan.sources');
+  expect(read('index.html')).toContain('/SHA256SUMS.txt" download>');
   for (const page of ['index.html', 'index.ja.html', 'manual/index.html', 'manual/start.ja.html']) {
     const urls = [...read(page).matchAll(/(?:href|src)="(?!https?:)([^"#]+)/g)].map(([, url = '']) => url);
     const isBroken = (url: string) =>
@@ -145,5 +150,5 @@ test("fails the download page's commands if the ISO is missing or the checksums 
   expect(stdout).toContain('.iso: OK');
   expect(read('index.html')).toContain(/key (\w{40})/.exec(stderr)?.[1]);
   await expect(verifyAfter('mv *.iso renamed.iso')).rejects.toThrow();
-  await expect(verifyAfter('sha256sum *.iso >SHA256SUMS')).rejects.toThrow();
+  await expect(verifyAfter('sha256sum *.iso >SHA256SUMS.txt')).rejects.toThrow();
 });

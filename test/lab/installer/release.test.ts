@@ -41,8 +41,8 @@ const lab = new InstallerLab();
 
 test('has signed checksums of the ISO and the bill of materials', { timeout: hourMs }, async () => {
   const keyring = ['--homedir', folder, '--keyring', inSite('apt/ryokan-archive-keyring.gpg')];
-  await run('gpgv', [...keyring, 'SHA256SUMS.asc', 'SHA256SUMS'], { cwd: inSite(version) });
-  const { stdout } = await run('sha256sum', ['--check', 'SHA256SUMS'], { cwd: inSite(version) });
+  await run('gpgv', [...keyring, 'SHA256SUMS.txt.asc', 'SHA256SUMS.txt'], { cwd: inSite(version) });
+  const { stdout } = await run('sha256sum', ['--check', 'SHA256SUMS.txt'], { cwd: inSite(version) });
   expect(stdout).toMatch(/\.iso: OK\nsbom\.cdx\.json: OK\n$/);
 });
 
