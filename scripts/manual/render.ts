@@ -81,6 +81,10 @@ export interface Site {
 
 const nodeSite: Site = { root: '/', manual: '/manual/', home: 'ui' };
 
+/** The Web UI chooses its language by itself, while a static site has one page per language. */
+const homeUrlOf = ({ root, home }: Site, language: string): string =>
+  home === 'download' && language !== 'en' ? `${root}index.${language}.html` : root;
+
 /** Returns the content of each file, by its path below /manual/. */
 export function renderManual(
   pages = [...readGuide(), ...referencePages.map(readPage)],
@@ -138,7 +142,7 @@ function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections, site
 <script src="${site.manual}manual.js" defer></script>
 </head>
 <body lang="${language}">
-<header>${link('#main', skip, ' class="skip"')}<strong>Ryokan</strong>${link(urlOf(indexPath), contents)}${link(site.root, labels[language][site.home])}</header>
+<header>${link('#main', skip, ' class="skip"')}<strong>Ryokan</strong>${link(urlOf(indexPath), contents)}${link(homeUrlOf(site, language), labels[language][site.home])}</header>
 <nav aria-label="${contents}">${index ? navigationHtml(index, page, urlOf) : ''}</nav>
 <main id="main">
 <div role="search"><input type="search" aria-label="${search}" placeholder="${search}"><p role="status" data-found="${found}" data-failed="${failed}"></p><ol></ol></div>

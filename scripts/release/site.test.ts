@@ -89,6 +89,7 @@ test('links only to files in the folder, all of which a web server can read', as
   await release(first);
   expect(read('index.ja.html')).toContain('\\\n  https://example.com/ryokan/apt/ryokan.sources');
   expect(read('index.html')).toContain('/SHA256SUMS.txt" download>');
+  expect(read('manual/start.ja.html')).toContain('href="../index.ja.html"');
   for (const page of ['index.html', 'index.ja.html', 'manual/index.html', 'manual/start.ja.html']) {
     const urls = [...read(page).matchAll(/(?:href|src)="(?!https?:)([^"#]+)/g)].map(([, url = '']) => url);
     const isBroken = (url: string) =>
