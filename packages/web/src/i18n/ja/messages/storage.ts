@@ -153,7 +153,7 @@ export const storage = {
   'storage.noUpload': 'ファイルがアップロードされていません。',
   'storage.noVolumeAccess': 'ストレージ「{0}」のこのボリュームにアクセスする権限がありません。',
   'storage.duplicateVolumeGroup':
-    '「{0}」という名前のボリュームグループが複数あります。「pvs -o +vg_uuid」でディスクを確認し、ほかのホストのものはマップを解除するか取り外してください。そのホストがもうない場合は「vgrename UUID NAME」を実行してください。',
+    '「{0}」という名前のボリュームグループが複数あります。「pvs -o +vg_uuid」でディスクを確認し、ほかのホストのものはマップまたは接続を解除してください。そのホストがもうない場合は「vgrename UUID NAME」を実行してください。',
   'storage.noVolumeGroup': 'このノードにボリュームグループ「{0}」がありません。',
   'storage.nodeCopyFailed': 'ノード「{0}」でコピーを作成できませんでした: {1}',
   'storage.nodeFetches': 'ノード「{0}」が「{1}」を取得しています: {2}',
