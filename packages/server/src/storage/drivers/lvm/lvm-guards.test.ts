@@ -61,6 +61,12 @@ it("explains what to do if another host's volume group has the same name", async
   await expect(thin().status()).rejects.toThrow(/named 'test'.*Unmap/);
 });
 
+it('lists a disk with several segments once', async () => {
+  const segment = { lv_name: disk, lv_attr: '-wi-------', pool_lv: '' };
+  await setVolumes([segment, segment]);
+  expect((await thick().list({ content: 'images' })).map(({ name }) => name)).toEqual([disk]);
+});
+
 it('keeps the snapshots of a thin disk that cannot be removed', async () => {
   await setVolumes([{ lv_name: disk }, { lv_name: `snap_${disk}_one` }]);
   await fake('lvremove', 'echo "Logical volume in use." >&2; exit 5');

@@ -263,8 +263,10 @@ export class VolumeGroup implements FlatBackend {
     return `${this.group}/${file}`;
   }
 
-  volumes(): Promise<LogicalVolume[]> {
-    return lvmReport('lvs', fields, this.group);
+  async volumes(): Promise<LogicalVolume[]> {
+    // `thin_id` is a field of a segment, so LVM prints one row for each segment of a volume.
+    const rows = await lvmReport('lvs', fields, this.group);
+    return [...new Map(rows.map((row) => [row.lv_name, row])).values()];
   }
 
   /**
