@@ -8,7 +8,8 @@ import { run } from '../../host/process/exec.ts';
 import { assertVolumeGroupNameUnused, wipeLengthBytes } from '../../storage/disks/prepare.ts';
 import { dropStalePartitions } from '../../storage/san/contents.ts';
 import { devicesOf, kernelNameOf, readSanDevices, type SanDevice } from '../../storage/san/topology.ts';
-import { lvm } from '../../storage/tools/lvm.ts';
+import { thinPools } from '../../storage/scan.ts';
+import { lvm, lvmReport } from '../../storage/tools/lvm.ts';
 import { waitForUdev } from '../../storage/tools/udev.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { Services } from '../services.ts';
@@ -59,6 +60,32 @@ function obstacleOf(lun: SanLun, consent: LunConsent): AnyText | undefined {
 export function assertLunAvailable(lun: SanLun, consent: LunConsent): void {
   const obstacle = obstacleOf(lun, consent);
   if (obstacle !== undefined) throw new RyokanError('state', obstacle);
+}
+
+/** Throws if an existing volume group is unusable, and warns about the parts that the storage will not cover. */
+export async function checkKeptGroup(group: string, lunCount: number, task: TaskContext): Promise<void> {
+  const row = (await lvmReport('vgs', ['vg_name', 'vg_attr', 'pv_count'])).find(
+    ({ vg_name }) => vg_name === group,
+  );
+  if (row?.vg_attr[2] === 'x')
+    throw new RyokanError(
+      'state',
+      msg(
+        'san.groupExported',
+      )`The volume group is exported. Run 'vgimport ${group}' on a host that is connected to it.`,
+    );
+  if (Number(row?.pv_count) > lunCount)
+    task.warn(
+      msg(
+        'san.furtherDisks',
+      )`The volume group '${group}' has further physical volumes. Make sure that all nodes reach them with redundant paths.`,
+    );
+  for (const { lv } of await thinPools(group))
+    task.warn(
+      msg(
+        'san.thinPool',
+      )`Nodes cannot share the thin pool '${lv}', so this storage does not show its disks. To use them, add an LVM-thin storage for a single node.`,
+    );
 }
 
 export const absentError = (wwid: string) =>

@@ -1,8 +1,9 @@
 import { type SanLun, sanLuns } from '@ryokan/api/methods/storage/san.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import * as lvm from '../../storage/tools/lvm.ts';
 import { testTask } from '../testing/services.ts';
-import { assertLunAvailable, type LunConsent } from './initialize.ts';
+import { assertLunAvailable, checkKeptGroup, type LunConsent } from './initialize.ts';
 import { assertUnusedElsewhere, checkNodes } from './setup.ts';
 
 const wwid = '36001';
@@ -51,4 +52,26 @@ test('asks the other nodes whether they use the LUN, without making them rescan'
   client.getOnce.mockResolvedValue([{ ...blank, 'used-by-process': '/mnt/data' }]);
   await expect(check()).rejects.toThrow(/node 'b'.*in use/);
   expect(client.send).not.toHaveBeenCalled();
+});
+
+test('reports a thin pool, further disks and the export of an existing volume group', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const warningsFor = async (changes: object) => {
+    const row = {
+      vg_name: 'old',
+      vg_attr: 'wz--n-',
+      pv_count: '1',
+      lv_name: 'data',
+      lv_attr: '-wi',
+      ...changes,
+    };
+    vi.spyOn(lvm, 'lvmReport').mockResolvedValue([row]);
+    const warn = vi.fn();
+    await checkKeptGroup('old', 1, testTask({ warn }));
+    return warn.mock.calls.join();
+  };
+  expect(await warningsFor({})).toBe('');
+  expect(await warningsFor({ lv_attr: 'twi' })).toContain("thin pool 'data'");
+  expect(await warningsFor({ pv_count: '2' })).toContain('further physical volumes');
+  await expect(warningsFor({ vg_attr: 'wzx-n-' })).rejects.toThrow('vgimport old');
 });

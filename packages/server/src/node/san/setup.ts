@@ -20,7 +20,7 @@ import { readSanDevices } from '../../storage/san/topology.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import type { Services } from '../services.ts';
-import { absentError, assertLunAvailable, initializeLun, keepsGroup } from './initialize.ts';
+import { absentError, assertLunAvailable, checkKeptGroup, initializeLun, keepsGroup } from './initialize.ts';
 import { listLuns } from './luns.ts';
 import { discoverTargets, isBehind, propertiesOf, type Target, withConnection } from './probe.ts';
 import { onNode, type SanClient, surveyNodes } from './rescan.ts';
@@ -108,6 +108,7 @@ export async function setUpSan(services: Services, request: Request, client: San
       if (target) assertUnambiguous(member, target);
       await assertUnusedElsewhere(client, nodes, member.wwid, request);
     }
+    if (!isNewGroup) await checkKeptGroup(group, members.length, task);
     const added: SanLun[] = [];
     for (const member of members) if (await addEntry(services, member, request, task)) added.push(member);
     const base = target && `${await ensureBaseStorage(services, target, request, task)}:${volume}`;
