@@ -89,7 +89,7 @@ export class SigningKey {
     await this.#gpg('--digest-algo', 'SHA512', '--armor', '--output', output, '--detach-sign', input);
   }
 
-  /** Makes a trial signature, and returns the fingerprint of the key or subkey that signed. gpgv prints the same one. */
+  /** Creates a trial signature, and returns the fingerprint of the key or subkey that signed. gpgv prints the same one. */
   async fingerprint(): Promise<string> {
     const output = await this.#gpg(
       '--status-fd',
