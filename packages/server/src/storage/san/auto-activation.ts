@@ -128,8 +128,10 @@ function* activeVolumes(root: string): Iterable<string> {
 /** Finds the volumes of a node that was upgraded while it was not connected to its LUNs. */
 function* configuredVolumes(root: string): Iterable<string> {
   const mounts = /^\s*\/dev\/(?!disk\/|md\/)([\w.+-]+)\/([\w.+-]+)\s/gm;
-  for (const [, folder, name = ''] of attribute(root, 'etc/fstab').matchAll(mounts))
-    yield `vg-${folder === 'mapper' ? groupOfMapping(name) : folder}`;
+  // An existing device is either local or found by `activeVolumes`.
+  for (const [, folder = '', name = ''] of attribute(root, 'etc/fstab').matchAll(mounts))
+    if (!existsSync(join(root, 'dev', folder, name)))
+      yield `vg-${folder === 'mapper' ? groupOfMapping(name) : folder}`;
   const arrays = /^[^#\n]*\bUUID=(\w{8}):(\w{4})(\w{4}):(\w{4})(\w{4}):(\w{8})/gim;
   for (const [, ...parts] of attribute(root, 'etc/mdadm/mdadm.conf').matchAll(arrays))
     yield `md-${parts.slice(0, 5).join('-')}${parts[5]}`.toLowerCase();

@@ -274,8 +274,10 @@ test('lets udev activate the groups and arrays that the node uses, but not those
   put('sys/devices/host1/rport-1:0-0/sda', { 'holders/md0': '', dev: '8:0' });
   symlinkSync(join(root, 'sys/devices/host1/rport-1:0-0/sda'), join(root, 'sys/class/block/sda'));
   put('run/udev', { control: '', 'data/b8:0': `E:ID_FS_UUID_ENC=${uuid}` });
+  put('dev', { 'local/root': '' });
   put('etc', {
-    fstab: '/dev/mapper/a--b-c /a ext4\n/dev/d/e\t/d xfs\n#/dev/old/e /o xfs\n/dev/md/0 /m xfs',
+    fstab:
+      '/dev/local/root / ext4\n/dev/mapper/a--b-c /a ext4\n/dev/d/e\t/d xfs\n#/dev/old/e /o xfs\n/dev/md/0 /m xfs',
     'mdadm/mdadm.conf': 'ARRAY /dev/md/1 metadata=1.2 UUID=F1234567:89abcdef:01234567:89abcdef',
   });
   await restrictAutoActivation(root);
