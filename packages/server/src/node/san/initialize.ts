@@ -84,7 +84,7 @@ export async function checkKeptGroup(group: string, lunCount: number, task: Task
     task.warn(
       msg(
         'san.thinPool',
-      )`Nodes cannot share the thin pool '${lv}', so this storage does not show its disks. To use them, add an LVM-thin storage for a single node.`,
+      )`Nodes cannot share the thin pool '${lv}', so this storage does not show its disks. To use them, run 'lvchange -ay ${group}/${lv}' on a single node, and add an LVM-thin storage for that node.`,
     );
 }
 
