@@ -127,7 +127,7 @@ function* activeVolumes(root: string): Iterable<string> {
 
 /** Finds the volumes of a node that was upgraded while it was not connected to its LUNs. */
 function* configuredVolumes(root: string): Iterable<string> {
-  const mounts = /^\s*\/dev\/(?!disk\/|md\/)([\w.+-]+)\/([\w.+-]+)\s/gm;
+  const mounts = /^[ \t]*\/dev\/(?!disk\/|md\/)([\w.+-]+)\/([\w.+-]+)\s/gm;
   // An existing device is either local or found by `activeVolumes`.
   for (const [, folder = '', name = ''] of attribute(root, 'etc/fstab').matchAll(mounts))
     if (!existsSync(join(root, 'dev', folder, name)))
