@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { update } from '../../../packages/server/src/config-store/store.ts';
 import { storeConformance } from '../../../packages/server/src/config-store/store-conformance.ts';
 import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
@@ -157,6 +157,32 @@ describe.skipIf(missing)('single etcd member', () => {
     await store.close();
   });
 });
+
+test.skipIf(missing)(
+  'commits while the leadership is being transferred to a member that has died',
+  async () => {
+    const server = await startEtcd(3, ['--election-timeout', '3000']);
+    onTestFinished(() => server.stop());
+    const call = (endpoint: string, action: string, body = {}) =>
+      fetch(`${endpoint}/v3/maintenance/${action}`, { method: 'POST', body: JSON.stringify(body) });
+    const members = await Promise.all(
+      server.members.map(async (member) => {
+        const { header, leader } = await (await call(member.endpoint, 'status')).json();
+        return { member, id: header.member_id, isLeader: header.member_id === leader };
+      }),
+    );
+    const { endpoint } = members.find(({ isLeader }) => isLeader)?.member ?? expect.fail('no leader');
+    const successor = members.find(({ isLeader }) => !isLeader) ?? expect.fail('no follower');
+    const store = await openClusterNode({ endpoints: [endpoint], prefix: '/x', timeout: 30_000 });
+    onTestFinished(() => store.close());
+
+    await successor.member.kill();
+    // The leader drops all proposals until it abandons the transfer, after one election timeout.
+    call(endpoint, 'transfer-leadership', { targetID: successor.id }).catch(() => {});
+    for (let round = 0; round < 50; round++) await update(store, 'a', (text) => `${text ?? ''}x`);
+    expect(store.get('a')?.text).toHaveLength(50);
+  },
+);
 
 async function listKeys(server: EtcdServer, prefix: string): Promise<string[]> {
   const encode = (text: string): string => Buffer.from(text).toString('base64');

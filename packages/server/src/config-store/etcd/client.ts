@@ -252,9 +252,21 @@ function isLocal(body: object): boolean {
   return 'serializable' in body && body.serializable === true;
 }
 
+const transientCodes: readonly number[] = [
+  grpcCode.canceled,
+  grpcCode.deadlineExceeded,
+  grpcCode.unavailable,
+];
+/**
+ * etcd has no distinct code for these errors (`togRPCError` in its source). They occur during a change of leader,
+ * on a member that is stopping or is still a learner, and while a slow disk delays the committed writes.
+ */
+const transientMessage =
+  /raft proposal dropped|raft: stopped|too many requests|not supported for learner|context (?:canceled|deadline exceeded)|request cancelled/;
+
 /** Returns true for transient errors, such as no leader or a member that is starting or slow. */
 function isTransient(error: EtcdError): boolean {
-  return error.code === grpcCode.unavailable || error.code === grpcCode.deadlineExceeded;
+  return transientCodes.includes(error.code) || transientMessage.test(error.message);
 }
 
 function unavailable(endpoints: readonly URL[], reason: string): RyokanError {

@@ -95,6 +95,7 @@ export interface StreamLine {
 
 /** The gRPC status codes that Ryokan handles (grpc.io, "Status codes"). */
 export const grpcCode = {
+  canceled: 1,
   invalidArgument: 3,
   deadlineExceeded: 4,
   notFound: 5,
