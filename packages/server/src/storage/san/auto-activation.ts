@@ -105,10 +105,12 @@ export function watchAutoActivation(
 
 async function allowOwnVolumes(root: string): Promise<void> {
   const pathOf = (name: string) => join(root, allowFolder, name);
+  const allow = async (names: Iterable<string>) => {
+    for (const name of names) if (!existsSync(pathOf(name))) await writePublicFile(pathOf(name), '');
+  };
+  await allow(activeVolumes(root));
   // The configuration counts only once, because installing mdadm adds every visible array to mdadm.conf.
-  const configured = existsSync(pathOf('.initialized')) ? [] : [...configuredVolumes(root), '.initialized'];
-  for (const name of [...activeVolumes(root), ...configured])
-    if (!existsSync(pathOf(name))) await writePublicFile(pathOf(name), '');
+  if (!existsSync(pathOf('.initialized'))) await allow([...configuredVolumes(root), '.initialized']);
 }
 
 function* activeVolumes(root: string): Iterable<string> {
@@ -127,12 +129,13 @@ function* activeVolumes(root: string): Iterable<string> {
 
 /** Finds the volumes of a node that was upgraded while it was not connected to its LUNs. */
 function* configuredVolumes(root: string): Iterable<string> {
+  const read = (path: string) => readTextIfPresent(join(root, path)) ?? '';
   const mounts = /^[ \t]*\/dev\/(?!disk\/|md\/)([\w.+-]+)\/([\w.+-]+)\s/gm;
   // An existing device is either local or found by `activeVolumes`.
-  for (const [, folder = '', name = ''] of attribute(root, 'etc/fstab').matchAll(mounts))
+  for (const [, folder = '', name = ''] of read('etc/fstab').matchAll(mounts))
     if (!existsSync(join(root, 'dev', folder, name)))
       yield `vg-${folder === 'mapper' ? groupOfMapping(name) : folder}`;
   const arrays = /^[^#\n]*\bUUID=(\w{8}):(\w{4})(\w{4}):(\w{4})(\w{4}):(\w{8})/gim;
-  for (const [, ...parts] of attribute(root, 'etc/mdadm/mdadm.conf').matchAll(arrays))
+  for (const [, ...parts] of read('etc/mdadm/mdadm.conf').matchAll(arrays))
     yield `md-${parts.slice(0, 5).join('-')}${parts[5]}`.toLowerCase();
 }

@@ -284,6 +284,17 @@ test('lets udev activate the groups and arrays that the node uses, but not those
   expect(allowedVolumes()).toEqual([`md-${uuid}`, `md-f${uuid.slice(1)}`, 'vg-a-b', 'vg-d', 'vg-my-data']);
 });
 
+test('reads fstab again if it was unreadable, and exempts the active groups meanwhile', async () => {
+  addMapping('dm-0', 'active-home');
+  put('', { 'run/udev/control': '', 'etc/fstab/unreadable': '' });
+  await restrictAutoActivation(root);
+  expect(allowedVolumes()).toEqual(['vg-active']);
+  rmSync(join(root, 'etc/fstab'), { recursive: true });
+  put('etc', { fstab: '/dev/later/home /home ext4' });
+  await watchAutoActivation(testServices(), root)();
+  expect(allowedVolumes()).toEqual(['vg-active', 'vg-later']);
+});
+
 test('restricts the activation once the node has a LUN, and records a group at the stop of the daemon', async () => {
   put('run/udev', { control: '' });
   await watchAutoActivation(testServices(), root)();
