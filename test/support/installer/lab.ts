@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { stringify } from 'smol-toml';
 import { afterAll, beforeAll, beforeEach, type TestContext } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -148,11 +147,7 @@ export class InstallerLab {
   async logIn(address: string): Promise<{ root: ApiSession; port: number }> {
     const relay = await openPortRelay(this.network.namespace, 8006, address);
     this.#cleanups.push(() => relay.close());
-    const attempt = () => logIn(`https://127.0.0.1:${relay.port}`, 'root@pam', rootPassword);
-    // While the boot still occupies the emulated CPU, hashing the password can exceed the time limit of PAM.
-    const root = await attempt().catch((error: unknown) =>
-      String(error).includes('SIGKILL') ? sleep(60_000).then(attempt) : Promise.reject(error),
-    );
+    const root = await logIn(`https://127.0.0.1:${relay.port}`, 'root@pam', rootPassword);
     this.#cleanups.push(() => root.close());
     return { root, port: relay.port };
   }

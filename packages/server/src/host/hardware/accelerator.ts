@@ -10,7 +10,7 @@ import { delimiter, join } from 'node:path';
 import { type AnyText, msg, type Text, textFromWire } from '@ryokan/api/text.ts';
 import { cpuSlowdown } from '../../util/slowdown.ts';
 import { readTextIfPresent, writeFileAtomic } from '../files.ts';
-import { ExecError, run } from '../process/exec.ts';
+import { ExecError, ExecTimeoutError, run } from '../process/exec.ts';
 import { parseCpuInfo } from '../process/procfs.ts';
 import { bootSector, exitCodes, exitPort } from './accelerator-boot.ts';
 
@@ -158,8 +158,7 @@ function explain(error: unknown, accelerator: Accelerator, options: TestOptions,
       'kvm.noPermission',
     )`The user of the guests (UID ${options.uid ?? process.getuid?.() ?? 0}) has no permission to open ${device}. Add it to the group that owns the device`;
   }
-  // run() sends SIGKILL on timeout. A QEMU crash results in a different signal, such as SIGABRT.
-  if (/ended by SIGKILL/.test(error.message)) {
+  if (error instanceof ExecTimeoutError) {
     return msg(
       'kvm.tooSlow',
     )`A test guest under ${name} did not reach 64-bit mode within ${timeout / 1000} s, so ${device} of this machine cannot run ordinary guests`;

@@ -9,6 +9,13 @@ it('rejects on timeout even if a grandchild process keeps the output open', asyn
   expect(performance.now() - startedAt).toBeLessThan(15_000);
 });
 
+it('tells a timeout from a kill by another process', async () => {
+  await expect(run('sleep', ['20'], { timeout: 50 })).rejects.toThrow(
+    'sleep did not end within 0.05 seconds',
+  );
+  await expect(run('sh', ['-c', 'kill -9 $$'], { timeout: 20_000 })).rejects.toThrow('sh ended by SIGKILL');
+});
+
 it('streams input to a program without leaking event listeners', async () => {
   const warnings: string[] = [];
   const recordWarning = ({ name }: Error) => void warnings.push(name);

@@ -75,6 +75,17 @@ export class ExecError extends Error {
   }
 }
 
+/** Thrown when a program exceeds its timeout, whether or not it could be killed. */
+export class ExecTimeoutError extends ExecError {
+  constructor(
+    program: string,
+    stderr: string,
+    readonly timeoutMs: number,
+  ) {
+    super(program, -1, stderr, `did not end within ${timeoutMs / 1000} seconds`);
+  }
+}
+
 /** Maximum length of collected output per stream. Collected output is not meant for bulk data. */
 const maxOutputLength = 8 * 1024 * 1024;
 
@@ -133,14 +144,13 @@ export function run(program: string, args: readonly string[], options: RunOption
     // Do not rely on `close` after a timeout. A program blocked on a dead disk cannot be killed, and a
     // descendant may keep the output pipes open.
     const { timeout } = options;
-    const rejectAsStuck = () =>
-      reject(
-        new ExecError(program, -1, output.stderr, `did not end within ${(timeout ?? 0) / 1000} seconds`),
-      );
+    const rejectAsTimedOut = () => reject(new ExecTimeoutError(program, output.stderr, timeout ?? 0));
+    let hasTimedOut = false;
     let stuckTimer: NodeJS.Timeout | undefined;
     const onTimeout = () => {
+      hasTimedOut = true;
       child?.kill('SIGKILL');
-      if (!options.waitForExitOnAbort) stuckTimer = setTimeout(rejectAsStuck, killGraceMs);
+      if (!options.waitForExitOnAbort) stuckTimer = setTimeout(rejectAsTimedOut, killGraceMs);
     };
     const isWorking = options.waitsWhileWorking && child.pid ? whileWorking(child.pid) : undefined;
     const cancelTimeout = timeout ? setExtendableTimeout(onTimeout, timeout, isWorking) : undefined;
@@ -156,6 +166,7 @@ export function run(program: string, args: readonly string[], options: RunOption
       clearTimeout(stuckTimer);
       options.signal?.removeEventListener('abort', onAbort);
       if (failure) reject(failure);
+      else if (hasTimedOut && code === null) rejectAsTimedOut();
       else if (code !== null && (options.okCodes ?? [0]).includes(code))
         // Wait until `onData` has consumed the remaining output.
         void Promise.resolve(outputConsumed).then(() => resolve({ code, ...output }));

@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { ExecError, type RunOptions, type RunResult } from '../../host/process/exec.ts';
+import { ExecError, ExecTimeoutError, type RunOptions, type RunResult } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 import { cpuSlowdown, storageTimeoutFactor } from '../../util/slowdown.ts';
@@ -31,8 +31,7 @@ function limitFor(args: readonly string[]): RunOptions {
     : { timeout: commandTimeoutMs * cpuSlowdown() };
 }
 
-const isTimeout = (error: unknown): boolean =>
-  error instanceof ExecError && /ended by SIGKILL/.test(error.message);
+const isTimeout = (error: unknown): boolean => error instanceof ExecTimeoutError;
 
 /** A Ceph key starts with its type, as a 16-bit little-endian number. Type 1 is `aes`, which all clients support. */
 const aesKeyType = 1;
